@@ -120,6 +120,31 @@ paused
 }
 
 #[test]
+fn waits_for_a_moment_follow_the_wall_clock() {
+    let script = r#"
+import ctypes
+c = ctypes.CDLL(None)
+def after(seconds, is_absolute): return (ctypes.c_long * 2)(*divmod(seconds * 10**9 + is_absolute * time.time_ns(), 10**9))
+def futex(is_absolute):
+    operation = 9 | 256 if is_absolute else 0
+    c.syscall(202, ctypes.byref(ctypes.c_int()), 128 | operation, 0, after(10, is_absolute), None, -1)
+def sleep(is_absolute): c.clock_nanosleep(0, is_absolute, after(10, is_absolute), None)
+def timer(is_absolute):
+    number = c.timerfd_create(0, 0)
+    c.timerfd_settime(number, is_absolute, (ctypes.c_long * 4)(0, 0, *after(10, is_absolute)), None); os.read(number, 8)
+for is_absolute, ahead_s in (1, 4), (1, -60), (1, 60), (0, 4):
+    times = []
+    for wait in futex, sleep, timer:
+        do("clock", node=socket.gethostname(), offset_ms=0)
+        threading.Timer(1, lambda: do("clock", node=socket.gethostname(), offset_ms=1000 * ahead_s)).start()
+        times.append(round(took(lambda: wait(is_absolute))[1]))
+    print(times)
+"#;
+    let Some((_, text)) = harness("jumps", script) else { return };
+    assert_eq!(text, "[6, 6, 6]\n[70, 70, 70]\n[1, 1, 1]\n[10, 10, 10]\n");
+}
+
+#[test]
 fn disks() {
     if !is_possible() {
         return;

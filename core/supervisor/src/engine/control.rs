@@ -175,7 +175,9 @@ impl Engine {
     fn set_clock(&mut self, command: &Value) -> Reply {
         let node = self.node(command.get("node"))?;
         if let Some(offset_ms) = command.get("offset_ms").number() {
+            let before = self.clock.skew(node);
             self.clock.set_skew(node, (offset_ms * MILLISECOND as f64) as i64);
+            self.follow_jump(&self.processes_of(node), self.clock.skew(node) - before);
         }
         if let Some(millionths) = command.get("drift_ppm").number() {
             self.clock.set_drift(node, millionths as i64);

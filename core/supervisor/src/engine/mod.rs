@@ -9,6 +9,7 @@ mod births;
 #[allow(non_upper_case_globals)] // system calls have the names that libc gives them
 mod calls;
 mod clock;
+mod clock_jumps;
 mod control;
 mod copy;
 mod deaths;

@@ -62,6 +62,8 @@ pub struct Thread {
     pub waits: u64,
     /// Of the present call, for as long as it is looked at again.
     pub deadline: Option<u64>,
+    /// Whether the deadline is a moment of the node's wall clock.
+    pub waits_for_wall_clock: bool,
     pub is_timed_out: bool,
     pub has_waited: bool,
     /// Bytes that the present call has moved so far.
@@ -92,6 +94,7 @@ impl Thread {
             wait: WaitFor::Time(0),
             waits: 0,
             deadline: None,
+            waits_for_wall_clock: false,
             is_timed_out: false,
             has_waited: false,
             moved: 0,
@@ -114,6 +117,7 @@ impl Thread {
             self.vain_looks = 0;
         }
         (self.deadline, self.is_timed_out, self.has_waited, self.moved) = (None, false, false, 0);
+        self.waits_for_wall_clock = false;
     }
     pub fn is_in(&self, calls: &[i64]) -> bool {
         calls.contains(&i64::from(self.call.number))

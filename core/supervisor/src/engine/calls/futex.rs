@@ -69,7 +69,7 @@ impl Engine {
         let is_relative = operation as i32 & !(FUTEX_PRIVATE_FLAG | FUTEX_CLOCK_REALTIME) == FUTEX_WAIT;
         let deadline = self.limit_at(c, timeout)?.map(|time| match () {
             () if is_relative => now.saturating_add(time),
-            () if operation as i32 & FUTEX_CLOCK_REALTIME != 0 => self.on_monotonic_clock(c, time),
+            () if operation as i32 & FUTEX_CLOCK_REALTIME != 0 => self.wall_clock_deadline(c, time),
             () => time,
         });
         if deadline.is_some_and(|deadline| deadline <= now) {

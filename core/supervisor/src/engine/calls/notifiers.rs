@@ -71,7 +71,7 @@ impl Engine {
             _ if before.is_wall_clock => self.on_monotonic_clock(c, first),
             _ => first,
         };
-        let timer = Timer { next, every, setting: before.setting + 1, ..before };
+        let timer = Timer { next, every, setting: before.setting + 1, is_absolute, ..before };
         self.world.object(object).kind = Kind::Timer(timer);
         if next > 0 {
             self.world.agenda.add(next, Event::Timer { object, setting: timer.setting });

@@ -32,7 +32,14 @@ impl Engine {
     }
     /// When a moment of this node's wall clock is, on the monotonic clock.
     pub(super) fn on_monotonic_clock(&self, c: Caller, time: u64) -> u64 {
-        (time as i64).saturating_sub(self.clock.wall_offset(c.node)).max(1) as u64
+        time.saturating_add_signed(-self.clock.wall_offset(c.node)).max(1)
+    }
+    /// The same for a moment that the caller will wait for, also if the clock jumps meanwhile.
+    pub(super) fn wall_clock_deadline(&mut self, c: Caller, time: u64) -> u64 {
+        if let Some(thread) = self.threads.get_mut(&c.tid) {
+            thread.waits_for_wall_clock = true;
+        }
+        self.on_monotonic_clock(c, time)
     }
     fn wall_clock(&self, c: Caller) -> u64 {
         (self.clock.now() as i64 + self.clock.wall_offset(c.node)) as u64
@@ -77,7 +84,7 @@ impl Engine {
         let (time, now) = (self.duration_at(c, c.args[2])?, self.clock.now());
         let until = match c.args[1] as i32 & TIMER_ABSTIME {
             0 => self.late(time),
-            _ if Self::is_wall_clock(c.args[0]) => self.on_monotonic_clock(c, time),
+            _ if Self::is_wall_clock(c.args[0]) => self.wall_clock_deadline(c, time),
             _ => time,
         };
         if until <= now {

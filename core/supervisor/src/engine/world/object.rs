@@ -53,6 +53,8 @@ pub struct Timer {
     /// How often it was set.
     pub setting: u64,
     pub is_wall_clock: bool,
+    /// Whether it was set to a moment, and not to a duration.
+    pub is_absolute: bool,
 }
 
 #[derive(Clone, Copy)]
