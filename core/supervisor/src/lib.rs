@@ -28,7 +28,7 @@
 //! | `latency` | `"exponential"`: the way takes an exponentially distributed time, with the middle of `latency_us` as its mean |
 //! | `stall` | `{"reads": 300, "ms": [10, 40]}`: how many clock reads from one stall to the next on average, and how long they last; none by default. Many bugs show only when a thread stands still at the wrong moment |
 //! | `slack_us`, `call_ns` | how late sleeps end, 1000, and what a system call takes, 1000 |
-//! | `compute_ms` | after so much processor time without a call, 1000, a thread is stopped so that others run, in case it waits for them; ten times as much while no other could run. It is measured, so such a run may not repeat |
+//! | `compute_ms` | after so much processor time without a call, 1000, a thread is stopped so that others run, in case it waits for them; ten times as much while no other could run. It is measured, so such a run may not repeat; from then on the limit is a twentieth |
 //! | `epoch_s` | what wall clocks show at the start, 2026-01-01 by default |
 //! | `namespaces` | `false` to do without those that are allowed |
 //! | `shortcuts` | `false` to let programs ask the supervisor also where there is nothing to be had; it changes what a run costs, not what happens, except that lines which a Go program writes in a row are sent together |
