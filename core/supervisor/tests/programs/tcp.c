@@ -1,6 +1,8 @@
 #include "show.h"
 
 static int listener, port;
+// Printed by the main thread: lines of two threads would come in any order.
+static ssize_t client_got = -1;
 
 static int connected(void) {
     int s = socket(AF_INET, SOCK_STREAM, 0);
@@ -19,8 +21,7 @@ static void *talk(void *unused) {
     sleep_ms(100);
     shutdown(s, SHUT_WR);
     char b[10];
-    printf("the client got %zd\n", read(s, b, 10));
-    fflush(stdout);
+    client_got = read(s, b, 10);
     close(s);
     return NULL;
 }
@@ -75,6 +76,7 @@ int main(void) {
     SHOW(shutdown(s, SHUT_WR));
     SHOW(write(s, "x", 1));
     pthread_join(t, NULL);
+    SHOW(client_got);
     sleep_ms(50);
     SHOW(polled(s, POLLIN | POLLOUT | POLLRDHUP));
     SHOW(close(s));
