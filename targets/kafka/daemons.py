@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from splitbrain.harness.contracts.target import Daemon
+from splitbrain.targets.java import java
 
 CLIENT_PORT = 9092
 CONTROLLER_PORT = 9093
@@ -29,7 +30,7 @@ SETTINGS: Mapping[str, object] = {
     "log.index.size.max.bytes": 64 << 10,
 }
 
-JAVA = ("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-Dorg.slf4j.simpleLogger.showDateTime=true")
+JAVA = (*java(heap_mb=512), "-Dorg.slf4j.simpleLogger.showDateTime=true")
 
 
 def broker(node: str, addresses: Mapping[str, str], data: str, settings: Mapping[str, object]) -> Daemon:

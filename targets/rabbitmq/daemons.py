@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
+from string import Template
 
 from splitbrain.harness.contracts.target import Daemon
 from splitbrain.targets.rabbitmq import admin
@@ -21,21 +22,36 @@ server=$(command -v rabbitmq-server)
 exec "$server"
 """
 
-ERLANG = "+S 1:1 +SDcpu 1:1 +SDio 2 +sbwt none +sbwtdcpu none +sbwtdio none -setcookie splitbrain"
-"""Few threads, which do not spin while they wait."""
+ERLANG = "+S 1:1 +SDcpu 1:1 +SDio 2 +sbwt none +sbwtdcpu none +sbwtdio none +IOs false +P 32768 -setcookie splitbrain"
+"""Few threads, which do not spin while they wait. The scheduler does not poll sockets itself, which would take five
+more system calls whenever it sleeps."""
 
 _CODE_PATH = """
 Is = fun(Dir, Name) -> re:run(Dir, "/(" ++ Name ++ ")[^/]*/ebin$") =/= nomatch end.
 Used = [Dir || Dir <- code:get_path(), not Is(Dir, "rabbitmq_(?!prelaunch)|oauth2_client|amqp10_client|amqp_client")].
 {Often, Seldom} = lists:partition(fun(Dir) -> Is(Dir, "rabbit|ra-|khepri|kernel|stdlib|compiler|mnesia") end, Used).
-code:set_path(Often ++ Seldom).
+Modules = fun(Dir) -> [list_to_atom(filename:rootname(File)) || File <- filelib:wildcard("*.beam", Dir)] end.
+Load = fun(Dir) -> code:add_patha(Dir), code:ensure_modules_loaded(Modules(Dir)) end.
+[Load(Dir) || Dir <- Used, Is(Dir, "rabbit-|rabbit_common|ra-|khepri-|aten-")].
+try code:set_path(Often ++ Seldom, cache) catch error:undef -> code:set_path(Often ++ Seldom) end.
 Links = os:getenv("RABBITMQ_PLUGINS_DIR").
 file:make_dir(Links).
-Libraries = [filename:dirname(Dir) || Dir <- Used, Is(Dir, "plugins/")].
-[file:make_symlink(Library, filename:join(Links, filename:basename(Library))) || Library <- Libraries].
+Broker = code:lib_dir(rabbit).
+file:make_symlink(Broker, filename:join(Links, filename:basename(Broker))).
 """
-"""Hides the plugins, none of which is enabled. The broker would load all their modules, and look for each module in a
-hundred folders in turn: most of what a simulated run costs."""
+"""Hides the plugins, none of which is enabled, and loads the broker's own modules a folder at a time. The broker would
+load the modules of all plugins, and look for each in a hundred folders in turn: most of what a simulated run costs.
+It must find itself among the plugins, for the schema of its configuration."""
+
+_AWAIT_FIRST = Template("""
+Serves = fun(_) ->
+    timer:sleep(200),
+    case gen_tcp:connect({$address}, $port, [], 50) of {ok, Socket} -> gen_tcp:close(Socket), true; _ -> false end
+end.
+filelib:is_dir(os:getenv("RABBITMQ_MNESIA_BASE")) orelse lists:any(Serves, lists:seq(1, 90)).
+""")
+"""At its first start, a node waits up to 18 s for the first one to serve clients. RabbitMQ 3.10 fails to start if it
+joins a node that is still enabling its feature flags."""
 
 MIRRORED = {
     "vhosts": [{"name": "/"}],
@@ -70,14 +86,15 @@ def servers(
             "cluster_formation.discovery_retry_limit": 1000,
         }
     files = {"plugins": "[].\n", "inetrc": "{lookup, [file]}.\n", "admin.erl": admin.script(node, addresses)}
-    files["path.erl"] = _CODE_PATH
+    waiting = "" if address == first else _AWAIT_FIRST.substitute(address=first.replace(".", ","), port=CLIENT_PORT)
+    files["boot.erl"] = _CODE_PATH + waiting
     if mirrored and address == first:
         config["load_definitions"] = f"{data}/definitions.json"
         files["definitions.json"] = json.dumps(MIRRORED)
     files["rabbitmq.conf"] = "".join(f"{name} = {value}\n" for name, value in config.items())
     env = {
         "HOME": data,
-        "ERL_AFLAGS": f"-run file eval {data}/path.erl",
+        "ERL_AFLAGS": f"-run file eval {data}/boot.erl",
         "ERL_INETRC": f"{data}/inetrc",
         "ERL_MAX_PORTS": "1024",
         "RABBITMQ_NODENAME": f"rabbit@{address}",

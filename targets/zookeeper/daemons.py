@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from splitbrain.harness.contracts.target import Daemon
+from splitbrain.targets.java import java
 
 CLIENT_PORT = 2181
 PEER_PORT = 2888
@@ -45,10 +46,7 @@ def zookeeper_daemon(
     }
     written = "".join(f"{name}={value}\n" for name, value in settings.items())
     argv = (
-        "java",
-        "-XX:TieredStopAtLevel=1",  # a server that lives for minutes spends most of them compiling otherwise
-        "-XX:+UseSerialGC",
-        "-Xmx256m",
+        *java(heap_mb=256),
         f"-Dzookeeper.snapCount={snapshot_count}",
         "-cp",
         ":".join([*_classes(), *JARS]),

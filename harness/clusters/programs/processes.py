@@ -21,6 +21,9 @@ START_S_MAX = 30.0
 """Virtual time until a node has to accept connections."""
 
 POLL_S = 0.01
+POLL_SHARE = 0.05
+"""A node that starts slowly is asked less often: after this share of the time that it has taken so far."""
+
 ACCEPT_S_MAX = 1.0
 
 
@@ -118,7 +121,7 @@ class Processes:
         for daemon in node.daemons:
             node.write_files(daemon.files)
             self._control.ask("start", **self.description(node, daemon))
-        why = await self._failure(node, began_s + START_S_MAX, lambda: self._kills[node.name] > kills)
+        why = await self._failure(node, began_s, lambda: self._kills[node.name] > kills)
         if why and (allowed := self.allowed_failure(node.name)):
             measured = {"state": self.states()[node.name]}
             return Evidence(Status.INDETERMINATE, measured, f"{allowed}, and it does not start: {why}")
@@ -127,7 +130,7 @@ class Processes:
         took_ms = (asyncio.get_running_loop().time() - began_s) * 1000
         return self._read(node, RUNNING, {"start_ms": round(took_ms, 3)})
 
-    async def _failure(self, node: Node, until_s: float, disturbed: Callable[[], bool]) -> str:
+    async def _failure(self, node: Node, began_s: float, disturbed: Callable[[], bool]) -> str:
         """Why a node does not start; empty once all its programs accept connections, or when a fault came between."""
         waiting = [daemon.port for daemon in node.daemons]
         while True:
@@ -137,9 +140,10 @@ class Processes:
                 return ""
             if ended := self._ended(node):
                 return f"crashed at start: {ended}"
-            if asyncio.get_running_loop().time() >= until_s:
+            waited_s = asyncio.get_running_loop().time() - began_s
+            if waited_s >= START_S_MAX:
                 return f"does not answer on port {waiting[0]} of its address, {node.address}, after {START_S_MAX:g} s"
-            await asyncio.sleep(POLL_S)
+            await asyncio.sleep(max(POLL_S, waited_s * POLL_SHARE))
 
     def _ended(self, node: Node) -> str:
         """The first of a node's programs that is not running any more, and how it ended; empty if all are."""
