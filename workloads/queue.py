@@ -8,6 +8,7 @@ element for ever: `linearizable` allows for that exactly, `total-queue` counts.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from random import Random
 from typing import ClassVar
 
@@ -62,11 +63,18 @@ class Queue(BaseWorkload):
 @node
 class Emptied(Generator):
     """Dequeues until there is nothing left, or `tries` of them in a row had no answer; `not_before` is when to go
-    on."""
+    on.
+
+    A queue that does not remove what it delivers is never empty, so it also ends when one element has come back
+    `FINAL_TRIES` times. That element is `watched`: the one whose number among those `taken` was the last power of two,
+    which detects a cycle of any length (Brent's algorithm)."""
 
     key: int
     tries: int
     not_before: int
+    taken: int = 0
+    watched: object = None
+    returns: int = 0
 
     def op(self, ctx: Context) -> Answer:
         if not self.tries:
@@ -79,8 +87,13 @@ class Emptied(Generator):
         if event.type is Type.INVOKE or event.f != "dequeue" or event.key != self.key:
             return self
         if event.type is not Type.OK:
-            return Emptied(self.key, self.tries - 1, event.time + round(FINAL_PAUSE_S * 1e9))
-        return Emptied(self.key, 0 if event.value is None else FINAL_TRIES, 0)
+            return replace(self, tries=self.tries - 1, not_before=event.time + round(FINAL_PAUSE_S * 1e9))
+        taken, returns = self.taken + 1, self.returns + (event.value == self.watched)
+        if event.value is None or returns == FINAL_TRIES:
+            return Emptied(self.key, 0, 0)
+        if taken.bit_count() == 1:
+            return Emptied(self.key, FINAL_TRIES, 0, taken, event.value)
+        return Emptied(self.key, FINAL_TRIES, 0, taken, self.watched, returns)
 
 
 class QueueClient(Connected):

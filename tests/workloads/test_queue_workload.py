@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, deque
+from itertools import cycle
 from typing import Any
 
 import pytest
@@ -45,6 +46,23 @@ def test_it_does_not_try_for_ever() -> None:
         0: FINAL_TRIES,
         1: FINAL_TRIES,
     }
+
+
+@pytest.mark.parametrize("size", [1, 2, 7])
+def test_it_ends_where_a_queue_delivers_its_elements_again_and_again(size: int) -> None:
+    elements = cycle(range(size))
+
+    def complete(op: Operation) -> Operation:
+        return op._replace(type=Type.OK, time=op.time + 10, value=next(elements))
+
+    assert FINAL_TRIES < len(ending(Queue(keys=1), complete=complete, workers=1)) < 4 * size * FINAL_TRIES
+
+
+def test_a_queue_that_delivers_each_element_three_times_is_emptied() -> None:
+    waiting = Waiting(0)
+    waiting.elements[0].extend(sorted([*range(100)] * 3))
+    ending(Queue(keys=1), complete=waiting.complete, workers=1)
+    assert not any(waiting.elements)
 
 
 @pytest.mark.parametrize("options", [{"keys": True}, {"rate": "fast"}, {"mix": {"drain": 1}}])
