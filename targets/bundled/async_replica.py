@@ -47,8 +47,12 @@ def async_replica(
 
 CLAIMS: tuple[Claim, ...] = (
     promise("async-replica-converges", {"converges": {"within": 5}}, *FAULTS),
-    # Half of the default load are reads, all of which are answered. Writes may not be, and chance needs some room.
-    promise("async-replica-readable", {"availability": {"min": 0.3, "side": "minority"}}, "partition", "clock"),
+    promise(
+        "async-replica-readable",
+        {"availability": {"min": 0.99, "side": "minority", "of": "read"}},
+        "partition",
+        "clock",
+    ),
     promise("async-replica-not-linearizable", {"not": "linearizable"}, *FAULTS),
 )
 

@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+from pathlib import Path
 
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.experiment import resolve
+from splitbrain.harness.running.plan import Plan
+from splitbrain.harness.running.run import attempt
+from splitbrain.harness.running.runs import RunFolder
 from splitbrain.targets.bundled.async_replica import async_replica
 from tests.targets.lab import NODES, Lab, in_lab
 
@@ -58,3 +64,15 @@ def test_a_primary_alone_survives_its_own_end_with_what_it_acknowledged() -> Non
             assert await lab.values(str(value)) == [value] * 5
 
     in_lab(async_replica(), scene)
+
+
+def test_a_short_partition_that_meets_only_writes_is_no_violation(tmp_path: Path) -> None:
+    plan = {
+        "target": "async-replica",
+        "workload": {"name": "register", "mix": {"read": 0, "write": 1, "cas": 0}},
+        "nemeses": [{"name": "partition", "grudges": ["primaries"]}],
+        "fault_times": {"partition-1": {"at": "2s", "lasts": "1s"}},
+        "time": "4s",
+    }
+    outcome = attempt(resolve(Plan.build(plan)), RunFolder.create(tmp_path, "async-replica", 0))
+    assert {claim.id: claim.verdict for claim in outcome.claims}["async-replica-readable"] is Verdict.INCONCLUSIVE
