@@ -41,7 +41,7 @@ def cache(*, ttl_ms: float = 1_000, stale_ms: float = 3_000, fetch_ms: float = 2
 
 WORKLOADS = ("catalog", "dns", "read-write")
 
-# Of packets every fifth is lost: the first read of a product may then have neither an answer nor a copy.
+# Where packets are lost or slow, the first read of a product may have neither an answer nor a copy.
 CLAIMS: tuple[Claim, ...] = tuple(
     claim
     for workload in WORKLOADS

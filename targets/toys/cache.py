@@ -22,6 +22,7 @@ one for less of the other, turns this one number. Writes need the primary, and f
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -31,6 +32,9 @@ from splitbrain.targets.toys.boots import count_boot
 from splitbrain.targets.toys.journal import Journal
 from splitbrain.targets.toys.requests import field as field_of
 from splitbrain.targets.toys.requests import key_of
+
+REQUESTS_MAX = 5
+"""How often a cache asks the primary for one read, within `fetch_ms`."""
 
 Key = str | int
 
@@ -116,13 +120,30 @@ class Cache(Node):
     async def _fetch(self, key: Key) -> Copy:
         """A copy as new as this question, or else the one that is here, if it may be shown. Raises `RpcError`."""
         asked_ns = self._now()
-        try:
-            answer = await self.rpc(self._primary, {"type": "get", "key": key}, self._fetch_s)
-        except (TimeoutError, RpcError):
+        answer = await self._ask(key)
+        if answer is None:
             return self._fall_back(key)
         copy = Copy(answer["value"], answer["version"], asked_ns)
         self._keep(key, copy)
         return copy
+
+    async def _ask(self, key: Key) -> Body | None:
+        """The primary's first answer, if one comes in time. The request is repeated while earlier ones stay open, so
+        neither a lost message nor a slow link fails a read."""
+        pause_s = self._fetch_s / REQUESTS_MAX
+        requests: list[asyncio.Task[Body | None]] = []
+        for left in range(REQUESTS_MAX, 0, -1):
+            requests.append(self.spawn(self._get(key, left * pause_s)))
+            await asyncio.wait(requests, timeout=pause_s, return_when=asyncio.FIRST_COMPLETED)
+            if done := [request for request in requests if request.done()]:
+                return done[0].result()
+        return None
+
+    async def _get(self, key: Key, timeout_s: float) -> Body | None:
+        try:
+            return await self.rpc(self._primary, {"type": "get", "key": key}, timeout_s)
+        except (TimeoutError, RpcError):
+            return None
 
     def _keep(self, key: Key, copy: Copy) -> None:
         """Keeps a copy unless something newer is known of."""

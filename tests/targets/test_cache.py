@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.contracts.cluster import Shape
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.node import RpcError
 from splitbrain.targets.bundled.cache import cache
@@ -122,3 +123,13 @@ def test_an_answer_that_was_overtaken_is_not_kept() -> None:
 def test_options_are_checked() -> None:
     with pytest.raises(UsageError, match="stale_ms must not be less"):
         cache(ttl_ms=500, stale_ms=400)
+
+
+@pytest.mark.parametrize("shape", [Shape(loss=0.2), Shape(delay_ms=150)])
+def test_reads_of_a_cold_cache_are_answered_when_the_primarys_messages_are_lost_or_slow(shape: Shape) -> None:
+    async def scene(lab: Lab) -> None:
+        await lab.cluster.network.shape("packet-1", ["n1"], shape)
+        for key in range(50):
+            assert (await lab.ask("n3", type="read", key=key))["value"] is None
+
+    in_lab(cache(), scene)
