@@ -29,6 +29,9 @@ class RaftLog:
     """The durable state. Everything is in force at once and durable after the next `sync`. Indices begin at 1; entries
     up to the snapshot's index are there no more."""
 
+    last_index = 0
+    """The index of the last entry, 0 for none."""
+
     def __init__(self, disk: Disk, nodes: Sequence[str]) -> None:
         """`nodes` are the members before any entry names others."""
         self.term = 0
@@ -67,11 +70,6 @@ class RaftLog:
     def clean(self) -> bool:
         """Whether everything is durable already."""
         return self._journal.clean
-
-    @property
-    def last_index(self) -> int:
-        """The index of the last entry, 0 for none."""
-        return self.snapshot.index + len(self._entries)
 
     @property
     def last(self) -> tuple[int, int]:
@@ -162,6 +160,7 @@ class RaftLog:
         self._entries = self.slice(snapshot.index + 1, len(self._entries))
         self.members.begin(snapshot.index, snapshot.members)
         self.snapshot = snapshot
+        self.last_index = snapshot.index + len(self._entries)
 
     def _put(self, index: int, entry: Entry) -> None:
         self._replace(index, entry)
@@ -171,13 +170,15 @@ class RaftLog:
         if index <= self.last_index:
             self._cut(index)
         self._entries.append(entry)
+        self.last_index += 1
         if (members := named_by(entry[1])) is not None:
             self.members.add(index, members)
 
     def _cut(self, index: int) -> None:
         del self._entries[index - self.snapshot.index - 1 :]
+        self.last_index = self.snapshot.index + len(self._entries)
         self.members.cut(index)
 
     def _record(self, *record: Any) -> None:
-        self._journal.append([*record])
+        self._journal.append(record)
         self.grown += 1

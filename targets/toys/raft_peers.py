@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from operator import attrgetter
 
 from splitbrain.harness.node import Body
+
+_HEARD, _MATCH, _ROUND = map(attrgetter, ("heard_ns", "match", "round"))
 
 
 @dataclass(slots=True)
@@ -37,11 +40,12 @@ class Peers:
         self.all: dict[str, Progress] = {}
         self._name = name
         self._members: Sequence[str] = ()
+        self._others: Sequence[str] = ()
 
     def restart(self, members: Sequence[str], next: int, now_ns: int) -> None:
         """At the beginning of a leadership: nothing is known, and every server is given time to answer."""
         self.all = {name: Progress(next, now_ns, round=self.round) for name in members if name != self._name}
-        self._members = members
+        self._set_members(members)
 
     def teach(self, name: str, next: int) -> Progress:
         """Adds a server that is sent the entries it lacks before it counts as a member; nothing was received from it
@@ -56,7 +60,11 @@ class Peers:
     def count(self, members: Sequence[str]) -> None:
         """Others make a majority from now on. Who joins was taught; who left is dismissed."""
         self.all = {name: progress for name, progress in self.all.items() if name in members}
+        self._set_members(members)
+
+    def _set_members(self, members: Sequence[str]) -> None:
         self._members = members
+        self._others = [name for name in members if name != self._name]
 
     def hear(self, peer: str, reply: Body, now_ns: int) -> bool:
         """Takes in one reply of this term. Returns whether to send that follower something at once."""
@@ -89,18 +97,20 @@ class Peers:
 
     def quorum_since(self, since_ns: int) -> bool:
         """Whether a majority, the leader included if it is a member, has answered since then."""
-        return self._of_majority(lambda progress: progress.heard_ns, since_ns) >= since_ns
+        return self._of_majority(_HEARD, since_ns) >= since_ns
 
     def held_by_majority(self, own: int) -> int:
         """The last index that a majority holds durably, `own` being the leader's."""
-        return self._of_majority(lambda progress: progress.match, own)
+        return self._of_majority(_MATCH, own)
 
     def confirmed_round(self) -> int:
         """The last round that a majority has answered, the leader always included if it belongs."""
-        return self._of_majority(lambda progress: progress.round, self.round)
+        return self._of_majority(_ROUND, self.round)
 
     def _of_majority(self, of: Callable[[Progress], int], own: int) -> int:
         """The greatest number that a majority has reached."""
-        reached = [own if name == self._name else of(self.all[name]) for name in self._members]
+        reached = [*map(of, map(self.all.__getitem__, self._others))]
+        if len(reached) < len(self._members):
+            reached.append(own)
         reached.sort()
         return reached[-(len(reached) // 2 + 1)]

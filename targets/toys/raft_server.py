@@ -212,20 +212,27 @@ class RaftServer(Voter):
             self._conclude()
 
     def _send_append(self, peer: str) -> None:
-        progress, state = self._peers.all[peer], self.state
-        body: Body = {"term": state.term, "round": self._peers.round}
-        body["heard"] = self.clock.monotonic() - progress.heard_ns < self.election_ns
+        progress, state, round = self._peers.all[peer], self.state, self._peers.round
+        heard = self.clock.monotonic() - progress.heard_ns < self.election_ns
         if progress.next <= state.snapshot.index:
             progress.skip_to(state.snapshot.index + 1)
-            if body["heard"]:
-                snapshot = state.snapshot.to_json()
-                self.send(peer, body | {"type": "snapshot", "previous": state.snapshot.index, "snapshot": snapshot})
+            if heard:
+                body: Body = {"term": state.term, "round": round, "heard": heard, "type": "snapshot"}
+                self.send(peer, body | {"previous": state.snapshot.index, "snapshot": state.snapshot.to_json()})
                 return
         previous = progress.next - 1
         entries = [] if progress.probing else state.slice(progress.next, ENTRIES_MAX)
         progress.next += len(entries)
-        body |= {"type": "append", "previous": previous, "previous_term": state.term_at(previous), "entries": entries}
-        body["commit"] = self.commit
+        body = {
+            "term": state.term,
+            "round": round,
+            "heard": heard,
+            "type": "append",
+            "previous": previous,
+            "previous_term": state.term_at(previous),
+            "entries": entries,
+            "commit": self.commit,
+        }
         self.send(peer, body)
 
     def on_append_reply(self, source: str, body: Body) -> None:
