@@ -26,13 +26,12 @@ def environment(path: str = PATH) -> dict[str, str]:
     """What every program is given of the controller's environment. All of it decides how a run goes: it lies in the
     programs' memory. So there is nothing that differs from one terminal to the next."""
     kept = {name: os.environ[name] for name in ("LD_LIBRARY_PATH",) if name in os.environ}
-    if modules := _modules():
-        kept["PYTHONPATH"] = os.pathsep.join(modules).ljust(MODULES_CHARS, "/")
     return {
         "PATH": path,
         "LANG": "C.UTF-8",
         "PYTHONDONTWRITEBYTECODE": "1",
         "PYTHONHASHSEED": "0",
+        "PYTHONPATH": os.pathsep.join(_modules() or ["/nonexistent"]).ljust(MODULES_CHARS, "/"),
         **kept,
     }
 

@@ -13,7 +13,7 @@ from splitbrain.harness.running.garbage import collect_rarely, keep_the_rest
 from splitbrain.harness.running.load import run_on_cluster
 from splitbrain.harness.running.plain_plan import validated_plan
 from splitbrain.harness.running.runs import RunFolder
-from splitbrain.harness.running.simulation import news
+from splitbrain.harness.running.simulation import module_path, news
 from splitbrain.harness.running.streaming import ending
 
 PLAN = Path("plan.yaml")
@@ -42,6 +42,7 @@ def main() -> None:
         try:
             experiment = resolve(validated_plan(PLAN.read_text(encoding="utf-8")))
             watched = ending(experiment) if experiment.plan.stop_on_violation else {}
+            module_path.list_folders()
             _sleep_until(BEGIN_S)
             writer.end(run_on_cluster(experiment, RunFolder(RUN), writer, watched))
         except SplitbrainError as problem:

@@ -65,6 +65,18 @@ def test_a_history_does_not_depend_on_where_packages_are(tmp_path: Path, monkeyp
     assert histories[0] == histories[1]
 
 
+@needs("etcd")
+def test_a_history_does_not_depend_on_the_number_of_module_folders(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first = run(tmp_path, target="etcd", cluster="sim")
+    for name in "abc":
+        (tmp_path / name).mkdir()
+        monkeypatch.syspath_prepend(tmp_path / name)
+    second = run(tmp_path, target="etcd", cluster="sim")
+    assert first.stats["ok"] and first.folder.history.read_bytes() == second.folder.history.read_bytes()
+
+
 def test_every_fault_proves_itself(tmp_path: Path) -> None:
     families = ("partition", "kill", "pause", "clock", "power", "packet", "disk")
     nemeses = [{"name": family, "interval": f"{2 + place / 4}s"} for place, family in enumerate(families)]
