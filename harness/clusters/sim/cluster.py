@@ -22,6 +22,7 @@ from splitbrain.harness.clusters.sim.network import SimNetwork
 from splitbrain.harness.clusters.sim.processes import SimProcesses
 from splitbrain.harness.clusters.sim.pulse import Pulse, Stuck
 from splitbrain.harness.clusters.sim.tapped import TappedConnection, TappedLink
+from splitbrain.harness.clusters.sim.timer import Timer
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, PACKETS, Cluster, Shape
 from splitbrain.harness.contracts.errors import ClusterError, Unsupported, UsageError
 from splitbrain.harness.contracts.options import flag, number
@@ -157,7 +158,7 @@ class SimCluster:
         if loop.is_closed() or asyncio.events._get_running_loop() is not None:
             raise RuntimeError("a simulated cluster runs once, and not from inside another event loop")
         task = asyncio.Task(_await(main), loop=loop, name="main")
-        with _Interrupt(task):
+        with _Interrupt(loop, task):
             try:
                 with Pulse(loop):
                     return loop.run_until_complete(task)
@@ -250,7 +251,8 @@ class _Interrupt:
     that nothing awaits, which would be reported as a defect.
     """
 
-    def __init__(self, task: asyncio.Task[Any]) -> None:
+    def __init__(self, loop: SimLoop, task: asyncio.Task[Any]) -> None:
+        self._loop = loop
         self._task = task
         self._count = 0
         self._installed = False
@@ -273,4 +275,6 @@ class _Interrupt:
         self._count += 1
         if self._count > 1:
             raise KeyboardInterrupt
-        self._task.cancel()
+        # Not from here: the interrupted code may be about to complete the future that the task waits for. And not at
+        # the end of the queue, where `NodeLoop.run_now` may be about to take its own entry.
+        self._loop.ready.appendleft(Timer(self._task.cancel, (), self._loop, None))

@@ -380,6 +380,23 @@ def test_ctrl_c_cancels_the_run_which_cleans_up_first() -> None:
     assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
 
 
+def test_ctrl_c_cancels_nothing_in_the_middle_of_a_callback(caplog: pytest.LogCaptureFixture) -> None:
+    def wake(future: asyncio.Future[None]) -> None:
+        if not future.cancelled():
+            signal.raise_signal(signal.SIGINT)
+            future.set_result(None)
+
+    async def story(cluster: SimCluster) -> None:
+        future = asyncio.get_running_loop().create_future()
+        asyncio.get_running_loop().call_later(1, wake, future)
+        await future
+        pytest.fail("it was not cancelled")
+
+    with pytest.raises(KeyboardInterrupt):
+        run(story)
+    assert not caplog.records, caplog.text
+
+
 def test_ctrl_c_while_it_winds_up_is_raised_afterwards_and_no_defect(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
