@@ -197,7 +197,8 @@ class Trial:
 
 def optional(target: Target, member: str) -> Any:
     """A member that a target need not have: `trials`, `bugs`, `membership`, `nodes_needed` (how many nodes it runs on,
-    if that is fixed), or `recovery_s` (about how long it takes to serve again after a fault)."""
+    if that is fixed), or `recovery_s` (about how long it takes to serve again after a fault; campaigns then also kill
+    all its nodes at once)."""
     return getattr(target, member, ())
 
 

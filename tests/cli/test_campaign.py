@@ -36,7 +36,7 @@ def test_a_clean_store_passes_leaves_a_line_a_run_and_goes_on(splitbrain: Any, f
 
 def test_the_search_is_the_same_on_more_cores_and_in_more_calls(splitbrain: Any, folder: Path) -> None:
     options = ("--workload", "set", "--nemesis", "kill,partition", "--time", "2s")
-    for name, jobs, calls in (("one", "1", (15,)), ("many", "4", (10, 5))):
+    for name, jobs, calls in (("one", "1", (24,)), ("many", "4", (17, 7))):
         for seeds in calls:
             splitbrain.json("campaign", "raft", "--name", name, "--jobs", jobs, "--seeds", str(seeds), *options)
     one, many = (results(folder / "runs/campaigns" / name / "campaign.jsonl") for name in ("one", "many"))

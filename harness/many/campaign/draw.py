@@ -11,6 +11,7 @@ Equal menus and seeds give equal plans, on every machine; a seed is one run.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from random import Random
 from typing import Any
 
@@ -42,6 +43,16 @@ ROOM = 4
 
 BLIND_SHARE = 4
 """One fresh plan in so many is drawn blindly though the target has trials, see `draw_or_try`."""
+
+STANDARD_FAULTS: Mapping[str, Mapping[str, Any]] = {"partition": {}, "kill": {"targets": "all"}}
+"""The families and options of standard trials. A blind draw never kills more than a minority, so what one node loses in
+a crash is always restored from another."""
+
+STANDARD_SHARE = 4
+"""One fresh plan in so many is a standard trial: the others are needed for the other faults."""
+
+DRAWS_PER_TRIAL = 80
+"""Enough for `round_of_trials` to meet every trial."""
 
 PACES = (1, 1, 2, 4)
 """How many times faster the faults of a trial come."""
@@ -100,13 +111,13 @@ def _without_trials(menu: Menu, workload: str, families: Sequence[str], random: 
 def draw_or_try(menu: Menu, seed: int) -> Plan:
     """One time in `BLIND_SHARE` as `draw`, and else one of the target's own trials with another seed: half of them as
     they stand, since some defects need just the pace that the author chose, the others with more faults in the same
-    time. A target without trials always has the first."""
+    time. A target without trials mostly has the first, and sometimes a standard trial (`_trials`)."""
     random = Streams(seed).stream("trials")
-    turn = random.randrange(1 << 32)
-    usable = [trial for trial in menu.trials if trial.has(turn) and _allowed(menu, trial)]
-    if not usable or not random.randrange(BLIND_SHARE):
+    trial = _trial(menu, random)
+    if trial is None:
         return draw(menu, seed)
-    trial = random.choice(usable)
+    if not menu.trials:
+        return _standard_plan(menu, trial, seed)
     fields = dict(trial.fields)
     bounds = menu.bounds
     nemeses = [Part.of(one) for one in fields.pop("nemeses", trial.nemeses)]
@@ -123,6 +134,41 @@ def draw_or_try(menu: Menu, seed: int) -> Plan:
     if bounds.nodes:
         drawn["nodes"] = bounds.nodes
     return Plan.build({**fields, **drawn})
+
+
+def round_of_trials(menu: Menu, first: int) -> list[int]:
+    """Seeds from `first` on for which `draw_or_try` gives different trials: as many as the target has per turn."""
+    wanted = len(_usable(menu, first))
+    found: dict[int, int] = {}
+    for seed in range(first, first + DRAWS_PER_TRIAL * wanted):
+        if len(found) < wanted and (trial := _trial(menu, Streams(seed).stream("trials"))):
+            found.setdefault(_trials(menu).index(trial), seed)
+    return list(found.values())
+
+
+def _trials(menu: Menu) -> Sequence[Trial]:
+    """The target's own. One that has none, but states that it recovers, gets the standard trials: each workload under
+    each of `STANDARD_FAULTS`."""
+    if menu.trials or menu.recovery_s is None:
+        return menu.trials
+    return [Trial(workload, (family,)) for workload in sorted(menu.regimes) for family in STANDARD_FAULTS]
+
+
+def _standard_plan(menu: Menu, trial: Trial, seed: int) -> Plan:
+    """Load, pace and nodes are drawn as always."""
+    plan = draw(replace(menu, regimes={trial.workload: [trial.nemeses]}), seed)
+    nemeses = [Part(name=part.name, options={**part.options, **STANDARD_FAULTS[part.name]}) for part in plan.nemeses]
+    return plan.model_copy(update={"nemeses": nemeses})
+
+
+def _trial(menu: Menu, random: Random) -> Trial | None:
+    usable = _usable(menu, random.randrange(1 << 32))
+    wanted = random.randrange(BLIND_SHARE) > 0 if menu.trials else random.randrange(STANDARD_SHARE) == 0
+    return random.choice(usable) if usable and wanted else None
+
+
+def _usable(menu: Menu, turn: int) -> list[Trial]:
+    return [trial for trial in _trials(menu) if trial.has(turn) and _allowed(menu, trial)]
 
 
 def _at_pace(part: Part, pace: int, asked_s: float | None) -> dict[str, str]:

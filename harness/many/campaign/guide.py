@@ -14,18 +14,19 @@ from random import Random
 from typing import Protocol
 
 from splitbrain.harness.contracts.randomness import Streams
-from splitbrain.harness.many.campaign.draw import draw, draw_or_try
+from splitbrain.harness.many.campaign.draw import draw, draw_or_try, round_of_trials
 from splitbrain.harness.many.campaign.features import Features
 from splitbrain.harness.many.campaign.menu import Menu
 from splitbrain.harness.many.campaign.seen import REMEMBERED, Seen, Varied
-from splitbrain.harness.many.campaign.vary import Parent, again, vary
+from splitbrain.harness.many.campaign.vary import Parent, again, made_of, vary
 from splitbrain.harness.many.gate.judged_run import Observe
 from splitbrain.harness.running.plan import Plan
 
 DISTANCE_MIN, DISTANCE_MAX = 8, 256
 
-OPENING = 2
-"""The first runs of each target are blind ones: a defect that most runs show needs no search."""
+OPENING = 6
+"""The first runs of each target are blind ones: a defect that shows that often needs no search, and a search would only
+delay it."""
 
 CANDIDATES = 8
 """Out of so many runs, taken at random, the one with the rarest features is varied."""
@@ -106,9 +107,10 @@ class Blind:
 
 
 class Guided:
-    """Half the plans are drawn afresh. The others follow a run that did what few others did: a quarter are of its kind,
-    with another seed, and a quarter have its faults, changed. `done` are the seeds of the runs in the record,
-    `seen` what it says of them."""
+    """After the opening comes one round of a target's trials (`round_of_trials`). From then on, half the plans are
+    drawn afresh. The others follow a run that did what few others did: a quarter are of its kind, with another seed,
+    and a quarter have its faults, changed. `done` are the seeds of the runs in the record, `seen` what it says of
+    them."""
 
     observe: Observe | None = Features
 
@@ -120,6 +122,7 @@ class Guided:
         self._seen = dict(seen)
         self._next = self._opened = self._first + OPENING * len(menus)
         self._corpora = [Corpus() for _ in menus]
+        self._rounds = [round_of_trials(menu, self._opened) for menu in menus]
 
     def needs(self, seed: int) -> int:
         """All but the last few, see `distance`."""
@@ -138,6 +141,10 @@ class Guided:
         menu, corpus = self._menus[at], self._corpora[at]
         if seed < self._opened:
             return draw(menu, seed), None
+        place = (seed - self._opened) // len(self._menus)
+        if place < len(self._rounds[at]):
+            varied = Varied(self._rounds[at][place], (), seed, seed)
+            return made_of(menu, varied), varied
         random = Streams(seed).stream("guide")
         if not len(corpus) or random.randrange(2):
             return draw_or_try(menu, seed), None

@@ -22,8 +22,9 @@ from splitbrain.harness.running.plan import Part
 STAYS = 3
 """Nodes that stay where nodes come and go: `membership` needs a larger cluster (`nemeses.membership`)."""
 
-NODES_MIN = {"membership": STAYS + 1, "pause": 2}
-"""With fewer nodes, every run with such a fault is inconclusive: none may leave, or none answers during the pause."""
+NODES_MIN = {"membership": STAYS + 1, "pause": 2, "partition": 2, "packet": 2}
+"""With fewer nodes, no run with such a fault has an answer: none may leave, none answers during the pause, or there is
+no link between nodes."""
 
 
 @dataclass(frozen=True, slots=True)

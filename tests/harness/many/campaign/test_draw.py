@@ -66,7 +66,7 @@ def test_draws_go_through_all_that_there_is() -> None:
     assert len({part.options["interval"] for plan in plans for part in plan.nemeses}) >= 3
 
 
-@pytest.mark.parametrize(("family", "nodes"), [("membership", 3), ("pause", 1)])
+@pytest.mark.parametrize(("family", "nodes"), [("membership", 3), ("pause", 1), ("partition", 1), ("packet", 1)])
 def test_faults_are_not_drawn_for_a_cluster_that_is_too_small_for_them(family: str, nodes: int) -> None:
     offered = of("raft", nodes=nodes)
     assert f"at least {nodes + 1} nodes" in offered.missing[family]

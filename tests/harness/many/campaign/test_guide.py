@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 from random import Random
 from typing import Any
 from zlib import crc32
@@ -10,11 +11,12 @@ from zlib import crc32
 import pytest
 
 from splitbrain.harness.many.campaign.draw import draw, draw_or_try
-from splitbrain.harness.many.campaign.guide import Blind, Guided, distance
+from splitbrain.harness.many.campaign.guide import OPENING, Blind, Guided, distance
 from splitbrain.harness.many.campaign.menu import Bounds, Menu, menu
 from splitbrain.harness.many.campaign.seen import Seen, Varied
 from splitbrain.harness.running.experiment import resolve
 from splitbrain.harness.running.plan import Part, Plan
+from tests.supervised import needs_supervisor
 
 RUNS = 60
 
@@ -96,6 +98,46 @@ def test_a_blind_search_draws_every_plan_by_its_seed() -> None:
     assert [blind.plan(seed) for seed in range(9)] == drawn
     guided = Guided(menus, 0, (), {})
     assert [guided.plan(seed) for seed in range(4)] == drawn[:4], "it begins with these, too"
+
+
+@pytest.mark.parametrize("first", [1, 50, 1000])
+def test_after_the_opening_every_trial_is_run_once(first: int) -> None:
+    menus = [of("sharded"), of("dynamo")]
+    guided = Guided(menus, first, (), {})
+    plans = [guided.plan(seed)[0] for seed in range(first, first + 30)][OPENING * len(menus) :]
+    for offered in menus:
+        own = [plan for plan in plans if plan.target.name == offered.target.name][: len(offered.trials)]
+        assert {(plan.workload.name, frozenset(plan.families)) for plan in own} == {
+            (trial.workload, frozenset(trial.nemeses)) for trial in offered.trials
+        }
+
+
+@needs_supervisor
+@pytest.mark.parametrize("first", [1, 1000])
+def test_a_real_system_gets_each_workload_under_partitions_and_with_all_nodes_killed(first: int) -> None:
+    offered = of("etcd")
+    guided = Guided([offered], first, (), {})
+    plans = [guided.plan(seed)[0] for seed in range(first, first + 200)][OPENING:]
+    count = 2 * len(offered.regimes)
+    assert {
+        (plan.workload.name, part.name, part.options.get("targets")) for plan in plans[:count] for part in plan.nemeses
+    } == {(workload, *fault) for workload in offered.regimes for fault in (("partition", None), ("kill", "all"))}
+    assert all(resolve(plan).claims for plan in plans[:count])
+    later = plans[count:]
+    assert sum(plan == draw(offered, plan.seed) for plan in later) > len(later) / 2
+    assert any(part.options.get("targets") == "all" for plan in later for part in plan.nemeses)
+
+
+@needs_supervisor
+def test_standard_trials_keep_to_the_faults_that_were_asked_for() -> None:
+    offered = of("etcd", families=("pause", "partition"))
+    assert {family for seed in range(100) for family in draw_or_try(offered, seed).families} == {"pause", "partition"}
+
+
+@needs_supervisor
+def test_a_target_that_states_no_recovery_time_gets_no_standard_trials() -> None:
+    offered = replace(of("etcd"), recovery_s=None)
+    assert all(draw_or_try(offered, seed) == draw(offered, seed) for seed in range(100))
 
 
 def test_more_may_be_under_way_the_longer_a_campaign_is() -> None:

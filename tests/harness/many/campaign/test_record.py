@@ -124,7 +124,7 @@ JSON = st.recursive(
 )
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=200)
 @given(st.sampled_from(sorted(ran().to_json())), JSON)
 def test_no_value_of_any_field_does_harm(name: str, value: Any) -> None:
     record = Record.read([HEAD, line({"run": {**ran().to_json(), name: value}})], "f")
