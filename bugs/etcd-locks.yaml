@@ -17,3 +17,4 @@ broken: {version: 3.4.16, package: {conda: etcd, version: 3.4.16}}
 repaired: {version: 3.4.16, plan: {target: {name: etcd, fencing: true}}}
 seeds: 1
 seconds: 4
+control: {passed: 30}

@@ -27,3 +27,4 @@ repaired:
   package: {go: go.etcd.io/etcd/server/v3, version: 3.5.21, name: etcd}
 seeds: 1
 seconds: 17
+control: {passed: 30}

@@ -26,3 +26,4 @@ repaired:
   package: {go: go.etcd.io/etcd/server/v3, version: 3.5.21, name: etcd}
 seeds: 9
 seconds: 6
+control: {passed: 18, unanswered: 12}

@@ -18,3 +18,4 @@ broken: {version: 3.4.16, package: {conda: etcd, version: 3.4.16}}
 repaired: {version: 3.6.14, package: {go: go.etcd.io/etcd/server/v3, version: 3.6.14, name: etcd}}
 seeds: 1
 seconds: 8
+control: {passed: 30}

@@ -20,3 +20,4 @@ broken: {version: "10.11"}
 repaired: {version: "10.11", plan: {target: {name: galera, writes: rewrite, for_update: true}}}
 seeds: 1
 seconds: 13
+control: {passed: 30}

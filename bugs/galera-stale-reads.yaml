@@ -18,3 +18,4 @@ broken: {version: "10.11"}
 repaired: {version: "10.11", plan: {target: {name: galera, sync_wait: true}}}
 seeds: 1
 seconds: 11
+control: {passed: 30}

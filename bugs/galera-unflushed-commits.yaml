@@ -19,3 +19,4 @@ broken: {version: "10.11"}
 repaired: {version: "10.11", plan: {target: {name: galera, settings: {innodb_flush_log_at_trx_commit: 1}}}}
 seeds: 1
 seconds: 12
+control: {passed: 30}

@@ -18,3 +18,4 @@ repaired:
   plan: {target: {name: mariadb, isolation: repeatable-read, settings: {innodb_snapshot_isolation: true}}}
 seeds: 2
 seconds: 20
+control: {passed: 30}

@@ -18,3 +18,4 @@ broken: {version: 4.2.10, package: {conda: mongodb, version: 4.2.10}}
 repaired: {version: 4.2.10, plan: {target: {name: mongodb, write_concern: majority, election_timeout: 1s}}}
 seeds: 1
 seconds: 33
+control: {passed: 30}

@@ -17,3 +17,4 @@ broken: {version: 2.10.20, package: {go: github.com/nats-io/nats-server/v2, vers
 repaired: {version: 2.10.23, package: {go: github.com/nats-io/nats-server/v2, version: 2.10.23}}
 seeds: 2
 seconds: 16
+control: {passed: 30}

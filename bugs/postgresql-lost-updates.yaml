@@ -16,3 +16,4 @@ broken: {version: "15", package: {conda: postgresql, version: "15"}}
 repaired: {version: "15", plan: {target: {name: postgresql, isolation: repeatable-read, writes: rewrite}}}
 seeds: 1
 seconds: 67
+control: {passed: 30}

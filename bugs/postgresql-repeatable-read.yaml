@@ -17,3 +17,4 @@ broken: {version: "15", package: {conda: postgresql, version: "15"}}
 repaired: {version: "15", plan: {target: {name: postgresql, isolation: serializable}}}
 seeds: 1
 seconds: 6
+control: {passed: 30}

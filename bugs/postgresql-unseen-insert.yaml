@@ -17,3 +17,4 @@ broken: {version: "12.3", package: {conda: postgresql, version: "12.3"}}
 repaired: {version: "15", package: {conda: postgresql, version: "15"}}
 seeds: 3
 seconds: 30
+control: {passed: 30}

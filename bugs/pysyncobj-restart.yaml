@@ -16,3 +16,4 @@ broken: {version: 0.3.14, package: {pypi: pysyncobj, version: 0.3.14, sha256: 69
 repaired: {version: 0.3.17, package: {pypi: pysyncobj, version: 0.3.17, sha256: 8aaef68141714d556173778a51bcc4e221b6fd4c971dc1240f3ab4c0d2dfe765, modules: pysyncobj-0.3.17}}
 seeds: 2
 seconds: 42
+control: {passed: 30}

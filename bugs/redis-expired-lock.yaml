@@ -17,3 +17,4 @@ broken: {version: "7.0"}  # the installed one
 repaired: {version: "7.0", plan: {target: {name: redis, lock: 1h}}}
 seeds: 1
 seconds: 3
+control: {passed: 30}

@@ -19,3 +19,4 @@ broken: {version: "7.0"}  # the installed one
 repaired: {version: "7.0", plan: {target: {name: redis, copies: 1}}}
 seeds: 1
 seconds: 5
+control: {passed: 30}

@@ -18,3 +18,4 @@ broken: {version: "7.0"}  # the installed one
 repaired: {version: "7.0", plan: {target: {name: redis, sync: always}}}
 seeds: 1
 seconds: 3
+control: {passed: 30}

@@ -18,3 +18,4 @@ broken: {version: "7.0"}  # the installed one
 repaired: {version: "7.0", plan: {target: {name: redis, lock: 1h, copies: 1}}}
 seeds: 1
 seconds: 4
+control: {passed: 30}

@@ -43,9 +43,14 @@
 - system: Apache ZooKeeper
   version: 3.10.0
   arguments: zookeeper@3.10.0 --nodes 3 --time 12s
-  passed: 6
+  passed: 101
   failed: 0
-  unanswered: 4
+  unanswered: 97
+  errors: 2
+  finding: >-
+    No run with a power loss passed. In both errors, and in another run that was examined, a server does not start again
+    (`No snapshot found, but there are log entries`): ZooKeeper does not sync its first snapshot. On a real machine that
+    needs a power loss before the operating system has written the file. Not yet reported upstream.
 - system: hashicorp/raft
   version: 1.7.3
   arguments: hashicorp-raft
@@ -72,18 +77,21 @@
 - system: Apache Kafka
   version: 4.4.0
   arguments: kafka --nodes 3 --time 16s
-  passed: 12
+  passed: 184
   failed: 0
-  unanswered: 0
+  unanswered: 16
 - system: MongoDB
   version: 8.3.7
   arguments: mongodb@8.3.7 --nodes 3 --time 12s
-  passed: 8
-  failed: 0
-  unanswered: 2
+  passed: 164
+  failed: 2
+  unanswered: 34
+  finding: >-
+    Both failures were false alarms: a simulated wait did not follow a jump of the wall clock. That is corrected, and
+    neither plan fails any more.
 - system: RabbitMQ
   version: 4.2.5
   arguments: rabbitmq@4.2.5 --nodes 3 --time 20s
-  passed: 9
+  passed: 150
   failed: 0
-  unanswered: 1
+  unanswered: 50

@@ -46,9 +46,22 @@ class Release(_Strict):
         return self
 
 
+class Control(_Strict):
+    """How runs of the repaired version ended. None failed, or it would not be a repair."""
+
+    passed: int = Field(ge=1)
+    unanswered: int = Field(0, ge=0)
+
+    @property
+    def runs(self) -> int:
+        """All of them."""
+        return self.passed + self.unanswered
+
+
 class PublishedBug(_Strict):
     """One bug. `shows_as` are the checks, or the types of their anomalies, that report it; `seeds` how many seeds were
-    needed to find it, and `seconds` how long that took on two processors."""
+    needed to find it, and `seconds` how long that took on two processors. `control` is the result of a longer test of
+    the repair, if one was made."""
 
     name: str
     system: str
@@ -63,6 +76,7 @@ class PublishedBug(_Strict):
     repaired: Release
     seeds: int = Field(ge=1)
     seconds: float = Field(gt=0)
+    control: Control | None = None
 
     def packages_of(self, release: Release) -> tuple[Package, ...]:
         """What has to be brought for one of its versions. Another setting of the same version needs the same."""

@@ -22,8 +22,8 @@ splitbrain bugs                          # all of them
 splitbrain bugs reproduce {example}
 ```
 
-Seeds and seconds are what it took on two processors, without the download.
-"""
+Seeds and seconds are what it took on two processors, without the download. `control` is how many runs of the repaired version passed with `--clean-seeds 30`: none failed, the others had no answer. Where it is empty, only a few were made.
+"""  # noqa: E501
 
 
 _HOW = (
@@ -58,6 +58,7 @@ broken: {version: 0.3.14, package: {pypi: pysyncobj, version: 0.3.14, sha256: ..
 repaired: {version: 0.3.17, package: ...} # or `plan:` with the setting that avoids it
 seeds: 1                                 # what it took
 seconds: 10
+control: {passed: 28, unanswered: 2}     # optional: runs of the repaired version
 ```
 
 [Packages](install.md#other-versions) are written as in a plan, with `sha256` where they are one file. Without a package, the installed version is used.
@@ -78,7 +79,7 @@ def page(bugs: Sequence[PublishedBug]) -> str:
 
 
 def _table(bugs: Sequence[PublishedBug]) -> str:
-    lines = ["| bug | system | what users see | found by | seeds | seconds |", "| --- | --- | --- | --- | --- | --- |"]
+    lines = ["| bug | system | what users see | found by | seeds | seconds | control |", "| --- " * 7 + "|"]
     for bug in bugs:
         cells = (
             f"[{bug.name}](#{bug.name})",
@@ -87,6 +88,7 @@ def _table(bugs: Sequence[PublishedBug]) -> str:
             bug.found_by if bug.status is None else f"{bug.found_by}, {bug.status}",
             f"{bug.seeds}",
             f"{bug.seconds:g}",
+            "" if bug.control is None else f"{bug.control.passed} of {bug.control.runs}",
         )
         lines.append(f"| {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"

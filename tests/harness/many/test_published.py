@@ -85,3 +85,10 @@ def test_the_page_has_what_campaigns_found_in_current_versions() -> None:
         assert bool(one.finding) or not one.failed + one.errors, "each failure is explained"
         assert any(one.finding in line for line in lines)
         assert any(line.startswith(f"| {one.system} {one.version} {counts}") for line in lines)
+
+
+def test_the_page_shows_a_control_only_where_one_was_made(tmp_path: Path) -> None:
+    plain = catalog.load(str(written(tmp_path)))
+    controlled = catalog.load(str(written(tmp_path, BUG + "control: {passed: 18, unanswered: 12}\n")))
+    assert "| its users, 2020 | 2 | 1 |  |\n" in pages.page([plain])
+    assert "| its users, 2020 | 2 | 1 | 18 of 30 |\n" in pages.page([controlled])
