@@ -20,6 +20,7 @@ from typing import Any
 
 EXECUTABLE = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
 TIMEOUT_S = 30.0
+TWO_FRAMES = "new Promise(requestAnimationFrame).then(() => new Promise(requestAnimationFrame))"
 FLAGS = (
     "--headless",
     "--no-sandbox",
@@ -149,6 +150,13 @@ class Chromium:
         if "exceptionDetails" in answer:
             raise AssertionError(f"{expression}: {answer['exceptionDetails']}")
         return answer["result"].get("value")
+
+    def until(self, condition: str) -> None:
+        """Waits until a JavaScript expression is true, starting when all earlier input has been drawn."""
+        deadline = time.monotonic() + TIMEOUT_S
+        while not self.evaluate(f"{TWO_FRAMES}.then(() => Boolean({condition}))"):
+            assert time.monotonic() < deadline, f"timeout: {condition}\n{self.evaluate('document.body.innerText')}"
+            time.sleep(0.02)
 
     def press(self, key: str, code: int) -> None:
         """One key down and up."""

@@ -9,6 +9,7 @@ import pytest
 from tests.reports.axe import judge
 from tests.reports.chromium import Chromium
 from tests.reports.test_browser import PAGES, browser, pages
+from tests.reports.test_timeline import READY
 
 pytestmark = pytest.mark.browser
 
@@ -33,7 +34,7 @@ def test_nor_in_the_timeline_with_something_chosen(
     browser: Chromium, pages: dict[str, Path], fragment: str, dark: bool
 ) -> None:
     browser.open(pages["failing"], fragment, dark=dark, motion=False)
-    browser.evaluate(PAUSE)
+    browser.until(READY)
     assert browser.evaluate("document.querySelector('#timeline .chosen').checkVisibility()")
     assert judge(browser) == []
 

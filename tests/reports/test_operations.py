@@ -8,7 +8,7 @@ import time
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from splitbrain.harness.contracts.history import History
@@ -76,7 +76,6 @@ STEPS = st.lists(
 
 
 @given(STEPS)
-@settings(deadline=None)
 def test_every_operation_comes_back_as_it_was_recorded(steps: list[Any]) -> None:
     events, free = [], dict.fromkeys(range(5), 0)
     for process, f, key, wait, spent, type_, error, value in steps:

@@ -17,15 +17,13 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.reports.data import ClaimRecord, RunData
 from splitbrain.reports.html import save
-from tests.reports.chromium import Chromium
+from tests.reports.chromium import TWO_FRAMES, Chromium
 from tests.reports.synthetic import SECOND, failing, history, passing, run_data
 from tests.reports.test_html import HOSTILE, hostile_run
 
 pytestmark = pytest.mark.browser
 
-SETTLED = "new Promise((done) => setTimeout(done, 320))"
-OPENED = """new Promise((done) => { const look = () =>
-    document.querySelector("#timeline").dataset.ready ? done(true) : setTimeout(look, 20); look(); })"""
+READY = "document.querySelector('#timeline').dataset.ready"
 
 
 @dataclasses.dataclass
@@ -37,10 +35,10 @@ class Timeline:
 
     def open(self, fragment: str = "", **options: Any) -> None:
         self.browser.open(self.path, fragment, **{"motion": False, **options})
-        assert self.browser.evaluate(OPENED)
+        self.settle()
 
     def settle(self) -> None:
-        self.browser.evaluate(SETTLED)
+        self.browser.until(READY)
 
     def press(self, *keys: str) -> None:
         for key in keys:
@@ -297,7 +295,6 @@ def kinds(made: History) -> list[tuple[Operation, str]]:
 def test_filters_leave_what_they_say(browser: Chromium, pages: dict[str, Path], words: str, wanted: Any) -> None:
     timeline = Timeline(browser, pages["passing"])
     timeline.open(f"#filter={quote(words)}")
-    timeline.settle()
     expected = [op for op, kind in kinds(passing().history) if wanted(op, kind)]
     assert timeline.count == len(expected)
     assert [int(row[0]) for row in timeline.rows()] == [op.index for op in expected[:100]]
@@ -306,14 +303,12 @@ def test_filters_leave_what_they_say(browser: Chromium, pages: dict[str, Path], 
 def test_a_link_shows_what_was_seen(timeline: Timeline) -> None:
     op = OPS[4000]
     timeline.open(f"#op={op.index}&t=19.5-20.5&by=key&filter={op.f}")
-    timeline.settle()
     assert timeline.shown == (19.5, 20.5) and f"Process {op.process}" in timeline.chosen
     assert timeline.browser.evaluate("document.querySelector('[data-by=key]').ariaPressed") == "true"
     link = timeline.hash
     assert link.startswith(f"#op={op.index}&t=19.5-20.5&by=key")
     assert abs(timeline.browser.evaluate("document.querySelector('#timeline').getBoundingClientRect().y")) < 120
     timeline.open(link)
-    timeline.settle()
     assert timeline.hash == link
 
 
@@ -335,7 +330,6 @@ def test_a_link_shows_what_was_seen(timeline: Timeline) -> None:
 )
 def test_a_link_that_makes_no_sense_does_no_harm(timeline: Timeline, fragment: str) -> None:
     timeline.open(fragment)
-    timeline.settle()
     assert 0 < timeline.count <= len(OPS)
 
 
@@ -390,7 +384,9 @@ def test_the_wheel_scrolls_the_page_until_it_is_meant_for_the_lanes(timeline: Ti
     x, y, width, _ = timeline.box("#timeline .stage")
     spot = (x + width / 2, y + 60)
     wheel = partial(timeline.browser.mouse, "mouseWheel", spot, deltaX=0)
+    scrolled = timeline.browser.evaluate("scrollY")
     wheel(deltaY=100)
+    timeline.browser.until(f"scrollY >= {scrolled} + 100")
     timeline.settle()
     assert timeline.shown == (20, 24)
     x, y, width, _ = timeline.box("#timeline .stage")
@@ -442,7 +438,6 @@ def test_outcomes_differ_in_shape_as_well_as_in_colour(browser: Chromium, tmp_pa
     save(single(), tmp_path / "one.html")
     timeline = Timeline(browser, tmp_path / "one.html")
     timeline.open()
-    timeline.settle()
     profile = """(() => {
       const { canvas, ink } = COPY;
       const span = Number(document.querySelector("#timeline .said").innerText.match(/to ([\\d.]+) s/)[1]);
@@ -461,7 +456,6 @@ def test_the_canvas_follows_the_theme(timeline: Timeline, tmp_path: Path) -> Non
       for (let at = 0; at < data.length; at += 4) if (data[at + 3] > 200) { light += data[at]; seen += 1; }
       return light / seen; })()""".replace("COPY", COPY)
     timeline.open()
-    timeline.settle()
     assert timeline.browser.evaluate(colour) < 90  # the labels: dark on light
     timeline.browser.media(dark=True)
     timeline.settle()
@@ -489,14 +483,15 @@ def test_lanes_stand_below_the_charts_in_a_window_of_any_width(timeline: Timelin
 
 
 def test_who_asked_for_less_motion_gets_none(timeline: Timeline) -> None:
-    soon = """(async () => { document.querySelector("#timeline [data-key='1']").click();
-      await new Promise(requestAnimationFrame); await new Promise(requestAnimationFrame);
-      return document.querySelector("#timeline .strip canvas").toDataURL(); })()"""
+    soon = f"""(async () => {{ const stopped = performance.now(); performance.now = () => stopped;
+      document.querySelector("#timeline [data-key='1']").click();
+      await {TWO_FRAMES};
+      delete performance.now;
+      return document.querySelector("#timeline .strip canvas").toDataURL(); }})()"""
     late = "document.querySelector('#timeline .strip canvas').toDataURL()"
     for motion in (False, True):
         timeline.open(motion=motion)
         early = timeline.browser.evaluate(soon)
-        timeline.settle()
         timeline.settle()
         assert (early == timeline.browser.evaluate(late)) is not motion
 
@@ -539,5 +534,5 @@ def test_hostile_values_stay_text_in_the_timeline(browser: Chromium, tmp_path: P
 def test_a_run_without_operations_has_no_timeline(browser: Chromium, tmp_path: Path) -> None:
     save(run_data("raft", [], [], []), tmp_path / "empty.html")
     browser.open(tmp_path / "empty.html")
-    browser.evaluate(SETTLED)
+    browser.evaluate("new Promise((done) => setTimeout(done, 300))")
     assert browser.messages == [] and not browser.evaluate("document.querySelector('#timeline').checkVisibility()")

@@ -22,8 +22,12 @@ class Timeline {
   listen() {
     for (const one of this.section.querySelectorAll("[data-by]")) one.onclick = () => this.lanesBy(one.dataset.by);
     this.search.oninput = () => {
+      delete this.section.dataset.ready;
       clearTimeout(this.typing);
-      this.typing = setTimeout(() => this.filter(this.search.value), 120);
+      this.typing = setTimeout(() => {
+        this.typing = null;
+        this.filter(this.search.value);
+      }, 120);
     };
     const chosen = (from, to) => this.brush(from, to);
     this.frames = brushCharts([...document.querySelectorAll("#time .canvas > svg.chart")], chosen);
@@ -58,6 +62,7 @@ class Timeline {
   }
 
   draw() {
+    delete this.section.dataset.ready;
     this.frame ??= requestAnimationFrame(() => {
       this.frame = null;
       paintStrip(this.strip.firstElementChild, this.scene);
@@ -73,7 +78,8 @@ class Timeline {
     if (this.said.textContent !== words) this.said.textContent = words;
     fillTable(this.table, this.scene, (row) => this.pin(row, true));
     if (this.touched) history.replaceState(null, "", address(this));
-    this.section.dataset.ready = "true";
+    // `data-ready` says that the canvases, the table and the address are up to date.
+    if (!this.frame && !this.typing) this.section.dataset.ready = "true";
   }
 
   // Moving about.

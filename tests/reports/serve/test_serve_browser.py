@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import shutil
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -133,7 +132,7 @@ def test_a_form_of_ours_may_judge_again(browser: Chromium, server: Server, root:
     browser.open(f"http://{server.host}/runs/raft/20260104T030405-7")
     browser.follow("document.querySelector('.actions form button').click()")
     assert browser.evaluate("location.pathname") == "/runs/raft/20260104T030405-7"
-    until(browser, "document.querySelector('.job').textContent.includes('Judged again: ')")
+    browser.until("document.querySelector('.job').textContent.includes('Judged again: ')")
 
 
 def test_a_live_page_follows_by_itself(browser: Chromium, server: Server, root: Path) -> None:
@@ -149,7 +148,7 @@ def test_a_live_page_follows_by_itself(browser: Chromium, server: Server, root: 
     assert browser.evaluate(count) == "10"
     recorder.event(10, 10, 0, "read")
     recorder.flush()
-    until(browser, f"{count} == '11'")
+    browser.until(f"{count} == '11'")
     assert browser.messages == []
 
 
@@ -168,11 +167,3 @@ def test_a_report_keeps_its_looks_and_its_script_and_has_no_origin(
     browser.open(f"http://{server.host}/files/raft/20260106T030405-7/report.html")
     assert browser.evaluate("document.title") == "still"
     assert any("Content Security Policy" in message for message in browser.messages)
-
-
-def until(browser: Chromium, condition: str, seconds: float = 30.0) -> None:
-    """Waits until something is true of the page."""
-    deadline = time.monotonic() + seconds
-    while not browser.evaluate(condition):
-        assert time.monotonic() < deadline, browser.evaluate("document.body.innerText")
-        time.sleep(0.2)
