@@ -19,7 +19,7 @@ from typing import Any, TypeVar
 import pytest
 
 from splitbrain.harness.clusters.linux.dialing import dial
-from splitbrain.harness.clusters.linux.processes import stopped
+from splitbrain.harness.clusters.linux.processes import send, stopped, wait_gone, wait_stopped
 from splitbrain.harness.clusters.process.node import UNPRIVILEGED
 from splitbrain.harness.contracts.target import CommandService, Daemon, Target
 
@@ -101,8 +101,10 @@ class LocalCluster:
     async def kill(self, nodes: Sequence[str]) -> Mapping[str, Any]:
         for node in nodes:
             for process in self._running.pop(node, []):
-                process.kill()
+                tree = _stop_tree(process.pid) if process.poll() is None else []
+                send(tree, signal.SIGKILL)
                 process.wait(5)
+                assert not wait_gone(tree, 5)
         return {}
 
     async def pause(self, nodes: Sequence[str], daemon: int | None = None) -> Mapping[str, Any]:
@@ -133,6 +135,18 @@ class LocalCluster:
 
     async def dial(self, node: str, port: int) -> socket.socket:
         return await dial(self.addresses[node], port)
+
+
+def _stop_tree(pid: int) -> list[int]:
+    """Stops a process and its descendants, and returns them. PostgreSQL serves each session in a child process, which
+    goes on committing for a moment if only its parent is killed."""
+    send([pid], signal.SIGSTOP)
+    wait_stopped([pid], 5)
+    children: list[str] = []
+    for file in Path(f"/proc/{pid}/task").glob("*/children"):
+        with suppress(FileNotFoundError, ProcessLookupError):
+            children += file.read_text().split()
+    return [pid, *(descendant for child in children for descendant in _stop_tree(int(child)))]
 
 
 async def _stands_still(pid: int) -> bool:
