@@ -7,7 +7,10 @@ import signal
 import hypothesis
 import pytest
 
-hypothesis.settings.register_profile("seeded", derandomize=True)
+# No limits on wall time: on a busy machine, any example may stand still for longer than the default 200 ms.
+hypothesis.settings.register_profile(
+    "seeded", derandomize=True, deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
+)
 hypothesis.settings.load_profile("seeded")
 
 CLUSTERS = ("docker", "process", "ssh")

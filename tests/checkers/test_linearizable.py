@@ -186,7 +186,7 @@ def histories(draw: st.DrawFn) -> list[Op]:
     return ops
 
 
-@settings(max_examples=400, deadline=None)
+@settings(max_examples=400)
 @given(histories())
 def test_agrees_with_every_order_tried(ops: list[Op]) -> None:
     history = recorded(ops)

@@ -176,7 +176,7 @@ def transactions(draw: st.DrawFn) -> list[list[list[Any]]]:
     return txns
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=300)
 @given(transactions())
 def test_agrees_with_every_order_whatever_the_values(txns: list[list[list[Any]]]) -> None:
     expected = any(serial(txns, order) for order in permutations(range(len(txns))))

@@ -68,7 +68,7 @@ def random_ops(rng: random.Random, count: int, *, values: int | None = None) -> 
     return ops
 
 
-@settings(deadline=None, max_examples=300)
+@settings(max_examples=300)
 @given(seed=st.integers(0, 2**32), size=st.sampled_from([1, 3, 1000]), values=st.sampled_from([None, None, None, 3]))
 def test_the_end_is_that_of_the_whole_history(seed: int, size: int, values: int | None) -> None:
     rng = random.Random(seed)
@@ -78,7 +78,7 @@ def test_the_end_is_that_of_the_whole_history(seed: int, size: int, values: int 
     assert not found or result.verdict is Verdict.FAIL
 
 
-@settings(deadline=None, max_examples=300)
+@settings(max_examples=300)
 @given(seed=st.integers(0, 2**32))
 def test_what_is_told_is_told_in_time_and_proved(seed: int) -> None:
     rng = random.Random(seed)

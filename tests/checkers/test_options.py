@@ -6,7 +6,7 @@ import json
 from typing import Any
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from splitbrain.checkers import check
@@ -66,7 +66,6 @@ def test_what_it_does_not_have_is_refused_by_name(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", [name for name in NAMES if name not in ISOLATION])
-@settings(deadline=None)
 @given(value=ODD)
 @example(value=10)
 @example(value={"x": [1, {}]})

@@ -63,7 +63,7 @@ def same(one: Any, other: Any) -> bool:
 
 
 @given(histories(), st.sampled_from(["arrow", "jsonl", "edn"]))
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=300)
 def test_a_history_survives_every_format(history: History, format: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "history"
@@ -78,7 +78,7 @@ def test_a_history_survives_every_format(history: History, format: str) -> None:
 
 
 @given(values)
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=300)
 def test_values_are_canonical(value: Any) -> None:
     """Equal values have equal text, whichever way they came in."""
     recorder = Recorder()

@@ -1,4 +1,4 @@
-"""Clients and a journal for tests of the interpreter, and `play`, which runs it on a plain asyncio loop."""
+"""Clients and a journal for tests of the interpreter, and two ways to run it: in real and in virtual time."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from random import Random
 from typing import Any
 
 from splitbrain.harness._core import Recorder
+from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.contracts.generators import Liftable
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -128,6 +129,18 @@ def play(generator: Liftable, invoke: Any = None, *, timeout_ms: int = 30_000, *
     begun = time.monotonic()
     asyncio.run(stage.interpret(generator, invoke, **options))
     stage.seconds = time.monotonic() - begun
+    check(stage)
+    return stage
+
+
+def simulate(generator: Liftable, invoke: Any = None, *, stage: Stage | None = None, **options: Any) -> Stage:
+    """Interprets on a loop of virtual time."""
+    stage = stage or Stage()
+    loop = SimLoop()
+    try:
+        loop.run_until_complete(stage.interpret(generator, invoke, now=lambda: loop.now_ns, **options))
+    finally:
+        loop.close()
     check(stage)
     return stage
 

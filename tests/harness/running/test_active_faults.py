@@ -120,7 +120,7 @@ class Gauge:
         self.fewest = min(self.fewest, sum(2 * count > len(NODES) for count in sees.values()))
 
 
-@settings(max_examples=10, deadline=None)
+@settings(max_examples=10)
 @given(
     seed=st.integers(0, 10_000),
     targets=st.lists(st.sampled_from(SPECS), min_size=1, max_size=3),

@@ -8,7 +8,7 @@ import time
 from typing import Any
 
 import pytest
-from interpreter_fakes import MS, Fake, Stage, play, succeed
+from interpreter_fakes import MS, Fake, Stage, play, simulate, succeed
 
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.errors import HarnessError
@@ -116,7 +116,7 @@ def test_an_open_that_succeeds_too_late_is_closed_again() -> None:
             await super().open()
 
     stage = Stage(timeout_ms=100)
-    asyncio.run(stage.interpret(READ, clients=lambda node: Late(node, succeed, stage.log), concurrency=1))
+    simulate(READ, stage=stage, clients=lambda node: Late(node, succeed, stage.log), concurrency=1)
     assert stage.log == ["open n1", "close n1"]
     assert [event.type.label for event in stage.events] == ["invoke", "fail"]
 
@@ -148,10 +148,10 @@ def test_a_nemesis_has_a_deadline_of_its_own() -> None:
         await asyncio.sleep(0.15)
         return "done"
 
-    stage = play(
+    stage = simulate(
         any(nemesis("endless", [Operation("cut")] * 2), nemesis("fine", Operation("kill")), clients(READ)),
         nemeses={"endless": endless, "fine": fine},
-        timeout_ms=50,
+        timeout_ns=50 * MS,
         nemesis_timeout_ns=300 * MS,
     )
     assert [(e.process, e.f, e.error) for e in stage.events if e.type is Type.INFO] == [
@@ -185,6 +185,13 @@ class Blocking:
     def close(self) -> None:
         self.threads.add(threading.get_ident())
         self._log.append("close")
+
+
+async def closes(stage: Stage, count: int) -> None:
+    """Waits until so many clients are closed."""
+    async with asyncio.timeout(10):
+        while stage.closed() < count:  # noqa: ASYNC110  # what it waits for happens on other threads
+            await asyncio.sleep(0.01)
 
 
 def test_a_blocking_client_runs_on_one_thread_of_its_own() -> None:
@@ -226,7 +233,7 @@ def test_what_a_blocking_client_raises_counts_as_always(error: Exception, type: 
     def invoke(op: Operation) -> Operation:
         raise error
 
-    stage = Stage(timeout_ms=100)
+    stage = Stage()
     asyncio.run(stage.interpret([READ] * 2, clients=lambda node: Blocking(stage.log, invoke), concurrency=1))
     assert [(event.type, event.error) for event in stage.events[1::2]] == [(type, recorded)] * 2
     assert stage.opened() == stage.closed()
@@ -248,7 +255,7 @@ def test_a_blocking_client_that_never_returns_holds_up_nothing() -> None:
         assert infos(stage) == [(0, TIMEOUT), (3, TIMEOUT), (6, TIMEOUT)]
         assert stage.log == ["open"] * 3
         release.set()
-        await asyncio.sleep(0.1)
+        await closes(stage, 3)
 
     begun = time.monotonic()
     asyncio.run(main())
@@ -258,16 +265,18 @@ def test_a_blocking_client_that_never_returns_holds_up_nothing() -> None:
 
 
 def test_a_blocking_open_that_succeeds_too_late_is_closed_again() -> None:
+    release = threading.Event()
     stage = Stage(timeout_ms=100)
 
     class Slow(Blocking):
         def open(self) -> None:
-            time.sleep(0.2)
+            release.wait(30)
             super().open()
 
     async def main() -> None:
         await stage.interpret(READ, clients=lambda node: Slow(stage.log, lambda op: op.ok()), concurrency=1)
-        await asyncio.sleep(0.2)
+        release.set()
+        await closes(stage, 1)
 
     asyncio.run(main())
     assert [event.type.label for event in stage.events] == ["invoke", "fail"]

@@ -12,9 +12,8 @@ from random import Random
 from typing import Any
 
 import pytest
-from interpreter_fakes import MS, Fake, Stage, check
+from interpreter_fakes import MS, Fake, Stage, simulate
 
-from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.contracts.generators import (
     any,
@@ -38,18 +37,6 @@ READ, WRITE = Operation("read", key="x"), Operation("write", key="x", value=1)
 S = 1_000_000_000
 
 
-def play(generator: Any, invoke: Any = None, **options: Any) -> Stage:
-    """Interprets on a loop of virtual time."""
-    stage = Stage()
-    loop = SimLoop()
-    try:
-        loop.run_until_complete(stage.interpret(generator, invoke, now=lambda: loop.now_ns, **options))
-    finally:
-        loop.close()
-    check(stage)
-    return stage
-
-
 def eventful() -> Stage:
     """A minute of everything: slow answers, failures, crashes, time-outs, nemeses, phases."""
     chance = Random(3)
@@ -67,7 +54,7 @@ def eventful() -> Stage:
     def faults(name: str) -> Any:
         return nemesis(name, cycle([sleep(2), Operation(f"start-{name}"), sleep(1), Operation(f"stop-{name}")]))
 
-    return play(
+    return simulate(
         phases(
             time_limit(
                 60, any(clients(stagger(0.02, mix(repeat(READ), repeat(WRITE)))), faults("cut"), faults("kill"))
@@ -110,7 +97,7 @@ def test_histories_do_not_depend_on_hashes_or_addresses() -> None:
 
 
 def test_times_are_exact() -> None:
-    stage = play(limit(3, delay(0.001_000_001, repeat(READ))))
+    stage = simulate(limit(3, delay(0.001_000_001, repeat(READ))))
     assert [event.time for event in stage.events if event.type is Type.INVOKE] == [0, 1_000_001, 2_000_002]
 
 
@@ -119,12 +106,12 @@ def test_a_deadline_is_exact() -> None:
         await asyncio.sleep(3600)
         return op.ok()
 
-    stage = play([READ, sleep(0.5), READ, READ], hang, concurrency=2, timeout_ns=S)
+    stage = simulate([READ, sleep(0.5), READ, READ], hang, concurrency=2, timeout_ns=S)
     assert [event.time for event in stage.events if event.type is Type.INFO] == [S, S * 3 // 2, 2 * S]
 
 
 def test_the_rate_is_kept_to_the_operation() -> None:
-    stage = play(time_limit(10, delay(1 / 200, repeat(READ))))
+    stage = simulate(time_limit(10, delay(1 / 200, repeat(READ))))
     assert stage.tally.events[Type.OK] == 2_000
 
 
@@ -138,4 +125,4 @@ def test_a_blocking_client_cannot_live_in_virtual_time() -> None:
         def close(self) -> None: ...
 
     with pytest.raises(Unsupported, match="virtual time cannot wait for a thread"):
-        play(READ, clients=lambda node: Blocking())
+        simulate(READ, clients=lambda node: Blocking())

@@ -73,7 +73,7 @@ def test_whom_a_kill_holds_down_has_not_crashed() -> None:
     assert crashes(played.history) == []
 
 
-@settings(max_examples=10, deadline=None)
+@settings(max_examples=10)
 @given(seed=st.integers(0, 1000), at_s=st.floats(1, 6))
 def test_the_watchdog_never_starts_what_a_kill_holds(seed: int, at_s: float) -> None:
     """A node that a kill ended stays down until that kill is healed, whatever crashed just before."""

@@ -242,10 +242,10 @@ def test_a_silent_controller_loses_its_lease() -> None:
 
 def test_a_controller_that_has_nothing_to_ask_keeps_its_lease() -> None:
     async def main(agent: Agent, notes: Notes) -> None:
-        await asyncio.sleep(0.7)
+        await asyncio.sleep(2.5)
         assert await RemoteClocks(agent).offsets() == {"n1": 1.5}
 
-    assert converse(main, lease_s=0.3) == "the controller disconnected"
+    assert converse(main, lease_s=2) == "the controller disconnected"
 
 
 def test_calls_under_way_fail_when_the_agent_dies_and_so_do_later_ones() -> None:

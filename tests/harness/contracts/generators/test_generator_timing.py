@@ -30,7 +30,7 @@ def begun(events: list[Operation]) -> list[int]:
 
 
 @given(rate=st.integers(1, 2_000), threads=st.sampled_from([1, 3, 100]), seed=st.integers(0, 2**32))
-@settings(max_examples=25, deadline=None)
+@settings(max_examples=25)
 def test_stagger_is_a_rate_over_all_threads(rate: int, threads: int, seed: int) -> None:
     times = begun(simulate(limit(1_000, stagger(1 / rate, repeat(READ))), concurrency=threads, seed=seed))
     mean_s = (times[-1] - times[0]) / 999 / S
