@@ -91,8 +91,19 @@ def menu(asked: Part, bounds: Bounds) -> Menu:
             f"{', '.join(named or ()) or 'no faults'}: a campaign tests only what a target claims"
         )
     trials = optional(target, "trials")
+    if bounds.nodes == NODES_MIN["partition"]:
+        trials = tuple(map(_with_default_grudges, trials))
     varied = {} if trials else {workload: loads(target, workload) for workload in regimes}
     return Menu(asked, bounds, regimes, promised, trials, missing, varied, optional(target, "recovery_s") or None)
+
+
+def _with_default_grudges(trial: Trial) -> Trial:
+    """For two nodes: a trial may name shapes of partitions that need three, and the default ones adapt."""
+    parts = [
+        Part(name=part.name, options={name: value for name, value in part.options.items() if name != "grudges"})
+        for part in map(Part.of, trial.fields.get("nemeses", trial.nemeses))
+    ]
+    return replace(trial, fields={**trial.fields, "nemeses": parts})
 
 
 def _promised(target: Target, workload: str) -> list[frozenset[str]]:

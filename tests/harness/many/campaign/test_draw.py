@@ -14,6 +14,7 @@ from splitbrain.harness.many.campaign.menu import Bounds, Menu, menu
 from splitbrain.harness.many.selftest import subjects
 from splitbrain.harness.running.experiment import resolve
 from splitbrain.harness.running.plan import Part
+from splitbrain.nemeses.grudges import NODES_MIN
 from tests.supervised import needs_supervisor
 
 SEEDS = range(25)
@@ -72,6 +73,14 @@ def test_faults_are_not_drawn_for_a_cluster_that_is_too_small_for_them(family: s
     assert f"at least {nodes + 1} nodes" in offered.missing[family]
     assert not [seed for seed in SEEDS if family in draw(offered, seed).families]
     assert family not in of("raft", nodes=nodes + 1).missing
+
+
+@pytest.mark.parametrize("target", ["raft", "async-replica", "shop"])
+def test_two_nodes_get_no_partition_that_needs_three(target: str) -> None:
+    offered = of(target, nodes=2)
+    plans = [make(offered, seed) for seed in range(150) for make in (draw, draw_or_try)]
+    named = [part.options.get("grudges", ()) for plan in plans for part in plan.nemeses if part.name == "partition"]
+    assert named and all(NODES_MIN[grudge] <= 2 for shapes in named for grudge in shapes)
 
 
 def test_what_is_said_is_kept_to() -> None:
