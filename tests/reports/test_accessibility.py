@@ -9,7 +9,7 @@ import pytest
 from tests.reports.axe import judge
 from tests.reports.chromium import Chromium
 from tests.reports.test_browser import PAGES, browser, pages
-from tests.reports.test_timeline import READY
+from tests.reports.timeline import READY
 
 pytestmark = pytest.mark.browser
 
