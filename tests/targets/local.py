@@ -105,6 +105,7 @@ class LocalCluster:
                 send(tree, signal.SIGKILL)
                 process.wait(5)
                 assert not wait_gone(tree, 5)
+                _remove_shared_memory(tree)
         return {}
 
     async def pause(self, nodes: Sequence[str], daemon: int | None = None) -> Mapping[str, Any]:
@@ -147,6 +148,14 @@ def _stop_tree(pid: int) -> list[int]:
         with suppress(FileNotFoundError, ProcessLookupError):
             children += file.read_text().split()
     return [pid, *(descendant for child in children for descendant in _stop_tree(int(child)))]
+
+
+def _remove_shared_memory(pids: Sequence[int]) -> None:
+    """Removes the System V segments that these processes have created. A killed PostgreSQL server leaves one."""
+    for line in Path("/proc/sysvipc/shm").read_text().splitlines()[1:]:
+        _, segment, _, _, creator, *_ = line.split()
+        if int(creator) in pids:
+            subprocess.run(["ipcrm", "--shmem-id", segment], check=True)
 
 
 async def _stands_still(pid: int) -> bool:
