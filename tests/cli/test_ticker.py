@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import threading
 import time
 
 import pytest
@@ -18,9 +19,12 @@ class Steps(Ticker):
     def __init__(self) -> None:
         super().__init__()
         self.asked = 0
+        self.asked_thrice = threading.Event()
 
     def line(self) -> str:
         self.asked += 1
+        if self.asked == 3:
+            self.asked_thrice.set()
         return f"step {self.asked}"
 
 
@@ -28,10 +32,11 @@ def test_without_a_terminal_a_line_comes_now_and_then(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(ticker, "PLAIN_EVERY_S", 0.05)
-    with Steps():
-        time.sleep(0.3)
+    began = time.monotonic()
+    with Steps() as steps:
+        assert steps.asked_thrice.wait(30)
     lines = capsys.readouterr().err.splitlines()
-    assert 2 <= len(lines) <= 6
+    assert 2 <= len(lines) <= (time.monotonic() - began) / 0.05
     assert lines[:2] == ["step 1", "step 2"]
 
 

@@ -28,6 +28,9 @@ Seen = Callable[[Any, Any], bool]
 PATIENCE_S = 10.0
 """How long the nodes may take to be as before: connections that starved come back when their next packet is due."""
 
+ANSWER_S = 30.0
+"""The timeout for a node that should answer. Only a node that should be silent gets a short one."""
+
 CANNOT = {
     ("sim", "reject"): "messages in the simulator have no connections",
     ("sim", "memory"): "share one memory",
@@ -114,7 +117,7 @@ def _is_refused(stage: Stage, fault: Fault, reason: str) -> None:
     assert reason in str(refusal.value)
 
 
-async def ask(cluster: Any, node: str, what: str, timeout_s: float = 30.0, **given: Any) -> Any:
+async def ask(cluster: Any, node: str, what: str, timeout_s: float = ANSWER_S, **given: Any) -> Any:
     """A node's answer; None when it is not there, or says nothing for so long."""
     try:
         async with asyncio.timeout(timeout_s):

@@ -10,6 +10,7 @@ import asyncio
 import errno
 import json
 import os
+import socket
 import sys
 import time
 from typing import Any
@@ -48,6 +49,8 @@ class Probing(Node):
             loop = asyncio.get_running_loop()
             address = (self.addresses[self.name], PORT)
             self.datagrams, _ = await loop.create_datagram_endpoint(lambda: Datagrams(self), local_addr=address)
+            # Room for a whole burst with its duplicates, in case this process is not scheduled meanwhile.
+            self.datagrams.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 20)
 
     def tick(self, before_ns: int) -> None:
         now = self.clock.monotonic()

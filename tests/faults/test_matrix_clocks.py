@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 from collections.abc import Mapping
+from functools import partial
 from statistics import median
 from typing import Any
 
@@ -24,6 +25,10 @@ async def samples(cluster: Any, count: int = SAMPLES) -> list[list[float]]:
     """By how much the wall clock of n1 and of n2 is ahead of their monotonic one, again and again, in milliseconds."""
     said = await asyncio.gather(*(ask(cluster, node, "clock", samples=count) for node in ("n1", "n2")))
     return [one["ahead_ms"] for one in said]
+
+
+def joined(first: list[list[float]], later: list[list[float]]) -> list[list[float]]:
+    return [one + more for one, more in zip(first, later, strict=True)]
 
 
 def steady(ahead: list[float]) -> bool:
@@ -80,8 +85,16 @@ def strobed() -> Fault:
         await asyncio.wait([task])
         return await straight(cluster)
 
+    async def probe(cluster: Any) -> list[list[float]]:
+        """Samples for longer while the strobe is slow: each flip is a request to the node's machine."""
+        seen = await samples(cluster)
+        for _ in range(20):
+            if strobing and jumps(seen[0]) < 3:
+                seen = joined(seen, await samples(cluster))
+        return seen
+
     return Fault(
-        "strobe", "clock", samples, true, inject, lambda seen, _: jumps(seen[0]) >= 3 and jumps(seen[1]) == 0, heal
+        "strobe", "clock", probe, true, inject, lambda seen, _: jumps(seen[0]) >= 3 and jumps(seen[1]) == 0, heal
     )
 
 
@@ -90,8 +103,8 @@ async def drift(cluster: Any) -> Mapping[str, Evidence]:
 
 
 def drifts(seen: list[list[float]], _: list[list[float]]) -> bool:
-    """A fifth too fast: over the 0.3 s between the medians that are 60 ms, and more on a machine that is slow."""
-    return median(seen[0][-20:]) - median(seen[0][:20]) > 30 and steady(seen[1])
+    """A fifth too fast: over the 1.5 s between the medians that are 300 ms, and more on a machine that is slow."""
+    return median(seen[0][-20:]) - median(seen[0][:20]) > 150 and steady(seen[1])
 
 
 def reset() -> Fault:
@@ -99,11 +112,10 @@ def reset() -> Fault:
     sampled: list[Any] = []
 
     async def inject(cluster: Any) -> Mapping[str, Evidence]:
-        sampling = asyncio.create_task(samples(cluster, 4 * SAMPLES))
-        await asyncio.sleep(0.1)
         away = await cluster.clocks.skew("n1", BUMP_MS)
-        await asyncio.sleep(0.1)
-        sampled.append(await sampling if (await straight(cluster))["n1"].measured else None)
+        meanwhile = await samples(cluster)
+        assert (await straight(cluster))["n1"].measured
+        sampled.append(joined(meanwhile, await samples(cluster)))
         return {"n1": away}
 
     async def probe(cluster: Any) -> Any:
@@ -120,7 +132,7 @@ FAULTS = [
     bumped("bump forwards", BUMP_MS),
     bumped("bump backwards", -BUMP_MS),
     strobed(),
-    Fault("drift", "clock", samples, true, drift, drifts, straight),
+    Fault("drift", "clock", partial(samples, count=4 * SAMPLES), true, drift, drifts, straight),
     reset(),
 ]
 

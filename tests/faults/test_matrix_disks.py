@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
 import pytest
-from matrix import Fault, ask, play
+from matrix import ANSWER_S, Fault, ask, play
 from stages import Stage
 
 from splitbrain.harness.contracts.cluster import Corruption, Impairment
@@ -16,13 +17,18 @@ BLOCK = "x" * 65536
 KEPT, LOST = "kept", "lost" * 1024
 
 
-async def store(cluster: Any) -> list[Any]:
+async def store(cluster: Any, n1_timeout_s: float = ANSWER_S) -> list[Any]:
     """What a write of n1 and one of n2 come to: milliseconds, an errno's name, or silence."""
-    return [await _store(cluster, node) for node in ("n1", "n2")]
+    return [await _store(cluster, "n1", n1_timeout_s), await _store(cluster, "n2")]
 
 
-async def _store(cluster: Any, node: str) -> Any:
-    said = await ask(cluster, node, "store", timeout_s=1, text=BLOCK)
+async def store_times(cluster: Any) -> list[Any]:
+    """Milliseconds of the fastest of three writes, of n1 and of n2: a busy machine delays some, a slow disk all."""
+    return [min(times) for times in zip(*[await store(cluster) for _ in range(3)], strict=True)]
+
+
+async def _store(cluster: Any, node: str, timeout_s: float = ANSWER_S) -> Any:
+    said = await ask(cluster, node, "store", timeout_s, text=BLOCK)
     return "silence" if said is None else said.get("errno", said.get("took_ms"))
 
 
@@ -41,11 +47,11 @@ async def repair(cluster: Any) -> Mapping[str, Evidence]:
     return dict(evidence)
 
 
-def impaired(kind: str, wanted: Any, **how: Any) -> Fault:
+def impaired(kind: str, wanted: Any, probe: Any = store, **how: Any) -> Fault:
     return Fault(
         kind,
         f"disk-{kind}",
-        store,
+        probe,
         works,
         lambda made: made.disks.impair("f", ["n1"], Impairment(kind, **how)),
         lambda seen, _: seen[0] == wanted and isinstance(seen[1], float),
@@ -55,7 +61,7 @@ def impaired(kind: str, wanted: Any, **how: Any) -> Fault:
 
 async def look(cluster: Any) -> Any:
     """What n1 finds on its disk; None when it is not there."""
-    return await ask(cluster, "n1", "look", timeout_s=2)
+    return await ask(cluster, "n1", "look")
 
 
 def sound(seen: Any, _: Any) -> bool:
@@ -97,12 +103,12 @@ async def renew(cluster: Any) -> Mapping[str, Evidence]:
 FAULTS = [
     impaired("full", "ENOSPC"),
     impaired("read-only", "EROFS"),
-    impaired("hang", "silence"),
+    impaired("hang", "silence", partial(store, n1_timeout_s=1)),
     impaired("error", "EIO", error="EIO"),
     Fault(
         "slow",
         "disk-slow",
-        store,
+        store_times,
         quick,
         lambda made: made.disks.impair("f", ["n1"], Impairment("slow", delay_ms=400)),
         lambda seen, _: seen[0] >= 400 and seen[1] < 400,

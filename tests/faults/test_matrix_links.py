@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 from collections.abc import Awaitable, Callable, Sequence
+from statistics import median
 from typing import Any
 
 import pytest
@@ -14,6 +15,9 @@ from stages import Stage
 from splitbrain.harness.contracts.cluster import Shape
 
 BURSTS = itertools.count()
+
+PINGS = 24
+"""With half as many, chance alone hides a jitter in one run of 1,500."""
 
 
 async def burst(cluster: Any, source: str, dest: str, count: int, size: int = 100) -> dict[str, Any]:
@@ -52,7 +56,7 @@ async def round_trips(cluster: Any) -> list[Sequence[float]]:
     """Round trips in milliseconds, ascending: from n1, which is shaped, and from n3, which is not, to n2."""
     found = []
     for source in ("n1", "n3"):
-        answers = [(await ask(cluster, source, "ping", to="n2"))["ms"] for _ in range(12)]
+        answers = [(await ask(cluster, source, "ping", to="n2"))["ms"] for _ in range(PINGS)]
         found.append(sorted(ms for ms in answers if ms is not None))
     return found
 
@@ -145,8 +149,8 @@ FAULTS = [
         "delay",
         Shape(delay_ms=60, jitter_ms=50),
         round_trips,
-        lambda seen, _: seen[0][5] - seen[0][0] < 15,
-        lambda seen, _: seen[0][9] - seen[0][2] > 15,
+        lambda seen, _: median(seen[0]) - seen[0][0] < 15,
+        lambda seen, _: seen[0][PINGS * 3 // 4] - seen[0][PINGS // 4] > 15,
     ),
 ]
 

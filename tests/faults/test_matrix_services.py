@@ -17,15 +17,18 @@ CPUS = 0.05
 
 
 async def answers(cluster: Any) -> list[int | None]:
-    """The incarnation of each node that answers at once."""
-    said = await asyncio.gather(*(ask(cluster, node, "who", timeout_s=2) for node in NODES))
-    return [one and one["incarnation"] for one in said]
+    """The incarnation of each node that answers."""
+    return [one and one["incarnation"] for one in await _who(cluster, n1_timeout_s=2)]
 
 
 async def stillness(cluster: Any) -> list[float | None]:
     """For how long each node once did nothing, in milliseconds; None for one that still does nothing."""
-    said = await asyncio.gather(*(ask(cluster, node, "who", timeout_s=0.5) for node in NODES))
-    return [one and one["gap_ms"] for one in said]
+    return [one and one["gap_ms"] for one in await _who(cluster, n1_timeout_s=0.5)]
+
+
+async def _who(cluster: Any, n1_timeout_s: float) -> list[Any]:
+    others = (ask(cluster, node, "who") for node in NODES[1:])
+    return await asyncio.gather(ask(cluster, "n1", "who", n1_timeout_s), *others)
 
 
 async def meal(cluster: Any) -> list[int | None]:
@@ -34,8 +37,8 @@ async def meal(cluster: Any) -> list[int | None]:
 
 
 async def work(cluster: Any) -> list[float]:
-    """How many milliseconds n1 and n2 need for 50 ms of work."""
-    return [(await ask(cluster, node, "burn", ms=50))["took_ms"] for node in ("n1", "n2")]
+    """How many milliseconds n1 and n2 need for 50 ms of work, at best of three times."""
+    return [min([(await ask(cluster, node, "burn", ms=50))["took_ms"] for _ in range(3)]) for node in ("n1", "n2")]
 
 
 async def start(cluster: Any) -> Mapping[str, Evidence]:

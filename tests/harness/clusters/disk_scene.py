@@ -30,6 +30,11 @@ async def ask(made: Any, what: str, node: str = "n1") -> dict[str, Any]:
         await connection.close()
 
 
+async def fastest_store_ms(made: Any, node: str) -> float:
+    """Of five: a busy machine delays some, a slow disk all."""
+    return float(min([(await ask(made, "store", node))["took_ms"] for _ in range(5)]))
+
+
 class Shell:
     """A shell that sees the files a process sees, also when that process is gone."""
 
@@ -69,9 +74,9 @@ async def each_fault_is_seen_from_inside(made: Any, shell: Shell, data: str) -> 
     # slow
     await disks.impair("f", ["n1"], Impairment("slow", delay_ms=300))
     assert (await ask(made, "store"))["took_ms"] >= 300
-    assert (await ask(made, "store", "n2"))["took_ms"] < 300, "only where it was asked for"
+    assert await fastest_store_ms(made, "n2") < 300, "only where it was asked for"
     assert (await disks.repair("f"))["n1"].measured["injected_syncs"] >= 1
-    assert (await ask(made, "store"))["took_ms"] < 300
+    assert await fastest_store_ms(made, "n1") < 300
 
     # failing syncs
     await disks.impair("f", ["n1"], Impairment("error", error="EIO"))

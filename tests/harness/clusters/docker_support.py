@@ -6,8 +6,10 @@ import asyncio
 import json
 import subprocess
 import sys
+import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from math import inf
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -42,7 +44,7 @@ def on_cluster(main: Callable[[DockerCluster], Awaitable[T]], target: Target | N
         try:
             await made.create(target or Target())
             for node in NODES:
-                await _heard_all(made, node)
+                await heard_all(made, node)
             return await main(made)
         finally:
             await made.destroy()
@@ -50,12 +52,27 @@ def on_cluster(main: Callable[[DockerCluster], Awaitable[T]], target: Target | N
     return made.run(with_cluster)
 
 
-async def _heard_all(cluster: DockerCluster, node: str) -> None:
+async def heard_all(cluster: Any, node: str) -> None:
+    """Waits until a node gets the heartbeats of all others."""
+    await hears(cluster, node, *(other for other in NODES if other != node))
+
+
+async def hears(cluster: Any, node: str, *others: str) -> Mapping[str, float]:
+    """Waits until a node has a heartbeat of each of the others that is less than 300 ms old, and returns the ages of
+    all its peers' last ones."""
     for _ in range(1000):
-        if len((await ask(cluster, node))["ages_ms"]) == len(NODES) - 1:
-            return
+        ages: dict[str, float] = (await ask(cluster, node))["ages_ms"]
+        if all(ages.get(other, inf) < 300 for other in others):
+            return ages
         await asyncio.sleep(0.01)
-    raise AssertionError(f"{node} does not hear the others")
+    raise AssertionError(f"{node} does not hear {others}: {ages}")
+
+
+async def is_ahead(cluster: Any, node: str, seconds: float, view: Any = None) -> bool:
+    """Whether a node's wall clock is so far ahead of this one, however long the answer takes. `view` asks for it."""
+    before = time.time()
+    shown = (await (view or ask)(cluster, node))["wall_ns"] / 1e9 - seconds
+    return before - 0.1 < shown < time.time() + 0.1
 
 
 async def ask(cluster: DockerCluster, node: str) -> dict[str, Any]:

@@ -97,7 +97,7 @@ async def among_nodes(made: ProcessCluster) -> dict[str, tuple[str, int]]:
         "uvloop program": lambda: asyncio.create_subprocess_exec(sys.executable, "-S", "-c", PROGRAM, stderr=-3),
     }.items():
         try:
-            process = await asyncio.wait_for(awaited(), 0.5)
+            process = await asyncio.wait_for(awaited(), 5)
             outcome = "done" if not hasattr(process, "wait") or await process.wait() == 0 else "failed"
         except Exception as refused:
             outcome = type(refused).__name__

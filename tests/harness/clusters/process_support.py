@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, TypeVar
 
-from docker_support import Target, ask
+from docker_support import Target, heard_all
 
 from splitbrain.harness.clusters.process import ProcessCluster
 from splitbrain.harness.contracts.randomness import Streams
@@ -34,12 +34,3 @@ def on_cluster(main: Callable[[ProcessCluster], Awaitable[T]], target: Any = Non
             await made.destroy()
 
     return made.run(with_cluster)
-
-
-async def heard_all(cluster: ProcessCluster, node: str) -> None:
-    for _ in range(1000):
-        ages = (await ask(cluster, node))["ages_ms"]
-        if len(ages) == len(NODES) - 1 and max(ages.values()) < 1000:
-            return
-        await asyncio.sleep(0.01)
-    raise AssertionError(f"{node} does not hear the others")

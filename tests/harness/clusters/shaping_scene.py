@@ -7,7 +7,7 @@ import asyncio
 import time
 from typing import Any
 
-from docker_support import NODES, ask
+from docker_support import NODES, ask, heard_all
 
 from splitbrain.harness.contracts.cluster import Shape
 from splitbrain.harness.contracts.faults import Status
@@ -23,9 +23,7 @@ async def packets_are_shaped_and_refused(cluster: Any) -> None:
     for found in (delayed["n1"], lost["n1"], lost["n2"], thin["n2"], refused["n3"]):
         assert found.status is Status.APPLIED, found
     assert min(delayed["n1"].measured["round_trip_ms"].values()) >= 95
-    began = time.monotonic()
-    await ask(cluster, "n1")
-    assert time.monotonic() - began < 0.09  # the controller is no peer
+    assert min([await _answer_s(cluster, "n1") for _ in range(10)]) < 0.09  # the controller is no peer
     await asyncio.sleep(1.5)
     assert (await ask(cluster, "n3"))["ages_ms"]["n1"] > 1000
     lifted = {fault: await network.mend(fault) for fault in "dlrx"}
@@ -33,9 +31,11 @@ async def packets_are_shaped_and_refused(cluster: Any) -> None:
     assert lifted["l"]["n2"].measured["lost_packets"] > 0
     assert lifted["r"]["n2"].measured["queued_packets"] > 0
     assert lifted["x"]["n3"].measured["rejected_packets"] > 0
-    for _ in range(200):
-        ages = [age for node in NODES for age in (await ask(cluster, node))["ages_ms"].values()]
-        if max(ages) < 300:
-            return
-        await asyncio.sleep(0.05)
-    raise AssertionError("some node does not hear the others again")
+    for node in NODES:
+        await heard_all(cluster, node)
+
+
+async def _answer_s(cluster: Any, node: str) -> float:
+    began = time.monotonic()
+    await ask(cluster, node)
+    return time.monotonic() - began

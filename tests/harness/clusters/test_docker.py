@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 import pytest
-from docker_support import NODES, Target, ask, cluster, nothing, on_cluster, traces
+from docker_support import NODES, Target, ask, cluster, heard_all, hears, nothing, on_cluster, traces
 from shaping_scene import packets_are_shaped_and_refused
 
 from splitbrain.harness.clusters.docker import DockerCluster, engine
@@ -30,15 +30,16 @@ def datagram_passes(cluster: DockerCluster, source: str, dest: str) -> bool:
     """Whether a datagram sent in one node's network namespace arrives in the other's."""
     listen = (
         f"import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('', {UDP_PORT})); s.settimeout(0.7)\n"
-        "print('bound', flush=True)\ntry: s.recv(9)\nexcept TimeoutError: raise SystemExit(1)"
+        "print('bound', flush=True); input()\ntry: s.recv(9)\nexcept TimeoutError: raise SystemExit(1)"
     )
     to = (cluster.members[dest].address, UDP_PORT)
     send = f"import socket; socket.socket(type=socket.SOCK_DGRAM).sendto(b'x', {to})"
     listening = cluster.members[dest].entering([sys.executable, "-c", listen])
-    with subprocess.Popen(listening, stdout=subprocess.PIPE) as listener:
+    with subprocess.Popen(listening, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as listener:
         assert listener.stdout and listener.stdout.readline()
         assert cluster.members[source].enter([sys.executable, "-c", send]).code == 0
-        return listener.wait() == 0
+        listener.communicate(b"sent\n")
+        return listener.returncode == 0
 
 
 def test_a_one_way_cut_stops_one_direction_and_nothing_else() -> None:
@@ -49,9 +50,7 @@ def test_a_one_way_cut_stops_one_direction_and_nothing_else() -> None:
         assert not datagram_passes(cluster, "n2", "n1")
         assert datagram_passes(cluster, "n1", "n2")
         assert datagram_passes(cluster, "n3", "n1")
-        await asyncio.sleep(0.3)
-        ages = (await ask(cluster, "n1"))["ages_ms"]  # and the controller still reaches the node
-        assert ages["n2"] > 300 > ages["n3"]
+        assert (await hears(cluster, "n1", "n3"))["n2"] > 300  # and the controller still reaches the node
 
         lifted = await cluster.network.mend("f")
         assert lifted["n1"].measured["dropped_packets"] >= 1
@@ -130,11 +129,11 @@ def test_a_paused_node_does_nothing_until_it_is_resumed() -> None:
         assert evidence.status is Status.APPLIED and evidence.measured["state"] == "T"
         assert (await cluster.processes.pause(["n1"]))["n1"].status is Status.SKIPPED
         with pytest.raises(TimeoutError):
-            async with asyncio.timeout(0.5):
+            async with asyncio.timeout(1.5):
                 await ask(cluster, "n1")
         assert (await ask(cluster, "n2"))["ages_ms"]["n1"] > 400
         evidence = (await cluster.processes.resume(["n1"]))["n1"]
-        assert evidence.status is Status.APPLIED and evidence.measured["paused_ms"] >= 500
+        assert evidence.status is Status.APPLIED and evidence.measured["paused_ms"] >= 1500
         await ask(cluster, "n1")
         assert (await cluster.processes.resume(["n1"]))["n1"].status is Status.SKIPPED
         await cluster.processes.pause(["n1"])
@@ -234,8 +233,8 @@ def test_two_clusters_live_side_by_side() -> None:
             mine, theirs = (member.members["n1"].address for member in (first, other))
             assert mine.rpartition(".")[0] != theirs.rpartition(".")[0]
             await first.network.cut("f", {"n1": ["n2", "n3"]})
-            await asyncio.sleep(0.3)
-            assert max((await ask(other, "n1"))["ages_ms"].values()) < 300
+            await asyncio.sleep(1)
+            await heard_all(other, "n1")
             assert min((await ask(first, "n1"))["ages_ms"].values()) >= 300
         finally:
             await other.destroy()

@@ -6,10 +6,11 @@ from __future__ import annotations
 import asyncio
 import random
 import time
+from functools import partial
 from pathlib import Path
 
 import pytest
-from docker_support import NODES, Controller, ask, cluster, on_cluster
+from docker_support import NODES, Controller, cluster, hears, is_ahead, on_cluster
 from shaping_scene import packets_are_shaped_and_refused
 from test_docker_programs import Programs, look
 
@@ -53,8 +54,7 @@ def test_programs_are_started_killed_and_paused_and_their_clocks_are_off(tmp_pat
         await made.clocks.skew("n1", 60_000)
         started = (await made.processes.start(["n1"]))["n1"]
         assert started.status is Status.APPLIED, started
-        ahead_ns = (await look(made, "n1", "second"))["wall_ns"] - (await look(made, "n2"))["wall_ns"]
-        assert round(ahead_ns / 1e9) == 60
+        assert await is_ahead(made, "n1", 60, partial(look, program="second")) and await is_ahead(made, "n2", 0, look)
         paused = (await made.processes.pause(["n2"]))["n2"]
         assert paused.status is Status.APPLIED and paused.measured["state"] == "TT"
         with pytest.raises(TimeoutError):
@@ -85,12 +85,10 @@ def test_one_direction_is_cut_and_mended() -> None:
         evidence = await made.network.cut("f", {"n1": ["n2"]})
         assert {node: found.status for node, found in evidence.items()} == {"n1": Status.APPLIED}
         await asyncio.sleep(1)
-        ages = (await ask(made, "n1"))["ages_ms"]  # the controller reaches it all the time
-        assert ages["n2"] > 500 > ages["n3"]
+        assert (await hears(made, "n1", "n3"))["n2"] > 500  # the controller reaches it all the time
         lifted = (await made.network.mend("f"))["n1"]
         assert lifted.measured["dropped_packets"] >= 1 and lifted.measured["drops_from"] == []
-        await asyncio.sleep(1)
-        assert (await ask(made, "n1"))["ages_ms"]["n2"] < 500
+        await hears(made, "n1", "n2")
 
     on_cluster(main)
 

@@ -6,11 +6,12 @@ import asyncio
 import json
 import threading
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
-from docker_support import NODES, cluster, nothing, traces
+from docker_support import NODES, cluster, is_ahead, nothing, traces
 
 from splitbrain.harness.clusters.docker import DockerCluster, engine, image
 from splitbrain.harness.contracts.errors import ClusterError, NodeError, UsageError
@@ -86,8 +87,8 @@ def test_a_node_runs_several_programs_with_files_environment_and_logs_of_their_o
         assert started.status is Status.APPLIED and len(started.measured["pids"]) == 2
         assert kept.read_text(encoding="ascii") == "changed"  # files are written where they are not there
         for program in PORTS:
-            ahead_ns = (await look(made, "n1", program))["wall_ns"] - (await look(made, "n2", program))["wall_ns"]
-            assert round(ahead_ns / 1e9) == 60
+            view = partial(look, program=program)
+            assert await is_ahead(made, "n1", 60, view) and await is_ahead(made, "n2", 0, view)
         await made.collect_logs(tmp_path)
 
     made.run(main)

@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 import json
 import sys
-import time
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
-from docker_support import Target, ask
-from process_support import NODES, cluster, heard_all, on_cluster
+from docker_support import Target, ask, heard_all, hears, is_ahead
+from process_support import NODES, cluster, on_cluster
 from shaping_scene import packets_are_shaped_and_refused
 
 from splitbrain.harness.clusters.linux import cgroups, ledger
@@ -108,7 +108,7 @@ def test_all_programs_of_a_node_are_killed_and_started_together() -> None:
         assert "n2" in (await made.processes.resume(["n2"]))
         skewed = await made.clocks.skew("n3", 60_000)
         assert skewed.status is Status.APPLIED and skewed.measured["processes"] == 2
-        assert round((await look(made, "n3", "second"))["wall_ns"] / 1e9 - time.time()) == 60
+        assert await is_ahead(made, "n3", 60, partial(look, program="second"))
         assert round((await made.clocks.offsets())["n3"]) == 60_000
 
     on_cluster(main, Programs())
@@ -119,8 +119,7 @@ def test_a_one_way_cut_stops_one_direction_and_nothing_else() -> None:
         evidence = await made.network.cut("f", {"n1": ["n2"]})
         assert {node: found.measured for node, found in evidence.items()} == {"n1": {"drops_from": ["n2"]}}
         await asyncio.sleep(1)
-        ages = (await ask(made, "n1"))["ages_ms"]  # the controller reaches it all the time
-        assert ages["n2"] > 500 > ages["n3"]
+        assert (await hears(made, "n1", "n3"))["n2"] > 500  # the controller reaches it all the time
         lifted = (await made.network.mend("f"))["n1"]
         assert lifted.measured["dropped_packets"] >= 1 and lifted.measured["drops_from"] == []
         assert await made.network.mend("f") == {}
@@ -135,16 +134,13 @@ def test_packets_are_delayed_lost_and_refused_inside_the_nodes() -> None:
 
 def test_a_store_on_the_node_runtime_keeps_its_offset_over_a_restart() -> None:
     async def main(made: ProcessCluster) -> None:
-        async def lies_by_s() -> int:
-            return round((await ask(made, "n1"))["wall_ns"] / 1e9 - time.time())
-
         assert (await made.clocks.skew("n1", -3_600_000)).measured["offset_ms"] == -3_600_000
-        assert await lies_by_s() == -3600
+        assert await is_ahead(made, "n1", -3600)
         await made.processes.kill(["n1"])
         assert (await made.clocks.skew("n1", 7000)).status is Status.SKIPPED
         started = (await made.processes.start(["n1"]))["n1"]
-        assert started.measured["clock"]["offset_ms"] == 7000 and await lies_by_s() == 7
-        assert (await made.clocks.skew("n1", 0)).measured["offset_ms"] == 0 == await lies_by_s()
+        assert started.measured["clock"]["offset_ms"] == 7000 and await is_ahead(made, "n1", 7)
+        assert (await made.clocks.skew("n1", 0)).measured["offset_ms"] == 0 and await is_ahead(made, "n1", 0)
 
     on_cluster(main)
 

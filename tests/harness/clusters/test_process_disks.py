@@ -20,7 +20,7 @@ from splitbrain.harness.clusters.process import ProcessCluster, rooms
 from splitbrain.harness.contracts.cluster import Impairment
 
 missing = ProcessCluster.probe()["available"] or next(filter(None, capability.problems().values()), None)
-pytestmark = pytest.mark.skipif(missing is not None, reason=str(missing))
+pytestmark = [pytest.mark.process, pytest.mark.skipif(missing is not None, reason=str(missing))]
 
 HERE = Path(__file__).parent
 

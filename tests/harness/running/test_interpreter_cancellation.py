@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import signal
 import threading
-import time
+from collections.abc import Awaitable, Callable
 
 import pytest
 from interpreter_fakes import Fake, Stage, check, nap
 
+from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.contracts.generators import any, clients, nemesis, repeat
 from splitbrain.harness.contracts.operation import Operation, Type
 
@@ -19,6 +20,21 @@ READ = Operation("read", key="x", value=5)
 async def hang(client: Fake, op: Operation) -> Operation:
     await asyncio.sleep(3600)
     return op.ok()
+
+
+def now() -> int:
+    return round(asyncio.get_running_loop().time() * 1e9)
+
+
+def in_virtual_time(main: Callable[[], Awaitable[Stage]]) -> Stage:
+    """Runs a scene that must end within five seconds."""
+    loop = SimLoop()
+    try:
+        stage = loop.run_until_complete(main())
+        assert loop.time() < 5
+        return stage
+    finally:
+        loop.close()
 
 
 def consistent(stage: Stage) -> None:
@@ -42,6 +58,7 @@ def test_cancellation_closes_all_clients_and_completes_what_is_open() -> None:
                 hang,
                 concurrency=20,
                 nemeses={"endless": endless},
+                now=now,
             )
         )
         await asyncio.sleep(0.05)
@@ -51,31 +68,32 @@ def test_cancellation_closes_all_clients_and_completes_what_is_open() -> None:
         assert asyncio.all_tasks() == {asyncio.current_task()}
         return stage
 
-    begun = time.monotonic()
-    consistent(asyncio.run(main()))
-    assert time.monotonic() - begun < 5
+    consistent(in_virtual_time(main))
 
 
 def test_the_tally_is_filled_also_when_the_run_is_cancelled() -> None:
     async def main() -> Stage:
         stage = Stage()
         with pytest.raises(TimeoutError):
-            await asyncio.wait_for(stage.interpret(repeat(READ), nap), 0.05)
+            await asyncio.wait_for(stage.interpret(repeat(READ), nap, now=now), 0.05)
         return stage
 
-    stage = asyncio.run(main())
+    stage = in_virtual_time(main)
     assert stage.tally.events[Type.OK] > 3 and len(stage.tally.processes) == 3
     assert sum(stage.tally.events) == len(stage.events)
 
 
 def test_an_interrupt_from_the_keyboard_closes_all_clients() -> None:
     stage = Stage()
-    main = threading.main_thread().ident
-    assert main is not None
-    timer = threading.Timer(0.1, signal.pthread_kill, (main, signal.SIGINT))
-    timer.start()
+    timer = threading.Timer(0.1, signal.pthread_kill, (threading.get_ident(), signal.SIGINT))
+
+    async def hang_until_interrupted(client: Fake, op: Operation) -> Operation:
+        if timer.ident is None:
+            timer.start()
+        return await hang(client, op)
+
     with pytest.raises(KeyboardInterrupt):
-        asyncio.run(stage.interpret(repeat(READ), hang))
+        asyncio.run(stage.interpret(repeat(READ), hang_until_interrupted))
     timer.join()
     consistent(stage)
 
@@ -93,6 +111,7 @@ def test_a_second_cancellation_does_not_wait_for_clients_that_will_not_close() -
                 repeat(READ),
                 clients=lambda node: Sticky(node, hang, stage.log),
                 close_timeout_ns=10**12,
+                now=now,
             )
         )
         await asyncio.sleep(0.05)
@@ -104,6 +123,4 @@ def test_a_second_cancellation_does_not_wait_for_clients_that_will_not_close() -
             await run
         return stage
 
-    begun = time.monotonic()
-    consistent(asyncio.run(main()))
-    assert time.monotonic() - begun < 5
+    consistent(in_virtual_time(main))
