@@ -47,7 +47,7 @@ def test_a_run_without_a_violation_goes_on_to_its_end(splitbrain: Splitbrain) ->
 def test_other_workloads_end_at_a_violation_that_the_whole_run_has_as_well(
     splitbrain: Splitbrain, workload: str, expect: str, model: tuple[str, ...]
 ) -> None:
-    words = ("run", "multi-leader", "--workload", workload, "--nemesis", "partition", "--time", "60s", "--seed", "7")
+    words = ("run", "multi-leader", "--workload", workload, "--nemesis", "partition", "--time", "25s", "--seed", "7")
     whole = splitbrain.json(*words, "--expect", expect)
     stopped = splitbrain.json(*words, "--expect", expect, "--stop-on-violation")
     assert whole["verdict"] == stopped["verdict"] == "fail"
