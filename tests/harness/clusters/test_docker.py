@@ -128,12 +128,13 @@ def test_a_paused_node_does_nothing_until_it_is_resumed() -> None:
         evidence = (await cluster.processes.pause(["n1"]))["n1"]
         assert evidence.status is Status.APPLIED and evidence.measured["state"] == "T"
         assert (await cluster.processes.pause(["n1"]))["n1"].status is Status.SKIPPED
+        await ask(cluster, "n2")  # so it has read the last heartbeats of n1
         with pytest.raises(TimeoutError):
-            async with asyncio.timeout(1.5):
+            async with asyncio.timeout(0.5):
                 await ask(cluster, "n1")
         assert (await ask(cluster, "n2"))["ages_ms"]["n1"] > 400
         evidence = (await cluster.processes.resume(["n1"]))["n1"]
-        assert evidence.status is Status.APPLIED and evidence.measured["paused_ms"] >= 1500
+        assert evidence.status is Status.APPLIED and evidence.measured["paused_ms"] >= 500
         await ask(cluster, "n1")
         assert (await cluster.processes.resume(["n1"]))["n1"].status is Status.SKIPPED
         await cluster.processes.pause(["n1"])
@@ -233,7 +234,8 @@ def test_two_clusters_live_side_by_side() -> None:
             mine, theirs = (member.members["n1"].address for member in (first, other))
             assert mine.rpartition(".")[0] != theirs.rpartition(".")[0]
             await first.network.cut("f", {"n1": ["n2", "n3"]})
-            await asyncio.sleep(1)
+            await ask(first, "n1")  # so it has read the heartbeats from before the cut
+            await asyncio.sleep(0.3)
             await heard_all(other, "n1")
             assert min((await ask(first, "n1"))["ages_ms"].values()) >= 300
         finally:
