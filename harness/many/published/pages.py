@@ -22,8 +22,9 @@ splitbrain bugs                          # all of them
 splitbrain bugs reproduce {example}
 ```
 
-Seeds and seconds are what it took on two processors, without the download. `control` is how many runs of the repaired version passed with `--clean-seeds 30`: none failed, the others had no answer. Where it is empty, only a few were made.
-"""  # noqa: E501
+Seeds and seconds are what it took on two processors, without the download. `control` is how many runs of the repaired \
+version passed with `--clean-seeds 30`: none failed, the others had no answer. Where it is empty, only a few were made.
+"""
 
 
 _HOW = (
