@@ -40,6 +40,7 @@ use clock::Clock;
 use cpu_affinity::CpuClaim;
 use disk::Disk;
 use kernel::listener::Listener;
+use kernel::root::Root;
 use random::Random;
 use record::Record;
 use schedule::Schedule;
@@ -70,6 +71,7 @@ pub struct Engine {
     schedule: Schedule,
     futexes: BTreeMap<FutexKey, VecDeque<i32>>,
     world: World,
+    root: Rc<Root>,
     disks: BTreeMap<usize, Disk>,
     /// The files in `/dev/shm`, by node and name.
     shared_files: BTreeMap<(usize, String), Rc<File>>,

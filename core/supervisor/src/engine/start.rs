@@ -3,7 +3,7 @@ use super::clock::shortcuts::PROCESSES_MAX;
 use super::clock::{Clock, START};
 use super::cpu_affinity::CpuClaim;
 use super::disk::Disk;
-use super::kernel::{filter, procfs};
+use super::kernel::{filter, procfs, root::Root};
 use super::random::Random;
 use super::record::Record;
 use super::syscalls::table::{self, Treatment};
@@ -20,6 +20,7 @@ use serde_json::{json, Value};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::BufWriter;
+use std::rc::Rc;
 use std::sync::{mpsc, Arc};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -73,6 +74,7 @@ impl Engine {
         let began = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs() as i64);
         let mut engine = Engine {
             world: World::new(clock, nodes, links, config.control),
+            root: Rc::new(Root::of(zygote.pid).map_err(text("cannot open the root directory"))?),
             disks: disks.collect(),
             shared_files: BTreeMap::new(),
             clock,
@@ -137,6 +139,11 @@ impl Engine {
                 Err(error) => debug_assert!(false, "the configuration was already validated: {error}"),
             }
         }
+    }
+
+    /// Returns the root directory of a node.
+    pub(super) fn root(&self, _node: usize) -> Rc<Root> {
+        self.root.clone()
     }
 
     /// Converts a configured program into the form that the zygote needs.

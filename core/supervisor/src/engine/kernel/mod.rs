@@ -3,4 +3,5 @@ pub mod filter;
 pub mod listener;
 pub mod memory;
 pub mod procfs;
+pub mod root;
 pub mod sys;

@@ -23,6 +23,22 @@ pub fn open(path: &CStr, flags: i32) -> Result<File> {
     // SAFETY: `path` is null-terminated, and the call returns a new descriptor.
     unsafe { owned(libc::open(path.as_ptr(), flags | libc::O_CLOEXEC, 0)) }.map(File::from)
 }
+/// Opens `path` as if `root` were the root directory.
+pub fn open_in_root(root: BorrowedFd, path: &CStr, flags: i32) -> Result<File> {
+    // The fields of `struct open_how` are the flags, the mode and the rules for resolving the path.
+    let mode = if flags & libc::O_CREAT == 0 { 0 } else { 0o600 };
+    let how = [(flags | libc::O_CLOEXEC) as u64, mode, libc::RESOLVE_IN_ROOT];
+    let mut result = Err(Error::from_raw_os_error(libc::EAGAIN));
+    // The call fails with `EAGAIN` if any process renames or mounts something while `..` is being resolved.
+    for _ in 0..1000 {
+        // SAFETY: `path` is null-terminated, the call reads the 24 bytes of `how`, and it returns a new descriptor.
+        result = unsafe { owned(libc::syscall(libc::SYS_openat2, root.as_raw_fd(), path.as_ptr(), &how, 24)) };
+        if !result.as_ref().is_err_and(|error| error.raw_os_error() == Some(libc::EAGAIN)) {
+            break;
+        }
+    }
+    result.map(File::from)
+}
 pub fn memfd(name: &CStr) -> Result<File> {
     // SAFETY: `name` is null-terminated, and the call returns a new descriptor.
     unsafe { owned(libc::memfd_create(name.as_ptr(), libc::MFD_CLOEXEC)) }.map(File::from)

@@ -2,7 +2,9 @@
 //!
 //! A call is forwarded if it never blocks and reveals nothing about the host or real time. Unlisted calls fail with
 //! `ENOSYS`, as on an older kernel. Programs generally handle that error.
-use crate::engine::{clock, tracer, zygote};
+use super::{descriptors, files, host, processes, Answer, Caller};
+use crate::engine::{clock, tracer, zygote, Engine};
+use std::sync::LazyLock;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Treatment {
@@ -13,17 +15,23 @@ pub enum Treatment {
 }
 use Treatment::{Emulated, Kernel, Refused};
 
-macro_rules! table {
-    ($($treatment:expr => $($name:ident)*;)*) => {
-        &[$($((libc::$name, stringify!($name), $treatment),)*)*]
+pub type Handler = fn(&mut Engine, Caller) -> Answer;
+/// The number, name and handler of an emulated call.
+pub type Emulation = (i64, &'static str, Handler);
+
+/// Builds a table from rows of the form `value => SYS_first SYS_second;`.
+macro_rules! calls {
+    ($($value:expr => $($name:ident)*;)*) => {
+        &[$($((libc::$name, stringify!($name), $value),)*)*]
     };
 }
+pub(super) use calls;
 
 const ABSENT: Treatment = Refused(libc::ENOSYS);
 const FORBIDDEN: Treatment = Refused(libc::EPERM);
 
 #[rustfmt::skip]
-static CALLS: &[(i64, &str, Treatment)] = table! {
+static NOT_EMULATED: &[(i64, &str, Treatment)] = calls! {
     // Memory, IDs, privileges and resource limits
     Kernel => SYS_mmap SYS_mprotect SYS_munmap SYS_brk SYS_mremap SYS_mincore SYS_madvise SYS_mlock SYS_munlock
         SYS_mlockall SYS_munlockall SYS_mlock2 SYS_memfd_create SYS_membarrier SYS_pkey_mprotect SYS_pkey_alloc
@@ -45,30 +53,6 @@ static CALLS: &[(i64, &str, Treatment)] = table! {
         SYS_mknod SYS_mknodat SYS_readahead SYS_fadvise64 SYS_setxattr SYS_lsetxattr SYS_fsetxattr SYS_getxattr
         SYS_lgetxattr SYS_fgetxattr SYS_listxattr SYS_llistxattr SYS_flistxattr SYS_removexattr SYS_lremovexattr
         SYS_fremovexattr SYS_inotify_add_watch SYS_inotify_rm_watch;
-
-    // Time and scheduling
-    Emulated => SYS_clock_gettime SYS_gettimeofday SYS_time SYS_nanosleep SYS_clock_nanosleep SYS_sched_yield SYS_futex
-        SYS_alarm SYS_setitimer SYS_getitimer SYS_times SYS_getrusage;
-    // Processes and signals
-    Emulated => SYS_clone SYS_clone3 SYS_fork SYS_vfork SYS_execve SYS_exit SYS_exit_group SYS_set_tid_address SYS_wait4
-        SYS_waitid SYS_kill SYS_tkill SYS_tgkill SYS_rt_sigqueueinfo SYS_rt_tgsigqueueinfo SYS_pause SYS_rt_sigsuspend
-        SYS_rt_sigtimedwait;
-    // Calls that would reveal details of the host
-    Emulated => SYS_sched_getaffinity SYS_sched_setaffinity SYS_getcpu SYS_sysinfo SYS_uname SYS_getrandom SYS_stat
-        SYS_fstat SYS_lstat SYS_newfstatat SYS_statx SYS_statfs SYS_fstatfs;
-    // File calls that may affect a node's disk or block on another process
-    Emulated => SYS_open SYS_openat SYS_creat SYS_pwrite64 SYS_pwritev SYS_truncate SYS_ftruncate SYS_fallocate
-        SYS_rename SYS_renameat SYS_renameat2 SYS_unlink SYS_unlinkat SYS_rmdir SYS_mkdir SYS_mkdirat SYS_link
-        SYS_linkat SYS_fsync SYS_fdatasync SYS_sync_file_range SYS_sync SYS_syncfs SYS_msync SYS_flock;
-    // Descriptors, and the simulated objects behind them
-    Emulated => SYS_read SYS_write SYS_readv SYS_writev SYS_close SYS_close_range SYS_dup SYS_dup2 SYS_dup3 SYS_fcntl
-        SYS_ioctl SYS_sendfile SYS_splice SYS_pipe SYS_pipe2 SYS_eventfd SYS_eventfd2 SYS_timerfd_create
-        SYS_timerfd_settime SYS_timerfd_gettime SYS_signalfd SYS_signalfd4 SYS_inotify_init SYS_inotify_init1
-        SYS_epoll_create SYS_epoll_create1 SYS_epoll_ctl SYS_epoll_wait SYS_epoll_pwait SYS_epoll_pwait2 SYS_poll
-        SYS_ppoll SYS_select SYS_pselect6;
-    Emulated => SYS_socket SYS_socketpair SYS_bind SYS_listen SYS_accept SYS_accept4 SYS_connect SYS_shutdown
-        SYS_getsockname SYS_getpeername SYS_getsockopt SYS_setsockopt SYS_sendto SYS_recvfrom SYS_sendmsg SYS_recvmsg
-        SYS_sendmmsg SYS_recvmmsg;
 
     // Calls that many kernels lack, so programs have fallbacks
     ABSENT => SYS_rseq SYS_io_uring_setup SYS_io_uring_enter SYS_io_uring_register SYS_io_setup SYS_io_destroy
@@ -96,18 +80,30 @@ const OWN: [(i64, &str); 4] = [
     (tracer::GET_CLOCK, "get clock"),
 ];
 
+fn emulations() -> impl Iterator<Item = &'static Emulation> {
+    [descriptors::CALLS, files::CALLS, host::CALLS, processes::CALLS].into_iter().flatten()
+}
+
+pub fn handler(number: i64) -> Option<Handler> {
+    static BY_NUMBER: LazyLock<Vec<Option<Handler>>> = LazyLock::new(|| {
+        let last = emulations().map(|call| call.0).max().unwrap_or(0);
+        (0..=last).map(|number| emulations().find(|call| call.0 == number).map(|call| call.2)).collect()
+    });
+    *BY_NUMBER.get(usize::try_from(number).ok()?)?
+}
+
 pub fn treatment(number: i64) -> Treatment {
-    match CALLS.iter().find(|call| call.0 == number) {
-        Some(call) => call.2,
-        None if OWN.iter().any(|own| own.0 == number) => Emulated,
-        None => ABSENT,
+    if handler(number).is_some() || OWN.iter().any(|own| own.0 == number) {
+        return Emulated;
     }
+    NOT_EMULATED.iter().find(|call| call.0 == number).map_or(ABSENT, |call| call.2)
 }
 
 pub fn name(number: i64) -> String {
-    let own = OWN.iter().find(|own| own.0 == number).map(|own| own.1.to_string());
-    let known = CALLS.iter().find(|call| call.0 == number).map(|call| call.1["SYS_".len()..].to_string());
-    own.or(known).unwrap_or_else(|| format!("call {number}"))
+    let emulated = emulations().map(|call| (call.0, call.1));
+    let mut names = emulated.chain(NOT_EMULATED.iter().map(|call| (call.0, call.1))).chain(OWN);
+    let name = names.find(|call| call.0 == number).map(|call| call.1.trim_start_matches("SYS_").to_string());
+    name.unwrap_or_else(|| format!("call {number}"))
 }
 
 #[cfg(test)]
@@ -117,8 +113,8 @@ mod tests {
 
     #[test]
     fn each_call_is_treated_once() {
-        let numbers: BTreeSet<i64> = CALLS.iter().map(|call| call.0).collect();
-        assert_eq!(numbers.len(), CALLS.len());
+        let numbers: BTreeSet<i64> = emulations().map(|call| call.0).collect();
+        assert_eq!(numbers.len(), emulations().count());
     }
 
     #[test]

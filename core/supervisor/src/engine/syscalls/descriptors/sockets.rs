@@ -1,7 +1,7 @@
 //! System calls that create, bind, connect, accept and shut down sockets.
 use super::addresses::SocketAddress;
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::record::Record;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::address::{is_loopback, is_wildcard, source, Addressing};
 use crate::engine::world::datagram::{Datagrams, Transport};
 use crate::engine::world::object::Kind;
@@ -11,11 +11,11 @@ use crate::engine::Engine;
 use libc::*;
 
 impl Engine {
-    pub(super) fn socket_object(&self, c: Caller) -> Result<usize, i32> {
+    pub(crate) fn socket_object(&self, c: Caller) -> Result<usize, i32> {
         self.object(c, c.args[0]).ok_or_else(|| self.not_a_socket(c))
     }
 
-    pub(super) fn socket(&mut self, c: Caller) -> Answer {
+    pub(crate) fn socket(&mut self, c: Caller) -> Answer {
         let (family, kind) = (c.args[0] as i32, c.args[1] as i32);
         let kind_only = kind & !(SOCK_NONBLOCK | SOCK_CLOEXEC);
         let addressing = Addressing { is_v6: family == AF_INET6, ..Addressing::default() };
@@ -45,7 +45,7 @@ impl Engine {
         self.answer_with_new(c, new, kind & SOCK_NONBLOCK != 0, kind & SOCK_CLOEXEC != 0)
     }
 
-    pub(super) fn bind(&mut self, c: Caller) -> Answer {
+    pub(crate) fn bind(&mut self, c: Caller) -> Answer {
         let object = self.socket_object(c)?;
         match self.address_at(c, c.args[1], c.args[2])? {
             SocketAddress::Netlink(_) => {}
@@ -91,7 +91,7 @@ impl Engine {
         Ok(Return(0))
     }
 
-    pub(super) fn listen_at(&mut self, c: Caller) -> Answer {
+    pub(crate) fn listen_at(&mut self, c: Caller) -> Answer {
         let object = self.socket_object(c)?;
         let stream = self.world.stream(object).ok_or(EOPNOTSUPP)?;
         if stream.family == Family::Inet && stream.local.1 == 0 {
@@ -105,7 +105,7 @@ impl Engine {
         Ok(Return(0))
     }
 
-    pub(super) fn accept(&mut self, c: Caller) -> Answer {
+    pub(crate) fn accept(&mut self, c: Caller) -> Answer {
         let listener = self.socket_object(c)?;
         let stream = self.world.stream(listener).filter(|stream| stream.stage == Stage::Listening).ok_or(EINVAL)?;
         let Some(accepted) = stream.backlog.pop_front() else { return self.block_on(c, listener, 0, true) };
@@ -121,7 +121,7 @@ impl Engine {
         self.answer_with(c, accepted, None, flags & SOCK_CLOEXEC != 0)
     }
 
-    pub(super) fn connect(&mut self, c: Caller) -> Answer {
+    pub(crate) fn connect(&mut self, c: Caller) -> Answer {
         let object = self.socket_object(c)?;
         let to = self.address_at(c, c.args[1], c.args[2]);
         if self.world.datagrams(object).is_some() {
@@ -213,7 +213,7 @@ impl Engine {
         Ok(Return(0))
     }
 
-    pub(super) fn shutdown(&mut self, c: Caller) -> Answer {
+    pub(crate) fn shutdown(&mut self, c: Caller) -> Answer {
         let object = self.socket_object(c)?;
         let how = c.args[1] as i32;
         let Some(stream) = self.world.stream(object) else { return Ok(Return(0)) };

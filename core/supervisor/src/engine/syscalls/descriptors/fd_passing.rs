@@ -1,8 +1,8 @@
 //! Descriptor passing over Unix sockets (`SCM_RIGHTS`).
 use super::transfer::Buffer;
-use super::{Answer, Caller};
 use crate::engine::kernel::listener::Place;
 use crate::engine::kernel::memory;
+use crate::engine::syscalls::{Answer, Caller};
 use crate::engine::world::fd_passing::Passed;
 use crate::engine::world::object::Kind;
 use crate::engine::Engine;
@@ -16,7 +16,7 @@ const DESCRIPTORS_MAX: usize = 253;
 impl Engine {
     /// Collects the descriptors that the caller is sending in a message's control data. Each descriptor's object stays
     /// open while in transit. `control` holds the address and length of the control data.
-    pub(super) fn pack_descriptors(&mut self, c: Caller, control: (u64, u64)) -> Result<Vec<Passed>, i32> {
+    pub(crate) fn pack_descriptors(&mut self, c: Caller, control: (u64, u64)) -> Result<Vec<Passed>, i32> {
         let data = memory::read(c.tid, control.0, control.1.min(4096) as usize);
         let (mut at, mut packed) = (0, vec![]);
         while at + HEADER <= data.len() {
@@ -48,7 +48,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn send_descriptors(
+    pub(crate) fn send_descriptors(
         &mut self,
         c: Caller,
         object: usize,
@@ -76,7 +76,7 @@ impl Engine {
 
     /// Installs the descriptors that arrived with the data just read, and writes their numbers to the `control` buffer.
     /// Returns the length of the control data and the message flags.
-    pub(super) fn unpack_descriptors(
+    pub(crate) fn unpack_descriptors(
         &mut self,
         c: Caller,
         object: usize,

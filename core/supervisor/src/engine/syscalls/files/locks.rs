@@ -2,9 +2,9 @@
 //!
 //! The kernel manages the locks, but a thread that blocked in the kernel would halt the whole simulation. The
 //! supervisor therefore polls until the lock is free.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::clock::MILLISECOND;
 use crate::engine::kernel::{memory, sys};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::Engine;
 use libc::*;
@@ -18,13 +18,13 @@ impl Engine {
         Ok(Wait(WaitFor::Objects(vec![]), Some(self.clock.now() + RETRY)))
     }
     /// Duplicates one of the caller's descriptors into the supervisor.
-    pub(super) fn copy_descriptor(&self, c: Caller, number: i32) -> Result<File, i32> {
+    pub(crate) fn copy_descriptor(&self, c: Caller, number: i32) -> Result<File, i32> {
         sys::copy_descriptor(self.processes[c.process].pid, number).map_err(|_| EBADF)
     }
 
     /// Handles `flock`. The supervisor takes the lock through a duplicate of the caller's descriptor. This works
     /// because the lock belongs to the open file description, which both descriptors share.
-    pub(super) fn flock(&mut self, c: Caller) -> Answer {
+    pub(crate) fn flock(&mut self, c: Caller) -> Answer {
         let operation = c.args[1] as i32;
         if operation & (LOCK_NB | LOCK_UN) != 0 {
             return Ok(Kernel);
@@ -42,7 +42,7 @@ impl Engine {
 
     /// Handles `F_SETLKW`. A record lock belongs to a process, so the supervisor cannot take the lock for the caller.
     /// Instead, the supervisor polls until no conflicting lock remains, and then forwards the call to the kernel.
-    pub(super) fn wait_for_record_lock(&mut self, c: Caller) -> Answer {
+    pub(crate) fn wait_for_record_lock(&mut self, c: Caller) -> Answer {
         let file = self.copy_descriptor(c, c.args[0] as i32)?;
         let bytes = memory::read_array::<32>(c.tid, c.args[2]).ok_or(EFAULT)?;
         // SAFETY: `struct flock` consists of 32 bytes of integers, so every bit pattern is valid.

@@ -1,8 +1,8 @@
 //! File system calls. The supervisor first applies disk faults and logs each change so that a power loss can undo it.
 //! The kernel then executes the call.
-use super::{sleep_until, Answer, Caller, Outcome::*};
 use crate::engine::disk::{Access, Effect, OpenFile};
 use crate::engine::kernel::{memory, procfs, sys};
+use crate::engine::syscalls::{sleep_until, Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::Engine;
 use libc::*;
@@ -32,7 +32,7 @@ impl Engine {
         self.disks.get(&c.node).is_some_and(|disk| disk.holds(path))
     }
 
-    pub(super) fn open(&mut self, c: Caller) -> Answer {
+    pub(crate) fn open(&mut self, c: Caller) -> Answer {
         let (directory, address, flags, mode) = match c.number {
             SYS_creat => (AT_FDCWD as u64, c.args[0], O_CREAT | O_WRONLY | O_TRUNC, c.args[1]),
             SYS_open => (AT_FDCWD as u64, c.args[0], c.args[1] as i32, c.args[2]),
@@ -100,7 +100,7 @@ impl Engine {
     }
 
     /// Handles the `write` family, `ftruncate` and `fallocate` on a regular file.
-    pub(super) fn write_file(&mut self, c: Caller) -> Answer {
+    pub(crate) fn write_file(&mut self, c: Caller) -> Answer {
         if !self.disks.contains_key(&c.node) {
             return Ok(Kernel);
         }
@@ -142,7 +142,7 @@ impl Engine {
     }
 
     /// Handles `truncate` and the calls that create, remove or rename a directory entry.
-    pub(super) fn change_name(&mut self, c: Caller) -> Answer {
+    pub(crate) fn change_name(&mut self, c: Caller) -> Answer {
         if c.number == SYS_mkdir && memory::read_text(c.tid, c.args[0]).starts_with(JAVA_COUNTERS) {
             return Err(EACCES);
         }
@@ -183,7 +183,7 @@ impl Engine {
     }
 
     /// Handles a shared, writable mapping of a file. The seccomp filter lets all other mappings through.
-    pub(super) fn mmap(&mut self, c: Caller) -> Answer {
+    pub(crate) fn mmap(&mut self, c: Caller) -> Answer {
         // InnoDB probes for persistent memory with these flags. Its log must not be treated as mapped, because every
         // sync would then copy the whole file.
         const PERSISTENT: i32 = MAP_SHARED_VALIDATE | MAP_SYNC;
@@ -199,7 +199,7 @@ impl Engine {
     }
 
     /// Handles the `fsync` family. A sync consumes virtual time and never reaches the real disk.
-    pub(super) fn sync(&mut self, c: Caller) -> Answer {
+    pub(crate) fn sync(&mut self, c: Caller) -> Answer {
         let number = c.args[0] as i32;
         let has_file = !matches!(c.number, SYS_sync | SYS_msync);
         if has_file && self.object(c, c.args[0]).is_some() {

@@ -1,6 +1,6 @@
 //! The legacy socket `ioctl` requests that list network interfaces. Java uses these requests.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::memory;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::interfaces::{interfaces, Interface};
 use crate::engine::Engine;
 use libc::*;
@@ -24,7 +24,7 @@ fn socket_address(ip: u32) -> [u8; 16] {
 
 impl Engine {
     /// Handles a network interface `ioctl`. Returns `None` for any other request.
-    pub(super) fn interface_ioctl(&mut self, c: Caller) -> Option<Answer> {
+    pub(crate) fn interface_ioctl(&mut self, c: Caller) -> Option<Answer> {
         let (number, address) = (c.args[1], c.args[2]);
         if !(SIOCGIFNAME..=SIOCGIFINDEX).contains(&number) {
             return None;

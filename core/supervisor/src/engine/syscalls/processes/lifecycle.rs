@@ -1,7 +1,7 @@
 //! System calls that create processes, load programs, wait for children and send signals.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::{memory, sys};
 use crate::engine::record::Record;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::Engine;
 use libc::*;
@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering::SeqCst;
 
 impl Engine {
     /// Handles the zygote's `NEXT_PROGRAM` call, which blocks until there is a program to start.
-    pub(super) fn next_program(&mut self) -> Answer {
+    pub(crate) fn next_program(&mut self) -> Answer {
         while let Some(name) = self.to_launch.front().filter(|_| !self.is_launching) {
             match self.programs.get(name).map(|program| self.zygote.prepare(program)) {
                 Some(Ok(())) => {
@@ -28,7 +28,7 @@ impl Engine {
         Ok(Wait(WaitFor::Objects(vec![]), None))
     }
 
-    pub(super) fn clone(&mut self, c: Caller) -> Answer {
+    pub(crate) fn clone(&mut self, c: Caller) -> Answer {
         let (flags, child_tid) = match c.number {
             SYS_clone => (c.args[0], c.args[3]),
             SYS_clone3 => {
@@ -63,12 +63,12 @@ impl Engine {
             Record::count(&mut self.record.refused, format!("user namespace for {}, which runs as root", program.name));
         }
     }
-    pub(super) fn execve(&mut self, c: Caller) -> Answer {
+    pub(crate) fn execve(&mut self, c: Caller) -> Answer {
         self.channel.loading_node.store(c.node, SeqCst);
         self.channel.loading_hint_page.store(self.free_hint_pages.last().copied().unwrap_or(0), SeqCst);
         Ok(Kernel)
     }
-    pub(super) fn set_tid_address(&mut self, c: Caller) -> Answer {
+    pub(crate) fn set_tid_address(&mut self, c: Caller) -> Answer {
         if let Some(thread) = self.threads.get_mut(&c.tid) {
             thread.clear_on_exit = c.args[0];
         }
@@ -77,7 +77,7 @@ impl Engine {
 
     /// Handles `wait4` and `waitid`. Holds the call until the kernel can complete it without blocking, and then
     /// forwards it.
-    pub(super) fn wait(&mut self, c: Caller) -> Answer {
+    pub(crate) fn wait(&mut self, c: Caller) -> Answer {
         let (wanted, options) = match c.number {
             SYS_wait4 => (c.args[0] as i32, c.args[2] as i32),
             _ if c.args[0] == P_PID as u64 => (c.args[1] as i32, c.args[3] as i32),
@@ -101,7 +101,7 @@ impl Engine {
         Ok(Wait(WaitFor::Objects(vec![]), None))
     }
 
-    pub(super) fn wait_for_signal(&mut self, c: Caller) -> Answer {
+    pub(crate) fn wait_for_signal(&mut self, c: Caller) -> Answer {
         let thread = &self.threads[&c.tid];
         if thread.is_timed_out {
             return Ok(Kernel);
@@ -125,7 +125,7 @@ impl Engine {
 
     /// Handles the `kill` family. A blocked thread that receives the signal is resumed, so that its signal handler can
     /// run.
-    pub(super) fn kill(&mut self, c: Caller) -> Answer {
+    pub(crate) fn kill(&mut self, c: Caller) -> Answer {
         let (target, signal, is_thread) = match c.number {
             SYS_tkill => (c.args[0], c.args[1], true),
             SYS_tgkill | SYS_rt_tgsigqueueinfo => (c.args[1], c.args[2], true),

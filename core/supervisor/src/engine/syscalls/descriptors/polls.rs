@@ -1,7 +1,7 @@
 //! The `poll` and `select` system calls.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::clock::MILLISECOND;
 use crate::engine::kernel::memory;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::world::object::{ERROR, HANG_UP, IN, OUT};
 use crate::engine::Engine;
@@ -46,7 +46,7 @@ impl Engine {
         Some(Ok(Wait(WaitFor::Objects(objects), thread.deadline.or(deadline))))
     }
 
-    pub(super) fn poll(&mut self, c: Caller) -> Answer {
+    pub(crate) fn poll(&mut self, c: Caller) -> Answer {
         let [address, count, timeout, ..] = c.args;
         if count > DESCRIPTORS_MAX {
             return Err(EINVAL);
@@ -72,7 +72,7 @@ impl Engine {
         Ok(Return(hits))
     }
 
-    pub(super) fn select(&mut self, c: Caller) -> Answer {
+    pub(crate) fn select(&mut self, c: Caller) -> Answer {
         let count = (c.args[0] as usize).min(DESCRIPTORS_MAX as usize);
         let bytes = count.div_ceil(SET_BITS) * 8;
         let read = |address| if address == 0 { vec![0; bytes] } else { memory::read(c.tid, address, bytes) };

@@ -1,6 +1,6 @@
 //! Encoding and decoding of socket addresses in tracee memory.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::memory;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::address::{from_v6, to_v6, Address};
 use crate::engine::world::datagram::Transport;
 use crate::engine::world::object::Kind;
@@ -19,7 +19,7 @@ pub enum SocketAddress {
 
 impl Engine {
     /// Reads a socket address from the caller's memory.
-    pub(super) fn address_at(&self, c: Caller, address: u64, length: u64) -> Result<SocketAddress, i32> {
+    pub(crate) fn address_at(&self, c: Caller, address: u64, length: u64) -> Result<SocketAddress, i32> {
         let bytes = memory::read(c.tid, address, length.min(128) as usize);
         let family = bytes.get(..2).map(|family| i32::from(u16::from_le_bytes([family[0], family[1]])));
         match (family, &bytes[..]) {
@@ -48,7 +48,7 @@ impl Engine {
     }
     /// Writes a socket address to the caller's memory. `place` holds a pointer to the destination buffer and a pointer
     /// to the buffer's length.
-    pub(super) fn put_address(&self, c: Caller, address: &SocketAddress, place: (u64, u64)) {
+    pub(crate) fn put_address(&self, c: Caller, address: &SocketAddress, place: (u64, u64)) {
         if place.0 == 0 || place.1 == 0 {
             return;
         }
@@ -83,7 +83,7 @@ impl Engine {
         memory::write(c.tid, place.1, &(bytes.len() as u32).to_le_bytes());
     }
 
-    pub(super) fn socket_name(&mut self, c: Caller) -> Answer {
+    pub(crate) fn socket_name(&mut self, c: Caller) -> Answer {
         let object = self.socket_object(c)?;
         let is_own = c.number == SYS_getsockname;
         let name = match &self.world.object(object).kind {

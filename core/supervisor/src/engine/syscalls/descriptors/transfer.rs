@@ -1,9 +1,9 @@
 //! The `read` and `write` families, for both regular files and simulated objects.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::{
     memory::{self, TRANSFER_MAX},
     sys,
 };
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::world::object::{Kind, Timer, COUNTER_MAX};
 use crate::engine::Engine;
@@ -17,18 +17,18 @@ pub type Buffer = (u64, usize);
 
 impl Engine {
     /// Reads an array of `count` `iovec`s from the caller's memory.
-    pub(super) fn buffers(&self, c: Caller, address: u64, count: u64) -> Vec<Buffer> {
+    pub(crate) fn buffers(&self, c: Caller, address: u64, count: u64) -> Vec<Buffer> {
         let list = memory::read(c.tid, address, count.min(PIECES_MAX) as usize * 16);
         list.chunks_exact(16).map(|piece| (memory::u64_at(piece, 0), memory::u64_at(piece, 8) as usize)).collect()
     }
-    pub(super) fn call_buffers(&self, c: Caller) -> Vec<Buffer> {
+    pub(crate) fn call_buffers(&self, c: Caller) -> Vec<Buffer> {
         match c.number {
             SYS_readv | SYS_writev => self.buffers(c, c.args[1], c.args[2]),
             _ => vec![(c.args[1], c.args[2] as usize)],
         }
     }
     /// Copies `bytes` into the caller's buffers.
-    pub(super) fn scatter(&self, c: Caller, bytes: &[u8], buffers: &[Buffer]) -> Result<(), i32> {
+    pub(crate) fn scatter(&self, c: Caller, bytes: &[u8], buffers: &[Buffer]) -> Result<(), i32> {
         let mut rest = bytes;
         for (address, length) in buffers {
             let (piece, after) = rest.split_at(rest.len().min(*length));
@@ -40,7 +40,7 @@ impl Engine {
         Ok(())
     }
     /// Copies at most `count_max` bytes out of the caller's buffers, starting at offset `skip`.
-    pub(super) fn gather(
+    pub(crate) fn gather(
         &self,
         c: Caller,
         buffers: &[Buffer],
@@ -63,7 +63,7 @@ impl Engine {
 
     /// Blocks the calling thread until `object` changes. A call that is non-blocking or has timed out returns instead.
     /// Its result is the number of bytes transferred so far, or `EAGAIN` if no bytes were transferred.
-    pub(super) fn block_on(&mut self, c: Caller, object: usize, flags: i32, is_receive: bool) -> Answer {
+    pub(crate) fn block_on(&mut self, c: Caller, object: usize, flags: i32, is_receive: bool) -> Answer {
         let waited = self.world.object(object);
         let limit = if is_receive { waited.receive_timeout } else { waited.send_timeout };
         let thread = &self.threads[&c.tid];
@@ -77,7 +77,7 @@ impl Engine {
         Ok(Wait(WaitFor::Objects(vec![object]), deadline))
     }
 
-    pub(super) fn read(&mut self, c: Caller) -> Answer {
+    pub(crate) fn read(&mut self, c: Caller) -> Answer {
         let Some(object) = self.object(c, c.args[0]) else {
             return if c.number == SYS_recvfrom { Err(self.not_a_socket(c)) } else { self.read_file(c) };
         };
@@ -102,7 +102,7 @@ impl Engine {
         }
     }
     /// Returns the errno for a socket call on a descriptor that is not a simulated object.
-    pub(super) fn not_a_socket(&self, c: Caller) -> i32 {
+    pub(crate) fn not_a_socket(&self, c: Caller) -> i32 {
         let link = format!("/proc/{}/fd/{}", c.tid, c.args[0] as i32);
         if std::fs::symlink_metadata(link).is_ok() {
             ENOTSOCK
@@ -111,7 +111,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn receive(&mut self, c: Caller, object: usize, buffers: &[Buffer], flags: i32) -> Answer {
+    pub(crate) fn receive(&mut self, c: Caller, object: usize, buffers: &[Buffer], flags: i32) -> Answer {
         let count_max = buffers.iter().map(|(_, length)| length).sum::<usize>().min(TRANSFER_MAX);
         let now = self.clock.now();
         let received = match &mut self.world.object(object).kind {
@@ -151,7 +151,7 @@ impl Engine {
         Ok(Return(bytes.len() as i64))
     }
 
-    pub(super) fn write(&mut self, c: Caller) -> Answer {
+    pub(crate) fn write(&mut self, c: Caller) -> Answer {
         let Some(object) = self.object(c, c.args[0]) else {
             return if c.number == SYS_sendto { Err(self.not_a_socket(c)) } else { self.write_file(c) };
         };
@@ -164,7 +164,7 @@ impl Engine {
         self.transmit(c, object, &buffers, flags)
     }
 
-    pub(super) fn transmit(&mut self, c: Caller, object: usize, buffers: &[Buffer], flags: i32) -> Answer {
+    pub(crate) fn transmit(&mut self, c: Caller, object: usize, buffers: &[Buffer], flags: i32) -> Answer {
         let total: usize = buffers.iter().map(|(_, length)| length).sum();
         let moved = self.threads[&c.tid].moved;
         match &mut self.world.object(object).kind {
@@ -211,7 +211,7 @@ impl Engine {
 
     /// Handles `sendfile` and `splice`. Both calls fail with `EINVAL` on a simulated object, such as a socket. Programs
     /// then fall back to `read` and `write`.
-    pub(super) fn copy_between(&mut self, c: Caller) -> Answer {
+    pub(crate) fn copy_between(&mut self, c: Caller) -> Answer {
         let other = if c.number == SYS_splice { c.args[2] } else { c.args[1] };
         if self.object(c, c.args[0]).is_some() || self.object(c, other).is_some() {
             return Err(EINVAL);

@@ -1,7 +1,7 @@
 //! System calls that describe the hardware. Every node appears as a small machine with one CPU.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::clock::SECOND;
 use crate::engine::kernel::memory;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
 use libc::*;
 
@@ -18,19 +18,19 @@ impl Engine {
         }
     }
     /// Reports a single CPU, which keeps Go and the JVM from spinning.
-    pub(super) fn sched_getaffinity(&mut self, c: Caller) -> Answer {
+    pub(crate) fn sched_getaffinity(&mut self, c: Caller) -> Answer {
         if c.args[1] < 8 {
             return Err(EINVAL);
         }
         self.put(c, c.args[2], &1u64.to_le_bytes(), 8)
     }
-    pub(super) fn getcpu(&mut self, c: Caller) -> Answer {
+    pub(crate) fn getcpu(&mut self, c: Caller) -> Answer {
         for address in c.args[..2].iter().filter(|address| **address != 0) {
             self.put(c, *address, &[0; 4], 0)?;
         }
         Ok(Return(0))
     }
-    pub(super) fn sysinfo(&mut self, c: Caller) -> Answer {
+    pub(crate) fn sysinfo(&mut self, c: Caller) -> Answer {
         let mut bytes = [0u8; 112];
         // The fields are uptime, total memory, free memory and the memory unit.
         for (at, word) in [(0, self.clock.now() / SECOND), (32, MEMORY), (40, MEMORY / 2), (104, 1)] {
@@ -40,7 +40,7 @@ impl Engine {
         self.put(c, c.args[0], &bytes, 0)
     }
     /// Reports the host's `uname`, with the node's name as the host name.
-    pub(super) fn uname(&mut self, c: Caller) -> Answer {
+    pub(crate) fn uname(&mut self, c: Caller) -> Answer {
         // `struct utsname` consists of six null-terminated strings of 65 bytes. The second is the host name.
         let mut names = [[0u8; 65]; 6];
         // SAFETY: `names` has the size and alignment of `struct utsname`.
@@ -52,7 +52,7 @@ impl Engine {
         self.put(c, c.args[0], names.as_flattened(), 0)
     }
     /// Reports fixed file system statistics, because the real free space depends on other host processes.
-    pub(super) fn statfs(&mut self, c: Caller) -> Answer {
+    pub(crate) fn statfs(&mut self, c: Caller) -> Answer {
         const EXT4: u64 = 0xef53;
         let fields = [EXT4, BLOCK, DISK_BLOCKS, DISK_BLOCKS / 2, DISK_BLOCKS / 2, 6_553_600, 6_000_000, 0, 255, BLOCK];
         let mut bytes = [0u8; 120];

@@ -1,15 +1,15 @@
 //! Socket options. Most are stored in the kernel socket that backs the simulated socket. Options that involve the
 //! host's network or real time are emulated or rejected.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::memory;
 use crate::engine::kernel::procfs::Status;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::object::Kind;
 use crate::engine::world::stream::Family;
 use crate::engine::Engine;
 use libc::*;
 
 impl Engine {
-    pub(super) fn getsockopt(&mut self, c: Caller) -> Answer {
+    pub(crate) fn getsockopt(&mut self, c: Caller) -> Answer {
         let object = self.socket_object(c)?;
         let [_, level, option, value, length, _] = c.args;
         match (level as i32, option as i32) {
@@ -28,7 +28,7 @@ impl Engine {
     }
 
     /// Returns the caller's process, user and group IDs. `SO_PEERCRED` reports these IDs to the peer of a Unix socket.
-    pub(super) fn credentials(&self, c: Caller) -> [u32; 3] {
+    pub(crate) fn credentials(&self, c: Caller) -> [u32; 3] {
         let status = Status::of(c.tid);
         [self.processes[c.process].inner_id as u32, status.effective("Uid:"), status.effective("Gid:")]
     }
@@ -47,7 +47,7 @@ impl Engine {
     }
 
     /// Emulates or rejects the options that involve the host's network or time, and forwards the rest to the kernel.
-    pub(super) fn setsockopt(&mut self, c: Caller) -> Answer {
+    pub(crate) fn setsockopt(&mut self, c: Caller) -> Answer {
         let object = self.socket_object(c)?;
         let [_, level, option, value, _, _] = c.args;
         match (level as i32, option as i32) {

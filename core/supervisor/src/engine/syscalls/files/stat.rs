@@ -2,8 +2,8 @@
 //!
 //! Timestamps and inode numbers vary between runs, so both are replaced. Files modified during the simulation report
 //! the simulation's start time, and inodes are numbered in order of first access.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::memory;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
 use libc::*;
 use std::ffi::CString;
@@ -19,7 +19,7 @@ fn bytes_of<T>(value: &T) -> &[u8] {
 impl Engine {
     /// Converts a real user or group ID to the ID that the caller sees. For a program in a user namespace, root appears
     /// as the program's configured user.
-    pub(super) fn owner(&self, c: Caller, user: u32) -> u32 {
+    pub(crate) fn owner(&self, c: Caller, user: u32) -> u32 {
         let program = self.programs.get(&self.processes[c.process].program);
         program.and_then(|program| program.user).filter(|_| user == 0).unwrap_or(user)
     }
@@ -58,7 +58,7 @@ impl Engine {
         Ok(CString::new(self.reachable(c, directory, &name)).ok().map(|path| (path, flags)))
     }
 
-    pub(super) fn stat(&mut self, c: Caller) -> Answer {
+    pub(crate) fn stat(&mut self, c: Caller) -> Answer {
         let a = c.args;
         let (directory, path, buffer, flags) = match c.number {
             SYS_fstat => (a[0] as i32, None, a[1], 0),
@@ -89,7 +89,7 @@ impl Engine {
         Ok(Return(0))
     }
 
-    pub(super) fn statx(&mut self, c: Caller) -> Answer {
+    pub(crate) fn statx(&mut self, c: Caller) -> Answer {
         let [directory, path, flags, mask, buffer, _] = c.args;
         let path = (path != 0).then_some(path);
         let Some((path, flags)) = self.stat_path(c, directory as i32, path, flags as i32)? else { return Ok(Kernel) };

@@ -1,7 +1,7 @@
 //! The `pipe` and `socketpair` system calls.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::listener::Place;
 use crate::engine::kernel::memory;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::datagram::{Datagrams, Transport};
 use crate::engine::world::object::Kind;
 use crate::engine::world::stream::Family;
@@ -9,7 +9,7 @@ use crate::engine::Engine;
 use libc::*;
 
 impl Engine {
-    pub(super) fn pair(&mut self, c: Caller) -> Answer {
+    pub(crate) fn pair(&mut self, c: Caller) -> Answer {
         let (flags, target) = match c.number {
             SYS_pipe => (0, c.args[0]),
             SYS_pipe2 => (c.args[1] as i32, c.args[0]),

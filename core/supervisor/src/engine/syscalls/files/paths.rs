@@ -1,6 +1,6 @@
 //! Resolution of the paths that programs pass to system calls.
-use super::Caller;
 use crate::engine::kernel::memory;
+use crate::engine::syscalls::Caller;
 use crate::engine::Engine;
 use libc::AT_FDCWD;
 use std::fs;
@@ -8,7 +8,7 @@ use std::fs;
 impl Engine {
     /// Returns a path through which the supervisor can access the file that the caller calls `name`. A relative name is
     /// resolved against the caller's descriptor `directory`.
-    pub(super) fn reachable(&self, c: Caller, directory: i32, name: &str) -> String {
+    pub(crate) fn reachable(&self, c: Caller, directory: i32, name: &str) -> String {
         match (name, directory) {
             ("", number) => format!("/proc/{}/fd/{number}", c.tid),
             (path, _) if path.starts_with('/') => path.to_string(),
@@ -19,7 +19,7 @@ impl Engine {
 
     /// Reads a path from the caller's memory at `address`, and returns it as an absolute path. A relative path is
     /// resolved against the caller's descriptor `directory`.
-    pub(super) fn absolute(&self, c: Caller, directory: u64, address: u64) -> String {
+    pub(crate) fn absolute(&self, c: Caller, directory: u64, address: u64) -> String {
         let name = memory::read_text(c.tid, address);
         if name.starts_with('/') {
             return name;

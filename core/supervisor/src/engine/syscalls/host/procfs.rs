@@ -1,7 +1,7 @@
 //! Deterministic replacements for files in `/proc`, `/sys`, `/dev` and `/etc` whose contents vary between runs.
 use super::random::{is_random_device, RANDOM_FILE};
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::{listener::Place, sys};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
 use libc::*;
 use std::fs::File;
@@ -10,7 +10,7 @@ use std::os::fd::AsRawFd;
 
 impl Engine {
     /// Returns the simulated contents of the file at `path`, or `None` if the real file should be opened.
-    pub(super) fn simulated_file(&mut self, c: Caller, path: &str) -> Option<Vec<u8>> {
+    pub(crate) fn simulated_file(&mut self, c: Caller, path: &str) -> Option<Vec<u8>> {
         let process = self.process_of_file(c, path);
         let (pid, parent) = (self.processes[process].inner_id, self.processes[process].parent);
         let parent = self.processes[parent].inner_id;
@@ -84,7 +84,7 @@ impl Engine {
 
     /// Completes an `open` call for `path`. The caller receives a read-only descriptor for an in-memory file that holds
     /// `contents`.
-    pub(super) fn answer_with_file(&mut self, c: Caller, path: &str, contents: &[u8], close_on_exec: bool) -> Answer {
+    pub(crate) fn answer_with_file(&mut self, c: Caller, path: &str, contents: &[u8], close_on_exec: bool) -> Answer {
         let name = if is_random_device(path) { c"random" } else { c"file" };
         let mut file = sys::memfd(name).map_err(|_| EMFILE)?;
         self.record.received(contents);
@@ -93,7 +93,7 @@ impl Engine {
         let file = File::open(format!("/proc/self/fd/{}", file.as_raw_fd())).map_err(|_| EMFILE)?;
         self.answer_with_open_file(c, &file, close_on_exec)
     }
-    pub(super) fn answer_with_open_file(&mut self, c: Caller, file: &File, close_on_exec: bool) -> Answer {
+    pub(crate) fn answer_with_open_file(&mut self, c: Caller, file: &File, close_on_exec: bool) -> Answer {
         self.allow_shortcuts();
         let place = Place { close_on_exec, is_answer: true, number: None };
         self.listener.add_descriptor(c.id, file.as_raw_fd(), place).map(|number| Answered(i64::from(number)))

@@ -1,7 +1,7 @@
 //! The `epoll` system calls. The epoll instances themselves are implemented in `world::epoll`.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::clock::MILLISECOND;
 use crate::engine::kernel::memory;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::world::epoll::Epoll;
 use crate::engine::world::object::Kind;
@@ -12,12 +12,12 @@ use libc::*;
 const EVENT: usize = 12;
 
 impl Engine {
-    pub(super) fn epoll_create(&mut self, c: Caller) -> Answer {
+    pub(crate) fn epoll_create(&mut self, c: Caller) -> Answer {
         let close_on_exec = c.number == SYS_epoll_create1 && c.args[0] as i32 & EPOLL_CLOEXEC != 0;
         self.answer_with_new(c, Kind::Epoll(Epoll::default()), false, close_on_exec)
     }
 
-    pub(super) fn epoll_ctl(&mut self, c: Caller) -> Answer {
+    pub(crate) fn epoll_ctl(&mut self, c: Caller) -> Answer {
         let [poll, operation, number, event, ..] = c.args;
         let poll = self.object(c, poll).ok_or(EBADF)?;
         let Some(object) = self.object(c, number) else {
@@ -37,7 +37,7 @@ impl Engine {
         Ok(Return(0))
     }
 
-    pub(super) fn epoll_wait(&mut self, c: Caller) -> Answer {
+    pub(crate) fn epoll_wait(&mut self, c: Caller) -> Answer {
         let [poll, events, count, timeout, ..] = c.args;
         let poll = self.object(c, poll).ok_or(EBADF)?;
         if count as i32 <= 0 {

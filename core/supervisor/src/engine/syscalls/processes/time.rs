@@ -1,7 +1,7 @@
 //! System calls for clocks, sleeps and alarms.
-use super::{sleep_until, Answer, Caller, Outcome::*};
 use crate::engine::clock::{MICROSECOND, MILLISECOND, SECOND};
 use crate::engine::kernel::memory::{self, pair};
+use crate::engine::syscalls::{sleep_until, Answer, Caller, Outcome::*};
 use crate::engine::threads::AlarmClock;
 use crate::engine::world::event_queue::Event;
 use crate::engine::Engine;
@@ -19,7 +19,7 @@ const TICK: u64 = 10 * MILLISECOND;
 
 impl Engine {
     /// Reads a `timespec` from the caller's memory and returns it in nanoseconds.
-    pub(super) fn duration_at(&self, c: Caller, address: u64) -> Result<u64, i32> {
+    pub(crate) fn duration_at(&self, c: Caller, address: u64) -> Result<u64, i32> {
         let bytes = memory::read_array::<16>(c.tid, address).ok_or(EFAULT)?;
         let (seconds, rest) = (memory::u64_at(&bytes, 0), memory::u64_at(&bytes, 8));
         if rest >= SECOND || seconds as i64 > i64::MAX / 2 || (seconds as i64) < 0 {
@@ -28,16 +28,16 @@ impl Engine {
         Ok(seconds.saturating_mul(SECOND).saturating_add(rest))
     }
     /// Reads an optional timeout from the caller's memory. A null `address` means no timeout.
-    pub(super) fn timeout_at(&self, c: Caller, address: u64) -> Result<Option<u64>, i32> {
+    pub(crate) fn timeout_at(&self, c: Caller, address: u64) -> Result<Option<u64>, i32> {
         (address != 0).then(|| self.duration_at(c, address)).transpose()
     }
     /// Converts a time on the caller's wall clock to the monotonic clock.
-    pub(super) fn on_monotonic_clock(&self, c: Caller, time: u64) -> u64 {
+    pub(crate) fn on_monotonic_clock(&self, c: Caller, time: u64) -> u64 {
         time.saturating_add_signed(-self.clock.wall_offset(c.node)).max(1)
     }
     /// Converts a wall-clock deadline to the monotonic clock. Also flags the calling thread, so that the deadline is
     /// adjusted if the wall clock jumps.
-    pub(super) fn wall_clock_deadline(&mut self, c: Caller, time: u64) -> u64 {
+    pub(crate) fn wall_clock_deadline(&mut self, c: Caller, time: u64) -> u64 {
         if let Some(thread) = self.threads.get_mut(&c.tid) {
             thread.waits_for_wall_clock = true;
         }
@@ -46,7 +46,7 @@ impl Engine {
     fn wall_clock(&self, c: Caller) -> u64 {
         (self.clock.now() as i64 + self.clock.wall_offset(c.node)) as u64
     }
-    pub(super) fn is_wall_clock(clock: u64) -> bool {
+    pub(crate) fn is_wall_clock(clock: u64) -> bool {
         matches!(clock as i32, CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_TAI | CLOCK_REALTIME_ALARM)
     }
     fn store(&self, c: Caller, address: u64, bytes: &[u8]) -> Answer {
@@ -57,15 +57,15 @@ impl Engine {
     }
 
     /// Handles `clock_gettime`. CPU-time clocks report the monotonic time.
-    pub(super) fn clock_gettime(&mut self, c: Caller) -> Answer {
+    pub(crate) fn clock_gettime(&mut self, c: Caller) -> Answer {
         let time = if Self::is_wall_clock(c.args[0]) { self.wall_clock(c) } else { self.clock.now() };
         self.store(c, c.args[1], &pair(time / SECOND, time % SECOND))
     }
-    pub(super) fn gettimeofday(&mut self, c: Caller) -> Answer {
+    pub(crate) fn gettimeofday(&mut self, c: Caller) -> Answer {
         let time = self.wall_clock(c);
         self.store(c, c.args[0], &pair(time / SECOND, time % SECOND / MICROSECOND))
     }
-    pub(super) fn time(&mut self, c: Caller) -> Answer {
+    pub(crate) fn time(&mut self, c: Caller) -> Answer {
         let seconds = self.wall_clock(c) / SECOND;
         self.store(c, c.args[0], &seconds.to_le_bytes())?;
         Ok(Return(seconds as i64))
@@ -73,10 +73,10 @@ impl Engine {
 
     /// Returns the monotonic time at which a wait of `duration` ends. Timer slack is added, so that threads wake in
     /// batches.
-    pub(super) fn deadline_after(&self, duration: u64) -> u64 {
+    pub(crate) fn deadline_after(&self, duration: u64) -> u64 {
         self.clock.now().saturating_add(duration).saturating_add(self.config.slack_ns)
     }
-    pub(super) fn nanosleep(&mut self, c: Caller) -> Answer {
+    pub(crate) fn nanosleep(&mut self, c: Caller) -> Answer {
         let duration = self.duration_at(c, c.args[0])?;
         let thread = &self.threads[&c.tid];
         let in_go =
@@ -84,7 +84,7 @@ impl Engine {
         let watches = duration <= SHORT_SLEEP && thread.consecutive_waits >= MONITOR_WAITS;
         sleep_until(self.deadline_after(in_go.unwrap_or(if watches { MONITOR_INTERVAL } else { duration })), 0)
     }
-    pub(super) fn clock_nanosleep(&mut self, c: Caller) -> Answer {
+    pub(crate) fn clock_nanosleep(&mut self, c: Caller) -> Answer {
         let (time, now) = (self.duration_at(c, c.args[2])?, self.clock.now());
         let until = match c.args[1] as i32 & TIMER_ABSTIME {
             0 => self.deadline_after(time),
@@ -96,7 +96,7 @@ impl Engine {
         }
         sleep_until(until, 0)
     }
-    pub(super) fn sched_yield(&mut self) -> Answer {
+    pub(crate) fn sched_yield(&mut self) -> Answer {
         self.schedule.end_slice();
         if self.schedule.others_are_ready() {
             return Ok(Return(0));
@@ -105,7 +105,7 @@ impl Engine {
     }
     /// Suspends the calling thread for a random time, as a loaded machine might. Without such stalls, threads would
     /// switch only at system calls, and some races would never occur.
-    pub(super) fn stall(&mut self) -> Answer {
+    pub(crate) fn stall(&mut self) -> Answer {
         self.clock.stall_after(self.stall_random.within((1, 2 * self.config.stall_reads + 1)));
         sleep_until(self.clock.now() + self.stall_random.within(self.config.stall_ns), 0)
     }
@@ -132,11 +132,11 @@ impl Engine {
         }
         self.send_signal(process, SIGALRM);
     }
-    pub(super) fn alarm(&mut self, c: Caller) -> Answer {
+    pub(crate) fn alarm(&mut self, c: Caller) -> Answer {
         let before = self.set_alarm(c, u64::from(c.args[0] as u32) * SECOND, 0);
         Ok(Return(before.next.div_ceil(SECOND) as i64))
     }
-    pub(super) fn setitimer(&mut self, c: Caller) -> Answer {
+    pub(crate) fn setitimer(&mut self, c: Caller) -> Answer {
         if c.args[0] != ITIMER_REAL as u64 {
             // Computation consumes no virtual time, so CPU-time timers never fire.
             return self.store(c, c.args[2], &[0; 32]);
@@ -145,7 +145,7 @@ impl Engine {
         let before = self.set_alarm(c, memory::timeval_at(&bytes, 16), memory::timeval_at(&bytes, 0));
         self.store(c, c.args[2], &timer_value(before))
     }
-    pub(super) fn getitimer(&mut self, c: Caller) -> Answer {
+    pub(crate) fn getitimer(&mut self, c: Caller) -> Answer {
         if c.args[0] != ITIMER_REAL as u64 {
             return self.store(c, c.args[1], &[0; 32]);
         }
@@ -155,11 +155,11 @@ impl Engine {
     }
 
     /// Reports zero CPU time, because the real value varies between runs.
-    pub(super) fn times(&mut self, c: Caller) -> Answer {
+    pub(crate) fn times(&mut self, c: Caller) -> Answer {
         self.store(c, c.args[0], &[0; 32])?;
         Ok(Return((self.clock.now() / TICK) as i64))
     }
-    pub(super) fn getrusage(&mut self, c: Caller) -> Answer {
+    pub(crate) fn getrusage(&mut self, c: Caller) -> Answer {
         self.store(c, c.args[1], &[0; 144])
     }
 }

@@ -1,8 +1,8 @@
 //! Datagram transfer, and the `sendmsg` and `recvmsg` families.
 use super::addresses::SocketAddress;
 use super::transfer::Buffer;
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::memory;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::datagram::{Transport, DATAGRAM_MAX};
 use crate::engine::world::object::Kind;
 use crate::engine::Engine;
@@ -31,7 +31,7 @@ impl Engine {
         Ok(Header { at, name, buffers, control: word(32), control_length: word(40) })
     }
 
-    pub(super) fn recvmsg(&mut self, c: Caller) -> Answer {
+    pub(crate) fn recvmsg(&mut self, c: Caller) -> Answer {
         let object = self.object(c, c.args[0]).ok_or_else(|| self.not_a_socket(c))?;
         let header = self.header(c, c.args[1])?;
         self.receive_message(c, object, &header, c.args[2] as i32)
@@ -55,7 +55,7 @@ impl Engine {
         Ok(answer)
     }
 
-    pub(super) fn sendmsg(&mut self, c: Caller) -> Answer {
+    pub(crate) fn sendmsg(&mut self, c: Caller) -> Answer {
         let object = self.object(c, c.args[0]).ok_or_else(|| self.not_a_socket(c))?;
         let header = self.header(c, c.args[1])?;
         self.send_message(c, object, &header, c.args[2] as i32)
@@ -72,13 +72,13 @@ impl Engine {
     }
 
     /// Blocks until one message arrives, then also receives any further messages that are already available.
-    pub(super) fn recvmmsg(&mut self, c: Caller) -> Answer {
+    pub(crate) fn recvmmsg(&mut self, c: Caller) -> Answer {
         self.each_message(c, |engine, object, header, count| {
             let flags = c.args[3] as i32 | if count > 0 { MSG_DONTWAIT } else { 0 };
             engine.receive_message(c, object, header, flags)
         })
     }
-    pub(super) fn sendmmsg(&mut self, c: Caller) -> Answer {
+    pub(crate) fn sendmmsg(&mut self, c: Caller) -> Answer {
         self.each_message(c, |engine, object, header, _| engine.send_message(c, object, header, c.args[3] as i32))
     }
     fn each_message(&mut self, c: Caller, mut act: impl FnMut(&mut Self, usize, &Header, u64) -> Answer) -> Answer {
@@ -99,7 +99,7 @@ impl Engine {
 
     /// Receives the next datagram and truncates it to fit `buffers`. The sender's address is written to `from`, which
     /// holds a pointer to a buffer and a pointer to the buffer's length.
-    pub(super) fn receive_datagram(
+    pub(crate) fn receive_datagram(
         &mut self,
         c: Caller,
         object: usize,
@@ -128,7 +128,7 @@ impl Engine {
     }
 
     /// Sends one datagram. `to` holds a pointer to the destination address, and the length of that address.
-    pub(super) fn send_one(&mut self, c: Caller, object: usize, buffers: &[Buffer], to: (u64, u64)) -> Answer {
+    pub(crate) fn send_one(&mut self, c: Caller, object: usize, buffers: &[Buffer], to: (u64, u64)) -> Answer {
         if buffers.iter().map(|(_, length)| length).sum::<usize>() > DATAGRAM_MAX {
             return Err(EMSGSIZE);
         }

@@ -1,20 +1,20 @@
 //! Seeded replacements for `getrandom` and `/dev/urandom`.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::memory::{self, TRANSFER_MAX};
 use crate::engine::kernel::procfs;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
 use libc::EFAULT;
 
 /// The size of the file of random bytes that replaces `/dev/urandom`. The replacement is a real file, so that it also
 /// supports the system calls that the supervisor does not emulate.
-pub(super) const RANDOM_FILE: usize = 1 << 16;
+pub(crate) const RANDOM_FILE: usize = 1 << 16;
 
-pub(super) fn is_random_device(path: &str) -> bool {
+pub(crate) fn is_random_device(path: &str) -> bool {
     matches!(path, "/dev/urandom" | "/dev/random")
 }
 
 impl Engine {
-    pub(super) fn getrandom(&mut self, c: Caller) -> Answer {
+    pub(crate) fn getrandom(&mut self, c: Caller) -> Answer {
         let bytes = self.processes[c.process].random.bytes((c.args[1] as usize).min(TRANSFER_MAX));
         if !memory::write(c.tid, c.args[0], &bytes) {
             return Err(EFAULT);
@@ -25,7 +25,7 @@ impl Engine {
 
     /// Handles `read` and `readv` on a regular file. The kernel executes most such reads. If a read goes past the end
     /// of the file that replaces `/dev/urandom`, the supervisor generates more random bytes instead.
-    pub(super) fn read_file(&mut self, c: Caller) -> Answer {
+    pub(crate) fn read_file(&mut self, c: Caller) -> Answer {
         let number = c.args[0] as i32;
         let link = std::fs::read_link(format!("/proc/{}/fd/{number}", c.tid));
         if !link.is_ok_and(|name| name.as_os_str() == "/memfd:random (deleted)") {

@@ -1,6 +1,6 @@
 //! The `futex` system call.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::{memory, procfs};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::{FutexKey, WaitFor};
 use crate::engine::Engine;
 use libc::*;
@@ -27,7 +27,7 @@ impl Engine {
         shared.map_or(FutexKey::Private(c.process, address), |(file, at)| FutexKey::Shared(file, at))
     }
 
-    pub(super) fn futex(&mut self, c: Caller) -> Answer {
+    pub(crate) fn futex(&mut self, c: Caller) -> Answer {
         let [address, operation, value, value2, address2, value3] = c.args;
         let key = self.futex_key(c, address);
         match operation as i32 & !(FUTEX_PRIVATE_FLAG | FUTEX_CLOCK_REALTIME) {

@@ -1,7 +1,7 @@
 //! System calls that duplicate, close and configure file descriptors.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::memory;
 use crate::engine::record::Record;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::object::Kind;
 use crate::engine::Engine;
 use libc::*;
@@ -17,11 +17,11 @@ impl Engine {
             self.wake();
         }
     }
-    pub(super) fn close(&mut self, c: Caller) -> Answer {
+    pub(crate) fn close(&mut self, c: Caller) -> Answer {
         self.closed(c, c.args[0] as i32);
         Ok(Kernel)
     }
-    pub(super) fn close_range(&mut self, c: Caller) -> Answer {
+    pub(crate) fn close_range(&mut self, c: Caller) -> Answer {
         let (first, last, flags) = (c.args[0] as u32, c.args[1] as u32, c.args[2] as u32);
         if first > last {
             return Err(EINVAL);
@@ -40,7 +40,7 @@ impl Engine {
         Ok(Kernel)
     }
 
-    pub(super) fn dup(&mut self, c: Caller) -> Answer {
+    pub(crate) fn dup(&mut self, c: Caller) -> Answer {
         let [from, to, flags, ..] = c.args;
         let object = self.object(c, from);
         if c.number == SYS_dup {
@@ -66,7 +66,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn fcntl(&mut self, c: Caller) -> Answer {
+    pub(crate) fn fcntl(&mut self, c: Caller) -> Answer {
         let (number, command, value) = (c.args[0] as i32, c.args[1] as i32, c.args[2] as i32);
         let Some(object) = self.object(c, c.args[0]) else {
             return if command == F_SETLKW { self.wait_for_record_lock(c) } else { Ok(Kernel) };
@@ -109,7 +109,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn ioctl(&mut self, c: Caller) -> Answer {
+    pub(crate) fn ioctl(&mut self, c: Caller) -> Answer {
         let Some(object) = self.object(c, c.args[0]) else { return Ok(Kernel) };
         let (number, address) = (c.args[0] as i32, c.args[2]);
         match c.args[1] {

@@ -2,8 +2,8 @@
 //!
 //! Each node has a private `/dev/shm`. Files in the host's `/dev/shm` would outlive killed programs and affect the next
 //! run.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::kernel::{procfs::Status, sys};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
 use libc::*;
 use std::ffi::CString;
@@ -20,7 +20,7 @@ fn name_in_folder(path: &str) -> Option<&str> {
 
 impl Engine {
     /// Opens or creates a file in `/dev/shm`. Returns `None` for any other path.
-    pub(super) fn open_shared(&mut self, c: Caller, path: &str, flags: i32, mode: u64) -> Option<Answer> {
+    pub(crate) fn open_shared(&mut self, c: Caller, path: &str, flags: i32, mode: u64) -> Option<Answer> {
         let place = (c.node, name_in_folder(path)?.to_string());
         let exists = self.shared_files.contains_key(&place);
         if exists && flags & (O_CREAT | O_EXCL) == O_CREAT | O_EXCL {
@@ -45,14 +45,14 @@ impl Engine {
     }
 
     /// Returns the supervisor's path for a file in `/dev/shm`, or `None` for any other path.
-    pub(super) fn shared_path(&self, c: Caller, path: &str) -> Option<Result<CString, i32>> {
+    pub(crate) fn shared_path(&self, c: Caller, path: &str) -> Option<Result<CString, i32>> {
         let file = self.shared_files.get(&(c.node, name_in_folder(path)?.into()));
         let link = file.and_then(|file| CString::new(format!("/proc/self/fd/{}", file.as_raw_fd())).ok());
         Some(link.ok_or(ENOENT))
     }
 
     /// Handles `unlink`, `link` and `rename` in `/dev/shm`. Returns `None` for any other path.
-    pub(super) fn change_shared_name(&mut self, c: Caller, first: &str, second: Option<&str>) -> Option<Answer> {
+    pub(crate) fn change_shared_name(&mut self, c: Caller, first: &str, second: Option<&str>) -> Option<Answer> {
         let from = (c.node, name_in_folder(first)?.to_string());
         let Some(file) = self.shared_files.get(&from).cloned() else { return Some(Err(ENOENT)) };
         let is_link = matches!(c.number, SYS_link | SYS_linkat);

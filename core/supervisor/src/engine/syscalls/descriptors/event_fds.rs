@@ -1,7 +1,7 @@
 //! The `eventfd`, `timerfd`, `signalfd` and `inotify` system calls.
-use super::{Answer, Caller, Outcome::*};
 use crate::engine::clock::SECOND;
 use crate::engine::kernel::memory::{self, pair};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::event_queue::Event;
 use crate::engine::world::file_watch::FileWatch;
 use crate::engine::world::object::{Kind, Timer};
@@ -10,13 +10,13 @@ use crate::engine::Engine;
 use libc::*;
 
 impl Engine {
-    pub(super) fn eventfd(&mut self, c: Caller) -> Answer {
+    pub(crate) fn eventfd(&mut self, c: Caller) -> Answer {
         let flags = if c.number == SYS_eventfd2 { c.args[1] as i32 } else { 0 };
         let counter = Kind::Counter { value: c.args[0] as u32 as u64, is_semaphore: flags & EFD_SEMAPHORE != 0 };
         self.answer_with_new(c, counter, flags & EFD_NONBLOCK != 0, flags & EFD_CLOEXEC != 0)
     }
 
-    pub(super) fn signalfd(&mut self, c: Caller) -> Answer {
+    pub(crate) fn signalfd(&mut self, c: Caller) -> Answer {
         let flags = if c.number == SYS_signalfd4 { c.args[3] as i32 } else { 0 };
         let mask = memory::read_u64(c.tid, c.args[1]).ok_or(EFAULT)?;
         if let Some(object) = self.object(c, c.args[0]) {
@@ -30,14 +30,14 @@ impl Engine {
         self.answer_with_new(c, signals, flags & SFD_NONBLOCK != 0, flags & SFD_CLOEXEC != 0)
     }
 
-    pub(super) fn inotify_init(&mut self, c: Caller) -> Answer {
+    pub(crate) fn inotify_init(&mut self, c: Caller) -> Answer {
         let flags = if c.number == SYS_inotify_init1 { c.args[0] as i32 } else { 0 };
         let object = self.world.add(Kind::Files(FileWatch::new()?), flags & IN_NONBLOCK != 0);
         self.world.file_watches.push(object);
         self.answer_with(c, object, None, flags & IN_CLOEXEC != 0)
     }
 
-    pub(super) fn timerfd_create(&mut self, c: Caller) -> Answer {
+    pub(crate) fn timerfd_create(&mut self, c: Caller) -> Answer {
         let timer = Timer { is_wall_clock: Self::is_wall_clock(c.args[0]), ..Timer::default() };
         let flags = c.args[1] as i32;
         self.answer_with_new(c, Kind::Timer(timer), flags & TFD_NONBLOCK != 0, flags & TFD_CLOEXEC != 0)
@@ -58,11 +58,11 @@ impl Engine {
         }
         Ok(Return(0))
     }
-    pub(super) fn timerfd_gettime(&mut self, c: Caller) -> Answer {
+    pub(crate) fn timerfd_gettime(&mut self, c: Caller) -> Answer {
         let (_, timer) = self.timer(c)?;
         self.put_timer(c, c.args[1], timer)
     }
-    pub(super) fn timerfd_settime(&mut self, c: Caller) -> Answer {
+    pub(crate) fn timerfd_settime(&mut self, c: Caller) -> Answer {
         let (object, before) = self.timer(c)?;
         let (interval, first) = (self.duration_at(c, c.args[2])?, self.duration_at(c, c.args[2] + 16)?);
         let is_absolute = c.args[1] as i32 & TFD_TIMER_ABSTIME != 0;

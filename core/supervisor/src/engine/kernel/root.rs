@@ -1,0 +1,21 @@
+//! The root directory of a node, through which the supervisor reaches the node's files.
+use super::sys;
+use std::ffi::CString;
+use std::fs::File;
+use std::io::Result;
+use std::os::fd::AsFd;
+
+pub struct Root(File);
+
+impl Root {
+    /// Opens the root directory of process `pid`.
+    pub fn of(pid: i32) -> Result<Root> {
+        sys::open(&CString::new(format!("/proc/{pid}/root"))?, libc::O_PATH).map(Root)
+    }
+
+    /// Opens a path as the node sees it. Symbolic links and `..` cannot lead out of the root, and the links in
+    /// `/proc/PID` are not followed. A file that `O_CREAT` creates has mode 0600.
+    pub fn open(&self, path: impl AsRef<[u8]>, flags: i32) -> Result<File> {
+        sys::open_in_root(self.0.as_fd(), &CString::new(path.as_ref())?, flags)
+    }
+}
