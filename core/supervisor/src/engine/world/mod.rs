@@ -17,6 +17,7 @@ pub mod message_log;
 pub mod object;
 pub mod ports;
 pub mod stream;
+pub mod tcp;
 
 use super::clock::Clock;
 use address::Address;

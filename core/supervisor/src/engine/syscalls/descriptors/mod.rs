@@ -7,6 +7,7 @@ mod fd_passing;
 mod interfaces;
 mod maelstrom_stdio;
 mod messages;
+mod named_pipes;
 mod objects;
 mod pipes;
 mod polls;

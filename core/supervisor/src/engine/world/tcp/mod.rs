@@ -1,0 +1,2 @@
+//! TCP connections.
+pub mod timers;
