@@ -20,6 +20,7 @@ from splitbrain.harness.contracts.faults import Evidence
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.service import Deployable
+    from splitbrain.harness.contracts.system import Command, Exit, Finished, Place
 
 T = TypeVar("T")
 
@@ -145,7 +146,10 @@ class Processes(Protocol):
         """Starts the nodes that are not running, and waits until they respond.
 
         Raises `NodeError` if a node does not start. A node with a faulty or corrupted disk is allowed to fail, and gets
-        evidence with the status `indeterminate` instead.
+        evidence with the status `indeterminate` instead. Each node's failure begins a line with the node's name.
+
+        Only programs with a port are waited for. If a program without a port exits, the start still succeeds, and
+        `ReportsExits` reports the exit.
         """
         ...
 
@@ -154,8 +158,8 @@ class Processes(Protocol):
     async def resume(self, nodes: Sequence[str]) -> Mapping[str, Evidence]: ...
 
     async def alive(self) -> Mapping[str, bool]:
-        """Returns whether each node's service is alive. A paused service counts as alive. The call is cheap enough for
-        polling."""
+        """Returns whether each node's service is alive. A paused service counts as alive, and the commands of
+        `RunsCommands` do not count. The call is cheap enough for polling."""
         ...
 
 
@@ -288,6 +292,8 @@ class Cluster(Protocol):
 
         `needs` lists the capabilities that the run will use, so that the cluster can prepare for them. For example,
         power loss needs a separate file system per node. Raises `ClusterError` or `NodeError`.
+
+        If the target describes a `System` (see `has_system`), the nodes are created but not started.
         """
         ...
 
@@ -329,6 +335,36 @@ class StartsClients(Protocol):
 
     async def end_client(self, name: str) -> None:
         """Kills a client program. Ignores unknown names."""
+        ...
+
+
+@runtime_checkable
+class RunsCommands(Protocol):
+    """A cluster that can run commands on its nodes, next to the nodes' programs."""
+
+    def place(self, node: str) -> Place:
+        """Returns the addresses and the data directory that were passed to `CommandService.daemons` for the node."""
+        ...
+
+    async def execute(self, node: str, command: Command) -> Finished:
+        """Runs a command on a node and waits until it exits. Any number of commands may run in parallel.
+
+        A command sees the node's files, network and clock, and is paused and killed with the node. On a timeout, or if
+        the call is cancelled, the command and its descendants are killed. Raises `NodeError` if the node is stopped.
+        """
+        ...
+
+
+@runtime_checkable
+class ReportsExits(Protocol):
+    """A cluster that notices when the programs of its nodes exit."""
+
+    async def exits(self, since: int = 0) -> Sequence[Exit]:
+        """Returns the exits that splitbrain did not cause, oldest first, leaving out the first `since` of the run.
+
+        The result includes exits during a start, and exits of programs that have been restarted since. The call is
+        cheap enough for polling.
+        """
         ...
 
 

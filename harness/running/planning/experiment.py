@@ -23,7 +23,9 @@ from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.contracts.faults.effect_check import STOPS
 from splitbrain.harness.contracts.nemesis import AlwaysSkipped, ChecksNodes, MeetsTarget, Nemesis
 from splitbrain.harness.contracts.randomness import Streams
+from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
+from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import LineService, MeetsWorkload, Target, optional
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.workload import Workload
@@ -63,6 +65,11 @@ class Experiment:
         return Budget(self.plan.budget.check, self.plan.budget.memory)
 
     @property
+    def system(self) -> System:
+        """The roles of the plan's nodes."""
+        return system_of(self.target, self.plan.node_names)
+
+    @property
     def confidential(self) -> Confidential:
         """The secrets that must not be stored."""
         return Confidential.of(_options(self.plan))
@@ -93,6 +100,7 @@ def resolve(plan: Plan) -> Experiment:
     """
     with _about("target"):
         target: Target = make("targets", plan.target)
+    plan = plan.model_copy(update={"names": list(optional(target, "node_names") or ())})
     with _about("cluster"):
         found: Any = cluster_class(plan.cluster, target)
         if isinstance(found, ChecksOptions):
@@ -205,7 +213,7 @@ def needed_nodes(target: PluginSpec) -> int | None:
 
 def make(kind: str, part: PluginSpec, **given: Any) -> Any:
     """Creates a plugin with its options from the plan. Raises `UsageError` for an invalid option."""
-    if kind == "targets" and target_files.PROGRAM in part.options:
+    if kind == "targets" and target_files.definition(part.options):
         return target_files.make(part.name, Confidential.of(part.options).reveal(part.options))
     if kind == "targets" and "@" in part.name:  # etcd@3.5.1 is short for the option `version`
         name, _, version = part.name.partition("@")

@@ -126,11 +126,16 @@ class Plan(_Strict):
 
     - `expect`: the claims to check. If empty, the target's own claims for the workload are checked.
     - `first_node`: the number in the first node's name. Programs written for Maelstrom may expect n0.
+    - `names`: the node names of a target that names its own nodes. Set when the plan is resolved.
     - `stop_on_violation`: ends the load when a claim that can be checked during the run is violated. Faults are still
       healed, and the final reads still run.
     - `keep_quorum`: skips any fault that would leave no quorum, taking the active faults into account. A quorum exists
       while more than half of the nodes are up and can reach a majority.
     - `watchdog`: restarts services that crash on their own.
+    - `await_recovery`: the longest time for which a fault schedule waits until the system serves requests again. 0
+      disables waiting.
+    - `extend`: the longest time by which the load is extended while the run lacks the coverage for a pass.
+    - `infer_leader`: infers the leader from the traffic between nodes if the target reports none.
     - `faults`: if not empty, the only faults to inject, such as `partition-2`. The other faults keep their time slots.
     - `fault_times`: explicit start times and durations of faults. If a family appears in this mapping, only the listed
       faults of that family are injected.
@@ -143,6 +148,7 @@ class Plan(_Strict):
     cluster: Annotated[NamedPart, CLUSTER] = PluginSpec(name="sim")
     nodes: int = Field(5, ge=1, le=NODES_MAX)
     first_node: int = Field(1, ge=0, le=1)
+    names: list[str] = []
     workload: Annotated[NamedPart, WORKLOAD] = PluginSpec(name="register")
     concurrency: int = Field(10, ge=1, le=CONCURRENCY_MAX)
     nemeses: list[Annotated[NamedPart, NEMESIS]] = []
@@ -158,18 +164,20 @@ class Plan(_Strict):
     stop_on_violation: bool = False
     keep_quorum: bool = False
     watchdog: bool = False
+    await_recovery: Duration = 0.0
+    extend: Duration = 0.0
+    infer_leader: bool = False
     packages: list[Annotated[Package, PlainSerializer(Package.plain)]] = []
 
     @model_validator(mode="before")
     @classmethod
-    def _workload_of_a_target_file(cls, fields: Any) -> Any:
-        """Sets the default workload to the first workload in the target file.
+    def _defaults_of_a_target_file(cls, fields: Any) -> Any:
+        """Takes the default workload and number of nodes from the target file.
 
-        The target may not support the usual default, `register`.
+        The target may not support the usual defaults.
         """
-        if isinstance(fields, Mapping) and "workload" not in fields:
-            usual = target_files.usual_workload(fields.get("target"))
-            return {**fields, "workload": usual} if usual else fields
+        if isinstance(fields, Mapping) and not {"workload", "nodes"} <= fields.keys():
+            return {**target_files.plan_defaults(fields.get("target")), **fields}
         return fields
 
     @field_validator("nemeses")
@@ -192,8 +200,8 @@ class Plan(_Strict):
 
     @property
     def node_names(self) -> list[str]:
-        """The node names: n1, n2, ..., or n0, n1, ... if `first_node` is 0."""
-        return [f"n{number}" for number in range(self.first_node, self.first_node + self.nodes)]
+        """The node names: `names`, or else n1, n2, ..., or n0, n1, ... if `first_node` is 0."""
+        return list(self.names) or [f"n{number}" for number in range(self.first_node, self.first_node + self.nodes)]
 
     @property
     def families(self) -> list[str]:

@@ -25,12 +25,16 @@ from pydantic import ValidationError
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.scalars import Numeral, Record
+from splitbrain.harness.contracts.target import optional
 from splitbrain.harness.running.planning import documents
 from splitbrain.harness.running.planning.documents import Document, Location
 from splitbrain.harness.running.planning.literal_secrets import withheld
 
 PROGRAM = "program"
 """The target option that contains an inline description of a program."""
+
+COMPOSE = "compose"
+"""The target option that contains a system that was read from a compose file."""
 
 SUFFIXES = (".yaml", ".yml")
 
@@ -60,21 +64,35 @@ def _expanded(target: Any, folder: Path, document: Document | None, location: Lo
     return target
 
 
+def definition(options: Mapping[str, Any]) -> str | None:
+    """Returns the name of the target option that holds an inline description, or None if there is none."""
+    return next((name for name in (PROGRAM, COMPOSE) if name in options), None)
+
+
 def make(name: str, options: Mapping[str, Any]) -> Any:
-    """Creates the target described by the option `program`. Raises `UsageError`."""
-    if others := [option for option in options if option != PROGRAM]:
+    """Creates the target described by the option `program` or `compose`. Raises `UsageError`."""
+    kind = definition(options) or PROGRAM
+    if others := [option for option in options if option != kind]:
         raise UsageError(f"{name} has no option {others[0]!r}: it is configured by its target file")
-    return plugins.load("definitions", PROGRAM)(name, options[PROGRAM])
+    return plugins.load("definitions", kind)(name, options[kind])
+
+
+def plan_defaults(target: Any) -> dict[str, Any]:
+    """Returns the default `workload` and `nodes` for an inline target description. The result is empty if there is no
+    valid description."""
+    options = target.get("options") or target if isinstance(target, Mapping) else getattr(target, "options", {})
+    kind = definition(options) if isinstance(options, Mapping) else None
+    if kind and isinstance(options[kind], Mapping):
+        with suppress(UsageError):
+            made = make("", {kind: options[kind]})
+            nodes = optional(made, "nodes_needed")
+            return {"workload": str(made.workloads[0]), **({"nodes": nodes} if nodes else {})}
+    return {}
 
 
 def usual_workload(target: Any) -> str | None:
     """Returns the first workload of an inline target description, or None if there is no valid description."""
-    options = target.get("options") or target if isinstance(target, Mapping) else getattr(target, "options", {})
-    if not isinstance(options.get(PROGRAM), Mapping):
-        return None
-    with suppress(UsageError):
-        return str(make("", {PROGRAM: options[PROGRAM]}).workloads[0])
-    return None
+    return plan_defaults(target).get("workload")
 
 
 def is_file(word: str) -> bool:
@@ -103,7 +121,10 @@ def _of_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     document = documents.read(file, Record(field_types()))
     if not isinstance(document.value, dict):
         raise document.error("a target file is a mapping of fields, such as command: ./server --port {port}")
-    if "claims" in document.value and "command" not in document.value:
+    if not document.value.keys().isdisjoint(("services", COMPOSE, "x-splitbrain")):
+        composed: dict[str, Any] = plugins.load("definitions", COMPOSE).read(file, options)
+        return composed
+    if "claims" in document.value and document.value.keys().isdisjoint(("command", "programs", "roles")):
         raise document.error("this is a claims file, not a target file: try splitbrain gate")
     if "target" in document.value:
         raise document.error("this is a plan, not a target file: try splitbrain run --plan")

@@ -12,7 +12,9 @@ _PACKAGE = Path(splitbrain.__file__).parent
 _HARNESS = _PACKAGE / "harness"
 
 OUTSIDE = ("__init__.py", "__init__.pyi", "old_names.py")
-CONTRACTS = ("__init__.py", "cluster.py", "errors.py", "operation.py", "renamed.py", "service.py", "target.py")
+CONTRACTS = tuple(
+    f"{name}.py" for name in ("__init__", "cluster", "errors", "operation", "renamed", "service", "system", "target")
+)
 CLUSTERS = ("__init__.py", "damage.py")
 FILES = ("__init__.py", *(f"contracts/{one}" for one in CONTRACTS), *(f"clusters/{one}" for one in CLUSTERS))
 FOLDERS = ("contracts/faults", "node", "clusters/linux")

@@ -1,0 +1,257 @@
+"""The model of a system whose nodes have roles. Target files and compose files are both read into this model.
+
+A `System` describes the nodes: their names, files, start order, and the faults that they are spared. The programs of
+each node come from `CommandService.daemons`, because they depend on addresses and paths that the cluster chooses.
+
+Clusters provide names, addresses, images and mounts. The harness applies the start order, health checks, setup steps
+and restart policies in the same way on every cluster (`harness.running.execution.startup`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Literal
+
+ALL_FAULTS = "all"
+"""The entry of `SystemNode.spared` that stands for every fault family."""
+
+READY_S = 120.0
+"""The default time within which a system must be ready."""
+
+Condition = Literal["started", "healthy", "completed"]
+"""The state of a node that another node waits for.
+
+A node has `started` once its programs run and accept connections on their ports. It is `healthy` once its health check
+has also succeeded, if it has one. It has `completed` once its programs have exited with status 0.
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Place:
+    """The values that a cluster chose for a node: the address of every node, and this node's data directory as the
+    node's programs see it."""
+
+    node: str
+    addresses: Mapping[str, str]
+    data: str
+
+
+@dataclass(frozen=True, slots=True)
+class Command:
+    """A program that runs to completion on a node, without a shell.
+
+    The command inherits the environment, user and working directory of the node's first program. `env` adds to that
+    environment, and `user` and `directory` replace the others (see `Daemon`). The command is killed after `timeout_s`.
+    If `log` is set, the whole output is appended to `<log>.log` in the node's logs.
+    """
+
+    argv: tuple[str, ...]
+    env: Mapping[str, str] = field(default_factory=dict)
+    user: str | None = None
+    directory: str | None = None
+    timeout_s: float | None = None
+    log: str | None = None
+
+
+PlacedCommand = Command | Callable[[Place], Command]
+"""A command, or a function that builds the command from the addresses and paths that the cluster chose."""
+
+
+@dataclass(frozen=True, slots=True)
+class Finished:
+    """The result of a `Command`.
+
+    `status` is the exit code, or 128 plus the number of the signal that ended the command. As in a shell, it is 126 or
+    127 if the program could not be executed. `output` is the end of standard output and standard error, interleaved.
+    `killed` is true if a fault stopped the node while the command ran.
+    """
+
+    status: int
+    output: str = ""
+    killed: bool = False
+    timed_out: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Exit:
+    """The exit of a node's program that splitbrain did not cause.
+
+    `status` is as in `Finished`, or None if it is unknown. `log` holds the last lines of the program's log. `at_ns` is
+    the time on the cluster's clock at which the exit was noticed. `SystemNode.expects` tells whether it is a crash.
+    """
+
+    node: str
+    program: str
+    status: int | None
+    log: str = ""
+    at_ns: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class HealthCheck:
+    """A command that exits with 0 once a node is healthy.
+
+    The command is repeated every `interval_s`. The start fails after `retries` failures, not counting those within
+    `start_period_s` of the node's start. If `retries` is None, only `System.ready_timeout_s` limits the attempts.
+    """
+
+    command: PlacedCommand
+    interval_s: float = 0.5
+    retries: int | None = None
+    start_period_s: float = 0.0
+
+
+@dataclass(frozen=True, slots=True)
+class Restart:
+    """The exits after which a node is started again: `no` exit, an exit `on-failure`, or `always`. The node is
+    restarted at most `limit` times, or without limit if that is None."""
+
+    when: Literal["no", "on-failure", "always"] = "no"
+    limit: int | None = None
+
+    def follows(self, status: int | None, restarts: int = 0) -> bool:
+        """Returns whether a node that has been restarted `restarts` times is restarted after an exit with `status`."""
+        applies = self.when == "always" or (self.when == "on-failure" and status != 0)
+        return applies and (self.limit is None or restarts < self.limit)
+
+
+@dataclass(frozen=True, slots=True)
+class Mount:
+    """A directory or file at the path `at` in a container.
+
+    Mounts with the same `volume` share their contents, also between nodes. The volume starts as a copy of the host path
+    `source`, if any, and nothing is ever written to `source`. A `temporary` mount is in memory, like tmpfs.
+    """
+
+    at: str
+    volume: str
+    source: str | None = None
+    read_only: bool = False
+    temporary: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Container:
+    """The root file system of a node, and the settings of a container engine. `image` is the image's ID.
+
+    The programs of such a node get exactly the environment that their `Daemon` lists, and are searched for in the
+    image. The node stops when one of its programs exits.
+    """
+
+    image: str
+    mounts: tuple[Mount, ...] = ()
+    init: bool = False
+    privileged: bool = False
+    capabilities: tuple[str, ...] = ()
+    read_only: bool = False
+    sysctls: Mapping[str, str] = field(default_factory=dict)
+    ulimits: Mapping[str, tuple[int, int]] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class SystemNode:
+    """One node of a system.
+
+    - `role`: the group of nodes that run the same software. Majorities are counted within each role.
+    - `hostname`: the node's own host name. The default is `name`.
+    - `aliases`: more host names. All of `names` resolve to the node's address on every node and in clients.
+    - `address`: a static IPv4 address. By default, the cluster chooses the address.
+    - `container`: the node's image and mounts. By default, the node sees the files of the machine.
+    - `after`: the nodes that must reach a condition before this node first starts.
+    - `one_shot`: whether the programs run once, and must exit with 0 before the system is ready. No fault affects such
+      a node.
+    - `may_finish`: whether the programs may exit with 0 at any time. The node then stays stopped.
+    - `spared`: the fault families that must not affect the node, or `ALL_FAULTS`.
+    - `serves_clients`: whether the workload's clients are bound to this node.
+    """
+
+    name: str
+    role: str = ""
+    hostname: str | None = None
+    aliases: tuple[str, ...] = ()
+    address: str | None = None
+    container: Container | None = None
+    after: Mapping[str, Condition] = field(default_factory=dict)
+    health: HealthCheck | None = None
+    restart: Restart = Restart()
+    one_shot: bool = False
+    may_finish: bool = False
+    spared: frozenset[str] = frozenset()
+    serves_clients: bool = True
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The host names that resolve to the node, beginning with its own host name."""
+        return tuple(dict.fromkeys((self.hostname or self.name, self.name, *self.aliases)))
+
+    def is_spared(self, family: str) -> bool:
+        """Returns whether faults of the family must leave the node alone."""
+        return self.one_shot or not self.spared.isdisjoint((family, ALL_FAULTS))
+
+    def finishes(self, status: int | None) -> bool:
+        """Returns whether an exit with `status` is the regular end of the node's work."""
+        return status == 0 and (self.one_shot or self.may_finish)
+
+    def expects(self, status: int | None) -> bool:
+        """Returns whether an exit with `status` is a regular end, or is covered by the restart policy."""
+        return self.finishes(status) or self.restart.follows(status)
+
+
+@dataclass(frozen=True, slots=True)
+class SetupStep:
+    """A command that must succeed once on `node`, after every node is healthy and before the load.
+
+    With `retry`, a failed command is repeated until `System.ready_timeout_s` has passed.
+    """
+
+    node: str
+    command: PlacedCommand
+    retry: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class System:
+    """The nodes of a system, and the steps that make the system ready.
+
+    `ready_timeout_s` limits the time from the first start until the system is ready. `subnet` is the network of the
+    static addresses. `start_s` is the Unix time at which a simulation begins; real clusters use the real time.
+    """
+
+    nodes: tuple[SystemNode, ...]
+    setup: tuple[SetupStep, ...] = ()
+    ready_timeout_s: float = READY_S
+    subnet: str | None = None
+    start_s: int | None = None
+
+    @classmethod
+    def of_equals(cls, names: Iterable[str]) -> System:
+        """Returns a system of nodes that all have the same role and default settings."""
+        return cls(tuple(map(SystemNode, names)))
+
+    @property
+    def names(self) -> list[str]:
+        """The names of all nodes."""
+        return [node.name for node in self.nodes]
+
+    @property
+    def serving(self) -> list[str]:
+        """The nodes to which clients are bound, or all nodes if none serves clients."""
+        return [node.name for node in self.nodes if node.serves_clients and not node.one_shot] or self.names
+
+    @property
+    def roles(self) -> dict[str, list[str]]:
+        """The nodes of each role, without one-shot nodes."""
+        roles: dict[str, list[str]] = {}
+        for node in self.nodes:
+            if not node.one_shot:
+                roles.setdefault(node.role, []).append(node.name)
+        return roles
+
+    def node(self, name: str) -> SystemNode:
+        """Returns the named node. Raises KeyError."""
+        return {node.name: node for node in self.nodes}[name]
+
+    def host_names(self) -> dict[str, Sequence[str]]:
+        """Returns the host names of each node (see `SystemNode.names`)."""
+        return {node.name: node.names for node in self.nodes}
