@@ -54,6 +54,7 @@ SMOKE = [
         "the records are equal",
         marks=(pytest.mark.ray, pytest.mark.alone),
     ),
+    smoke("mutants", "local-reads from seed 1 (found|missed) 1 runs # s", "[01] of 1 mutants", marks=(needs("go"),)),
     smoke("overhead", "etcd 10 # # #%", "redis 10 # # #%", marks=(pytest.mark.process, needs("etcd", "redis-server"))),
     smoke(
         "programs",
