@@ -32,14 +32,24 @@ if TYPE_CHECKING:
     show_default=True,
     help="With --until: how many of the last messages to print.",
 )
+@click.option(
+    "--trace",
+    is_flag=True,
+    help="Report the first system call in which two executions differ. The first use executes the run twice and saves "
+    "trace.txt; later uses compare one more execution with that file. Requires real programs in the simulator.",
+)
 @runs_option
 @json_option
-def command(run: Path, until: str | None, last: int, runs_root: Path, as_json: bool) -> int:
+def command(run: Path, until: str | None, last: int, trace: bool, runs_root: Path, as_json: bool) -> int:
     """Replay RUN with the same plan and seed, and compare the two histories.
 
     Simulated runs are deterministic, so a different history is an error (exit code 4). On real clusters the timing
     varies, so the histories may differ.
     """
+    if trace and until is not None:
+        raise click.UsageError("--trace and --until cannot be combined")
+    if trace:
+        return _compare_traces(run, as_json)
     if until is not None:
         return _keep_moment(run, until, last, as_json)
     from splitbrain.harness.cli import show
@@ -87,6 +97,23 @@ def _keep_moment(run: Path, until: str, last: int, as_json: bool) -> int:
     else:
         show.moment(kept)
     return 0
+
+
+def _compare_traces(run: Path, as_json: bool) -> int:
+    from splitbrain.harness.cli.live import Live
+    from splitbrain.harness.contracts.verdict import Verdict
+    from splitbrain.harness.running.planning import plan as plans
+    from splitbrain.harness.running.planning.experiment import resolve
+    from splitbrain.harness.running.replay import traces
+    from splitbrain.harness.running.run_directory import RunFolder
+
+    folder = RunFolder.find(run)
+    plan = plans.load(folder.plan)
+    with Live(plan) as live:
+        compared = traces.compare_executions(resolve(plan), folder, live)
+    code = Verdict.ERROR.exit_code if compared.differing else 0
+    echo(json.dumps(compared.to_json() | {"exit_code": code}) if as_json else "\n".join(compared.lines()))
+    return code
 
 
 def _same(one: History, other: History) -> bool:

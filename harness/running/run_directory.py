@@ -132,6 +132,11 @@ class RunFolder:
         return self.path / "simulation.json"
 
     @property
+    def trace(self) -> Path:
+        """The system calls of one execution, which `replay --trace` writes."""
+        return self.path / "trace.txt"
+
+    @property
     def messages(self) -> Path:
         return self.path / "messages.jsonl"
 
