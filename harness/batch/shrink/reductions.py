@@ -82,6 +82,7 @@ class _Shrinking:
             return self._plan
         for self._loads in LOADS:
             # Shorten the run first, which makes every later attempt cheaper.
+            any(map(self._try, _without_extension(self._plan)))
             self._shorter()
             self._earlier()
             self._with_fewer_faults()
@@ -154,6 +155,12 @@ def _with_faults(plan: Plan, ids: Sequence[str]) -> Plan:
     nemeses = [part for part in plan.nemeses if part.name in families]
     times = {id: time for id, time in plan.fault_times.items() if id in ids}
     return plan.model_copy(update={"nemeses": nemeses, "faults": list(ids), "fault_times": times})
+
+
+def _without_extension(plan: Plan) -> Iterator[Plan]:
+    """Yields plans with a fixed load duration. Otherwise the extension would undo any reduction of the duration."""
+    for time_s in (plan.time, plan.time + plan.extend) if plan.extend else ():
+        yield plan.model_copy(update={"time": time_s, "extend": 0.0})
 
 
 def _with_fewer_nodes(plan: Plan) -> Iterator[Plan]:

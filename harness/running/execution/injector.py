@@ -10,8 +10,7 @@ fault is generated. A substitute would depend on the other active faults, and fa
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Mapping
-from functools import partial
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.contracts.cluster import PACKETS, Cluster
@@ -84,12 +83,22 @@ class _Stops(Generator):
 
 
 class FaultInjector:
-    """Executes the operations of a schedule by calling a nemesis, and tracks the active faults."""
+    """Executes the operations of a schedule by calling a nemesis, and tracks the active faults.
 
-    def __init__(self, nemesis: Nemesis, cluster: Cluster, target: Target, in_force: InForce) -> None:
+    `leaders` returns the current leaders. By default, the target is asked for its primaries.
+    """
+
+    def __init__(
+        self,
+        nemesis: Nemesis,
+        cluster: Cluster,
+        target: Target,
+        in_force: InForce,
+        leaders: Callable[[], Awaitable[Sequence[str]]] | None = None,
+    ) -> None:
         self.nemesis = nemesis
         self._cluster = cluster
-        self._target = target
+        self._leaders = leaders or (lambda: target.primaries(cluster))
         self._account = in_force
         self._faults: dict[str, Fault] = {}
         self.is_healing = False
@@ -143,12 +152,12 @@ class FaultInjector:
         aim: dict[str, Any] = {}
         if ELECTION in draw.values() or "reign_s" in draw:
             patience_s = min(PATIENCE_INTERVALS * self.nemesis.interval_s, PATIENCE_S_MAX)
-            aim["elected"] = await election(partial(self._target.primaries, self._cluster), patience_s)
+            aim["elected"] = await election(self._leaders, patience_s)
         if "reign_s" in draw and aim["elected"]:
             await asyncio.sleep(draw["reign_s"])
             draw[PRIMARIES] = aim["elected"]
         elif PRIMARIES in draw.values() or FOLLOWERS in draw.values():
-            draw[PRIMARIES] = list(await self._target.primaries(self._cluster))
+            draw[PRIMARIES] = list(await self._leaders())
         fault = Fault(value["fault"], self.nemesis.family, draw)
         toll = self.nemesis.toll(self._account.nodes, draw)
         if why := await self._account.enter(fault.id, toll, since):

@@ -14,6 +14,7 @@ from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.running.execution.handover import handovers, hands_over
+from splitbrain.harness.running.execution.pacing import paced
 from splitbrain.harness.running.execution.schedule import draw_of, schedule
 from splitbrain.harness.running.planning.plan import FaultTime
 
@@ -26,17 +27,23 @@ class _Timed:
     lasts_ns: int
 
 
-def faults_of(nemesis: Nemesis, streams: Streams, only: Collection[str], times: Mapping[str, FaultTime]) -> Generator:
+def faults_of(
+    nemesis: Nemesis, streams: Streams, only: Collection[str], times: Mapping[str, FaultTime], patience_s: float = 0
+) -> Generator:
     """Returns the generator of a nemesis's faults.
 
     If `times` lists faults of the nemesis's family, those faults are injected in time order. If a fault is due while
     the previous fault is still active, the new fault is delayed until the previous fault ends. If `times` lists no
     fault of the family, the seed determines the schedule (`harness.running.execution.schedule`). If `only` is not
-    empty, only those faults are injected.
+    empty, only those faults are injected. If `patience_s` is not 0, a schedule that the seed determines also waits for
+    recovery (`harness.running.execution.pacing`). A handover series has its own waits.
     """
     own = {id: span for id, span in times.items() if family_of(id) == nemesis.family}
     if not own:
-        return (handovers if hands_over(nemesis, streams) else schedule)(nemesis, streams, only)
+        if hands_over(nemesis, streams):
+            return handovers(nemesis, streams, only)
+        seeded = schedule(nemesis, streams, only)
+        return paced(seeded, nemesis.family, patience_s) if patience_s else seeded
     timed = [
         _Timed(
             id,

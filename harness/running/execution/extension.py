@@ -1,0 +1,60 @@
+"""Extends the load of a run until it has the coverage that a pass requires (`harness.judging.coverage`)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+
+from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.contracts.generators import time_limit
+from splitbrain.harness.contracts.generators.context import Context
+from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.judging.answers import client_answers
+from splitbrain.harness.judging.coverage import coverage
+
+CHECKS = 20
+"""The number of coverage checks during the longest extension. Each check reads the whole history."""
+
+
+def has_coverage(history: History, families: Collection[str]) -> bool:
+    """Returns whether a history, which may be incomplete, has the coverage for a pass."""
+    return not coverage(client_answers(history), spans(history), families).missing()
+
+
+def extended(load: Generator, time_s: float, extend_s: float, is_covered: Callable[[], bool]) -> Generator:
+    """Limits `load` to `time_s` seconds, plus up to `extend_s` seconds while `is_covered` returns false."""
+    if not extend_s:
+        return time_limit(time_s, load)
+    step_ns = max(round(extend_s * 1e9 / CHECKS), 1)
+    return time_limit(time_s + extend_s, _UntilCovered(load, is_covered, round(time_s * 1e9), step_ns, -1))
+
+
+@node
+class _UntilCovered(Generator):
+    """Checks the coverage after `first_ns`, and then every `step_ns`. `due` is -1 before the first poll."""
+
+    load: Generator
+    is_covered: Callable[[], bool]
+    first_ns: int
+    step_ns: int
+    due: int
+
+    def op(self, ctx: Context) -> Answer:
+        due = self.due if self.due >= 0 else ctx.time + self.first_ns
+        if ctx.time >= due:
+            if self.is_covered():
+                return None, None
+            due = ctx.time + self.step_ns
+        op, load = self.load.op(ctx)
+        if isinstance(op, Pending) and op.until > due:
+            op = Pending(due)
+        return op, None if load is None else self._with(load, due)
+
+    def update(self, ctx: Context, event: Operation) -> Generator:
+        return self._with(self.load.update(ctx, event), self.due)
+
+    def _with(self, load: Generator, due: int) -> Generator:
+        if load is self.load and due == self.due:
+            return self
+        return _UntilCovered(load, self.is_covered, self.first_ns, self.step_ns, due)

@@ -1,0 +1,35 @@
+"""Assembles the load phase of a run: the clients' operations and the fault schedules, in parallel."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.generators import Generator, any, clients
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.running.execution.active_faults import InForce
+from splitbrain.harness.running.execution.extension import extended, has_coverage
+from splitbrain.harness.running.execution.handover import hands_over, quiet_in_handovers
+from splitbrain.harness.running.execution.injector import FaultInjector
+from splitbrain.harness.running.execution.live_checks import Recorded
+from splitbrain.harness.running.execution.timed_faults import faults_of
+from splitbrain.harness.running.execution.traffic import InferredLeaders
+from splitbrain.harness.running.planning.experiment import Experiment
+
+
+def injectors_of(experiment: Experiment, cluster: Cluster, in_force: InForce) -> list[FaultInjector]:
+    """Returns an injector for each nemesis of the experiment."""
+    target = experiment.target
+    leaders = InferredLeaders(target, cluster) if experiment.plan.infer_leader else None
+    return [FaultInjector(each, cluster, target, in_force, leaders) for each in experiment.nemeses]
+
+
+def load_of(experiment: Experiment, injectors: Sequence[FaultInjector], recorded: Recorded) -> Generator:
+    """Returns the generator of the load phase, which ends after the plan's `time` and any extension."""
+    plan, streams = experiment.plan, experiment.streams
+    faults = [faults_of(one.nemesis, streams, plan.faults, plan.fault_times, plan.await_recovery) for one in injectors]
+    operations = clients(experiment.workload.generator())
+    if [one for one in injectors if hands_over(one.nemesis, streams)]:
+        operations = quiet_in_handovers(operations)
+    load = any(operations, *faults)
+    return extended(load, plan.time, plan.extend, lambda: has_coverage(History(recorded.history()), plan.families))

@@ -1,0 +1,88 @@
+"""Paces a fault schedule by the recovery that clients observe, instead of by a constant alone.
+
+A system that is disrupted again before it has recovered serves nothing, so the run tests little. Yet some defects need
+exactly that, such as a crash during recovery. Faults therefore come in pairs:
+
+- The first fault of a pair starts its clock only when the system serves requests in spite of it, for example after a
+  failover. This does not apply to faults that restart nodes, which show their effect afterwards.
+- The second fault follows on schedule, whether or not the system has recovered.
+- The pause before the next pair starts only when the system serves requests again.
+"""
+
+from __future__ import annotations
+
+from splitbrain.harness.contracts.faults import RESTARTS
+from splitbrain.harness.contracts.generators.context import Context
+from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
+from splitbrain.harness.contracts.operation import Operation, Type
+
+SERVED = 3
+"""The number of successful operations that show that the system serves requests. Reads do not count, because replicas
+may serve them while nothing can be written."""
+
+
+def paced(schedule: Generator, family: str, patience_s: float) -> Generator:
+    """Returns the schedule of a fault family with waits for recovery, each of at most `patience_s` seconds."""
+    return _Paced(schedule, family, round(patience_s * 1e9), False)
+
+
+@node
+class _Paced(Generator):
+    """A schedule that is not waiting. `waits` is true if a wait follows the nemesis's operation in progress."""
+
+    schedule: Generator
+    family: str
+    patience_ns: int
+    waits: bool
+
+    def op(self, ctx: Context) -> Answer:
+        op, schedule = self.schedule.op(ctx)
+        if schedule is None:
+            return op, None
+        waits = self._is_awaited(op) if isinstance(op, Operation) else self.waits
+        if schedule is self.schedule and waits == self.waits:
+            return op, self
+        return op, _Paced(schedule, self.family, self.patience_ns, waits)
+
+    def update(self, ctx: Context, event: Operation) -> Generator:
+        if event.process is None or event.process >= 0 or event.f.partition("-")[2] != self.family:
+            return self
+        if self.waits and event.type is not Type.INVOKE:
+            return _Awaiting(self, event, ctx.time + self.patience_ns, frozenset(), SERVED)
+        return self.after(ctx, event)
+
+    def after(self, ctx: Context, event: Operation) -> Generator:
+        """Passes an event of the nemesis to the schedule."""
+        return _Paced(self.schedule.update(ctx, event), self.family, self.patience_ns, self.waits)
+
+    def _is_awaited(self, op: Operation) -> bool:
+        is_first = int(op.value["fault"].rpartition("-")[2]) % 2 == 1
+        return is_first and self.family not in RESTARTS if op.f.startswith("start") else not is_first
+
+
+@node
+class _Awaiting(Generator):
+    """A wait that withholds `completion` from the schedule, which therefore does not start its next timer.
+
+    The wait ends at `deadline`, or after `needed` more successes. Only the processes in `asking` count, because they
+    invoked their operations after the wait began.
+    """
+
+    paced: _Paced
+    completion: Operation
+    deadline: int
+    asking: frozenset[int]
+    needed: int
+
+    def op(self, ctx: Context) -> Answer:
+        if self.needed > 0 and ctx.time < self.deadline:
+            return Pending(self.deadline), self
+        return self.paced.after(ctx, self.completion).op(ctx)
+
+    def update(self, ctx: Context, event: Operation) -> Generator:
+        if event.process is None or event.process < 0 or event.f == "read":
+            return self
+        if event.type is Type.INVOKE:
+            return _Awaiting(self.paced, self.completion, self.deadline, self.asking | {event.process}, self.needed)
+        needed = self.needed - (event.type is Type.OK and event.process in self.asking)
+        return _Awaiting(self.paced, self.completion, self.deadline, self.asking - {event.process}, needed)

@@ -1,0 +1,64 @@
+"""Infers the leader from the traffic between nodes, for targets that cannot report it.
+
+A leader sends the most messages, because it sends to all other nodes while followers send only to the leader.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from itertools import count
+from typing import Any
+
+from splitbrain.harness.contracts.cluster import Cluster, Shape
+from splitbrain.harness.contracts.target import Target
+
+LEAD = 1.5
+"""The ratio by which a node must outnumber every other node in messages sent, to be considered the leader."""
+
+SAMPLE_S = 0.2
+"""The time for which `InferredLeaders` counts messages. A leader under load sends many messages in this time."""
+
+_numbers = count(1)
+
+
+async def busiest(cluster: Cluster, seconds: float) -> Sequence[str]:
+    """Counts messages for `seconds`, and returns the node that sent the most, as a one-element list.
+
+    The list is empty unless that node sent more than `LEAD` times as many messages as any other node.
+    """
+    network = cluster.network
+    if network is None or len(cluster.nodes) < 2:
+        return ()
+    # Links count the messages that a fault applies to, even if the fault has no effect.
+    listening = f"listening-{next(_numbers)}"
+    await network.shape(listening, cluster.nodes, Shape())
+    try:
+        await asyncio.sleep(seconds)
+    finally:
+        impacts = await network.mend(listening)
+    written = {node: _messages(one.measured) for node, one in impacts.items()}
+    second, most = sorted([0, 0, *written.values()])[-2:]
+    return [node for node, messages in written.items() if messages == most and most > LEAD * second]
+
+
+def _messages(measured: Mapping[str, Any]) -> int:
+    """Returns the number of messages that a node sent, from the measurements of a network fault.
+
+    The key of this number depends on the type of cluster.
+    """
+    return int(measured.get("shaped_packets", measured.get("sent_packets", 0)))
+
+
+class InferredLeaders:
+    """A source of the current leaders that uses the traffic until the target reports a leader for the first time."""
+
+    def __init__(self, target: Target, cluster: Cluster) -> None:
+        self._target = target
+        self._cluster = cluster
+        self._is_reported = False
+
+    async def __call__(self) -> Sequence[str]:
+        reported = await self._target.primaries(self._cluster)
+        self._is_reported = self._is_reported or bool(reported)
+        return reported if self._is_reported else await busiest(self._cluster, SAMPLE_S)
