@@ -38,6 +38,11 @@ pub struct Disk {
 }
 
 impl Disk {
+    /// Creates the disk that holds `directories`, which are paths as the node sees them.
+    #[allow(dead_code)]
+    pub fn of(directories: Vec<String>) -> Self {
+        Disk::new(directories.into_iter().next_back().unwrap_or_default())
+    }
     pub fn new(directory: String) -> Self {
         let (files, mapped) = Default::default();
         Disk { directory, log: vec![], files, mapped, kept: 0, fault: None, hung: vec![] }

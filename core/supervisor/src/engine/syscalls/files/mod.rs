@@ -1,11 +1,17 @@
 //! System calls on regular files and directories.
 mod changes;
+mod hooks;
 mod locks;
 mod paths;
 mod stat;
 
 use super::table::{calls, Emulation};
 use crate::engine::Engine;
+
+/// The supervisor's state for the files of all nodes.
+#[allow(dead_code)]
+#[derive(Default)]
+pub struct Files {}
 
 #[rustfmt::skip]
 pub(super) static CALLS: &[Emulation] = calls! {
