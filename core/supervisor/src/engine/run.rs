@@ -162,6 +162,7 @@ impl Engine {
                 Event::Alarm { process, generation } => self.fire_alarm(process, generation),
                 Event::Arrival(message) => self.world.arrive(message),
                 Event::ConnectFailure { socket, error } => self.world.fail_connect(socket, error),
+                Event::Tcp { socket, timer } => self.world.fire_tcp_timer(socket, timer),
                 Event::Start(program) => self.launch(program),
                 Event::Command { client, line } => self.handle_command(client, &line),
             }

@@ -3,7 +3,7 @@ use super::disk::OpenFile;
 use super::kernel::listener::Call;
 use super::random::Random;
 use super::sysmon::Sysmon;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 const POLLS_OR_SLEEPS: [i64; 6] = [
@@ -170,6 +170,8 @@ pub struct Process {
     pub cpu_s: f64,
     pub alarm: AlarmClock,
     pub sysmon: Sysmon,
+    /// The features that the process asked for and the supervisor does not emulate.
+    pub refused: BTreeSet<String>,
 }
 
 impl Process {
@@ -193,6 +195,7 @@ impl Process {
             cpu_s: 0.0,
             alarm: AlarmClock::default(),
             sysmon: Sysmon::default(),
+            refused: BTreeSet::new(),
         }
     }
 }

@@ -3,15 +3,34 @@ use super::table::{self, Treatment};
 use super::{Answer, Caller};
 use crate::engine::record::Record;
 use crate::engine::Engine;
+use std::collections::BTreeSet;
+
+/// The calls that C libraries and language runtimes try on their own and do without. They explain no failure.
+const PROBES: [&str; 5] = ["rseq", "get_mempolicy", "copy_file_range", "openat2", "call 452"];
 
 impl Engine {
     /// Fails a call that has no handler, as a kernel that lacks or forbids the call would.
     pub(super) fn refuse(&mut self, c: Caller) -> Answer {
-        Record::count(&mut self.record.refused, table::name(c.number));
+        self.refused(c, table::name(c.number));
         Err(match table::treatment(c.number) {
             Treatment::Refused(error) => error,
             _ => libc::ENOSYS,
         })
+    }
+
+    /// Records that the caller asked for a feature that Linux has, and that its call fails with an error.
+    pub(crate) fn refused(&mut self, c: Caller, what: impl Into<String>) {
+        let what = what.into();
+        if !PROBES.contains(&what.as_str()) {
+            self.processes[c.process].refused.insert(what.clone());
+        }
+        Record::count(&mut self.record.refused, what);
+    }
+
+    /// Returns the features that were refused to any process of `program`, without the routine probes.
+    #[allow(dead_code)]
+    pub(crate) fn refused_to(&self, program: &str) -> BTreeSet<&String> {
+        self.processes.iter().filter(|process| process.program == program).flat_map(|one| &one.refused).collect()
     }
 
     /// Records that a program used a feature that is not emulated and therefore received a wrong result.

@@ -25,6 +25,12 @@ pub enum Event {
         socket: usize,
         error: i32,
     },
+    /// A timer of a TCP connection expires.
+    #[allow(dead_code)]
+    Tcp {
+        socket: usize,
+        timer: super::tcp::timers::Timer,
+    },
     Start(crate::engine::zygote::Program),
     /// A control command arrives from a program.
     Command {

@@ -1,6 +1,7 @@
 //! System calls for processes, signals, futexes and time.
 mod futex;
 mod lifecycle;
+pub mod semaphores;
 mod time;
 
 use super::table::{calls, Emulation};

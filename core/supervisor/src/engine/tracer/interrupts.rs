@@ -1,0 +1,161 @@
+//! Stops that the supervisor requests with `PTRACE_INTERRUPT`, to change a thread in ways that a reply to a system call
+//! cannot. A thread that is blocked in an emulated call stops when the call returns, before it handles any signal.
+use super::channel::{Channel, Notice};
+use super::setup::{registers, set_registers};
+use super::spinning::{Finding, Inspection};
+use super::{resume, Tracer};
+use crate::engine::kernel::memory;
+use libc::*;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicI32, Ordering::SeqCst};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+const SYSCALL_LENGTH: u64 = 2;
+
+/// What the tracer does with an interrupted thread.
+#[derive(Clone, Copy)]
+pub enum Action {
+    /// Nothing. The interrupt alone makes the thread look for signals that were sent to its process.
+    CheckSignals,
+    /// Makes the thread call `rt_sigsuspend` with the signal mask at this address. That call delivers a pending signal
+    /// and restores the previous mask, as `ppoll` does.
+    Suspend(u64),
+    /// Overwrites a result of the system call with zeros.
+    Clear { address: u64, length: usize },
+    /// Holds the thread if it is spinning. The number is `Channel::resumptions`: if it has changed, the thread has made
+    /// a system call in the meantime, and is left alone.
+    Inspect(u64),
+    /// Holds the thread. The number is as for `Inspect`.
+    Preempt(u64),
+}
+
+enum Stage {
+    Interrupted(Action),
+    /// The thread is calling `rt_sigsuspend`, and had these registers before.
+    Suspended(Box<user_regs_struct>),
+    Stepping(Inspection),
+}
+
+#[derive(Default)]
+struct State {
+    requested: Vec<(i32, Action)>,
+    stages: BTreeMap<i32, Stage>,
+    /// The threads that have had their initial stop.
+    started: BTreeSet<i32>,
+}
+
+#[derive(Default)]
+pub struct Interrupts {
+    state: Mutex<State>,
+    sent: Condvar,
+    /// The thread that was preempted last, if it was spinning. Otherwise 0.
+    pub spinner: AtomicI32,
+}
+
+impl Interrupts {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+    pub(super) fn forget(&self, tid: i32) {
+        let mut state = self.state();
+        state.stages.remove(&tid);
+        state.started.remove(&tid);
+    }
+}
+
+impl Channel {
+    /// Asks the tracer to interrupt a thread, and waits until the interrupt is pending.
+    pub fn interrupt(&self, tid: i32, action: Action) {
+        let mut state = self.interrupts.state();
+        state.requested.push((tid, action));
+        while !state.requested.is_empty() && self.wake_tracer() {
+            let waited = self.interrupts.sent.wait_timeout(state, Duration::from_micros(50));
+            state = waited.unwrap_or_else(PoisonError::into_inner).0;
+        }
+    }
+
+    /// Sends the requested interrupts. Only the tracer thread may call this method.
+    pub(super) fn send_interrupts(&self) {
+        let mut state = self.interrupts.state();
+        for (tid, action) in std::mem::take(&mut state.requested) {
+            let is_wanted = match action {
+                Action::Inspect(turn) | Action::Preempt(turn) => {
+                    let is_running = self.running.load(SeqCst) == tid as u64 && self.resumptions.load(SeqCst) == turn;
+                    is_running && !state.stages.contains_key(&tid)
+                }
+                _ => true,
+            };
+            // SAFETY: `PTRACE_INTERRUPT` takes no pointers.
+            if is_wanted && unsafe { ptrace(PTRACE_INTERRUPT, tid, 0, 0) } == 0 {
+                state.stages.insert(tid, Stage::Interrupted(action));
+            }
+            self.interrupts.sent.notify_all();
+        }
+    }
+}
+
+impl Tracer {
+    /// Handles a ptrace stop that follows from an interrupt. Returns `false` if the caller must handle the stop.
+    pub(super) fn handle_interrupt(&self, tid: i32, signal: c_int, event: c_int) -> bool {
+        let mut state = self.channel.interrupts.state();
+        let (is_new, stage) = (state.started.insert(tid), state.stages.remove(&tid));
+        drop(state);
+        let is_interrupt = event == PTRACE_EVENT_STOP && signal == SIGTRAP && !is_new && !self.stopped.contains(&tid);
+        match stage {
+            Some(Stage::Interrupted(action)) if is_interrupt => self.perform(tid, action),
+            Some(Stage::Stepping(inspection)) if event == 0 && signal == SIGTRAP => self.inspect(tid, inspection),
+            Some(Stage::Stepping(inspection)) => {
+                inspection.end(tid);
+                return self.handle_interrupt(tid, signal, event);
+            }
+            Some(Stage::Suspended(before)) if event == 0 => {
+                // An ignored signal may be discarded before the thread has made the call.
+                if registers(tid).is_ok_and(|now| now.rip == before.rip) {
+                    let _ = set_registers(tid, &before);
+                } else {
+                    self.enter(tid, Stage::Suspended(before));
+                }
+                return false;
+            }
+            // SIGCONT interrupts every thread of a traced process.
+            _ if is_interrupt => resume(tid),
+            _ => return false,
+        }
+        true
+    }
+    fn enter(&self, tid: i32, stage: Stage) {
+        self.channel.interrupts.state().stages.insert(tid, stage);
+    }
+
+    fn perform(&self, tid: i32, action: Action) {
+        let Ok(before) = registers(tid) else { return };
+        let is_in_call = before.orig_rax as i64 >= 0;
+        match action {
+            Action::Suspend(mask) => {
+                let (rip, rax) = (before.rip - SYSCALL_LENGTH, SYS_rt_sigsuspend as u64);
+                let call = user_regs_struct { rip, rax, rdi: mask, rsi: 8, orig_rax: u64::MAX, ..before };
+                let _ = set_registers(tid, &call);
+                self.enter(tid, Stage::Suspended(Box::new(before)));
+            }
+            Action::Clear { address, length } => drop(memory::write(tid, address, &vec![0; length])),
+            Action::Inspect(_) if !is_in_call => return self.inspect(tid, Inspection::begin(tid)),
+            Action::Preempt(_) if !is_in_call => return self.preempt(tid, false),
+            _ => {}
+        }
+        resume(tid);
+    }
+    fn inspect(&self, tid: i32, mut inspection: Inspection) {
+        let Some(finding) = inspection.step(tid) else { return self.enter(tid, Stage::Stepping(inspection)) };
+        inspection.end(tid);
+        match finding {
+            Finding::Spins => self.preempt(tid, true),
+            Finding::Progresses => resume(tid),
+        }
+    }
+    fn preempt(&self, tid: i32, is_spinning: bool) {
+        self.channel.interrupts.spinner.store(if is_spinning { tid } else { 0 }, SeqCst);
+        self.channel.hold(tid);
+        self.channel.report(Notice::Preempted(tid));
+    }
+}
