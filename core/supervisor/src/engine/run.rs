@@ -145,6 +145,7 @@ impl Engine {
 
     /// Processes all events that are due at the current virtual time.
     fn process_due_events(&mut self) {
+        self.run_disks();
         // Copying is not queued as an event, because the next event limits shortcuts, and that would change the run.
         if self.config.copy.is_some() {
             self.copy_folders();
@@ -163,6 +164,7 @@ impl Engine {
                 Event::Arrival(message) => self.world.arrive(message),
                 Event::ConnectFailure { socket, error } => self.world.fail_connect(socket, error),
                 Event::Tcp { socket, timer } => self.world.fire_tcp_timer(socket, timer),
+                Event::Disk => self.run_disks(),
                 Event::Start(program) => self.launch(program),
                 Event::Command { client, line } => self.handle_command(client, &line),
             }

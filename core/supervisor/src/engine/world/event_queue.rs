@@ -31,6 +31,9 @@ pub enum Event {
         socket: usize,
         timer: super::tcp::timers::Timer,
     },
+    /// Disk work is due.
+    #[allow(dead_code)]
+    Disk,
     Start(crate::engine::zygote::Program),
     /// A control command arrives from a program.
     Command {
