@@ -1,0 +1,68 @@
+"""A target's own test commands: executables that generate load or check the system, and whose exit codes are claims."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Literal, Protocol, runtime_checkable
+
+from splitbrain.harness.contracts.system import PlacedCommand
+
+WORKLOAD = "commands"
+"""The name of the workload that consists of a target's test commands."""
+
+TIMEOUT_S = 240.0
+
+Kind = Literal["first", "parallel", "serial", "singleton", "anytime", "eventually", "finally", "check"]
+"""The rule by which a command is scheduled. `check` commands all run after the final reads of any workload. The other
+kinds belong to the workload `commands`, and follow the rules of Antithesis' test templates (docs/test-commands.md)."""
+
+DRIVERS: tuple[Kind, ...] = ("parallel", "serial", "singleton")
+
+
+@dataclass(frozen=True, slots=True)
+class SuiteCommand:
+    """A test command.
+
+    Each start of the command is on one of `nodes`. `template` names the test template to which the command belongs, if
+    any. An exit with a status in `indeterminate` is neither a success nor a violation.
+    """
+
+    name: str
+    kind: Kind
+    nodes: tuple[str, ...]
+    command: PlacedCommand
+    template: str = ""
+    indeterminate: frozenset[int] = frozenset()
+
+
+@dataclass(frozen=True, slots=True)
+class CommandSuite:
+    """The test commands of a target.
+
+    If `awaits_setup` is true, nothing starts until a program reports that the setup is complete. `timeout_s` limits
+    each of three waits: for the setup and the first command, for the commands that outlast the load, and for the final
+    commands.
+    """
+
+    commands: tuple[SuiteCommand, ...] = ()
+    awaits_setup: bool = False
+    timeout_s: float = TIMEOUT_S
+
+
+@runtime_checkable
+class HasCommandSuite(Protocol):
+    """A target with test commands."""
+
+    def command_suite(self, nodes: Sequence[str]) -> CommandSuite:
+        """Returns the commands for a cluster of `nodes`. Raises `UsageError` if they cannot run there."""
+        ...
+
+
+@runtime_checkable
+class ReadsSdkOutput(Protocol):
+    """A cluster that collects what its nodes' programs report through the Antithesis SDKs."""
+
+    async def reports(self, last: bool = False) -> Mapping[str, Sequence[Mapping[str, Any]]]:
+        """Returns each node's new messages (see `harness.clusters.linux.sdk_output.Reader.read`)."""
+        ...
