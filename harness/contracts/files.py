@@ -1,12 +1,19 @@
-"""Atomic file writes."""
+"""Atomic file writes, and the location of the cache."""
 
 from __future__ import annotations
 
+import os
 import stat
 from contextlib import suppress
 from pathlib import Path
 
 from splitbrain.harness.contracts.errors import RecordingError
+
+
+def cache() -> Path:
+    """Returns splitbrain's cache directory, under `XDG_CACHE_HOME` or `~/.cache`."""
+    given = Path(os.environ.get("XDG_CACHE_HOME", ""))  # the XDG specification says to ignore a relative path
+    return (given if given.is_absolute() else Path.home() / ".cache") / "splitbrain"
 
 
 def write(path: Path, text: str) -> Path:

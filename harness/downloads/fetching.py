@@ -21,6 +21,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
+from splitbrain.harness.contracts.files import cache as cache_directory
 from splitbrain.harness.downloads.package import Package
 
 FETCH_S_MAX = 1800.0
@@ -37,8 +38,7 @@ POM = """<project><modelVersion>4.0.0</modelVersion>
 
 def cache() -> Path:
     """Returns the package cache directory, under `XDG_CACHE_HOME` or `~/.cache`."""
-    given = Path(os.environ.get("XDG_CACHE_HOME", ""))  # the XDG specification says to ignore a relative path
-    return (given if given.is_absolute() else Path.home() / ".cache") / "splitbrain" / "packages"
+    return cache_directory() / "packages"
 
 
 def fetch(package: Package, root: Path) -> Path:

@@ -1,0 +1,239 @@
+"""Reads image archives: the OCI image layout, as a directory or a tar file, and the output of `docker save`."""
+
+from __future__ import annotations
+
+import gzip
+import hashlib
+import io
+import json
+import platform
+import re
+import shutil
+import subprocess
+import tarfile
+import tempfile
+import zlib
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import IO, Any, cast
+
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.suggestions import listed
+from splitbrain.harness.images.unpacking import Tree
+
+ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+"""This machine's architecture, as images name it."""
+
+DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
+
+JSON_BYTES_MAX = 8 << 20
+INDEXES_MAX = 4
+"""The maximum nesting of image indexes."""
+
+_NAMES = ("org.opencontainers.image.ref.name", "io.containerd.image.name")
+_GZIP, _ZSTD = b"\x1f\x8b", b"\x28\xb5\x2f\xfd"
+_MALFORMED = (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError, ValueError, RecursionError)
+_MISSHAPEN = (LookupError, TypeError, AttributeError)
+
+_Open = Callable[[str], IO[bytes]]
+"""A function that opens a file of an archive by name. Raises ValueError if there is no such file."""
+
+
+@dataclass(frozen=True, slots=True)
+class Archive:
+    """One image in an open archive. `config` is its JSON configuration, and `layers` are the names of its layers."""
+
+    config: bytes
+    layers: tuple[str, ...]
+    open: _Open
+
+    @property
+    def id(self) -> str:
+        """The digest of the configuration, which in turn lists the digest of every layer."""
+        return f"sha256:{hashlib.sha256(self.config).hexdigest()}"
+
+    def unpack(self, root: Path) -> None:
+        """Unpacks the image into an empty directory, and verifies the digest of each layer."""
+        digests = json.loads(self.config)["rootfs"]["diff_ids"] or []
+        if len(digests) != len(self.layers):
+            raise ValueError(f"it has {len(self.layers)} layers, but its configuration lists {len(digests)}")
+        tree = Tree(root)
+        for name, digest in zip(self.layers, digests, strict=True):
+            with self.open(name) as stored, _decompressed(stored, root.parent) as plain:
+                layer = _Hashed(plain)
+                tree.apply(cast("IO[bytes]", layer))
+                if (found := layer.digest()) != digest:
+                    raise ValueError(f"the layer {name} has the digest {found}, not {digest}")
+        tree.finish()
+
+    def write(self, stream: IO[bytes]) -> None:
+        """Writes the image, without a name, in the format that every version of `docker load` reads."""
+        names = [f"{place}.tar" for place in range(len(self.layers))]
+        manifest = json.dumps([{"Config": "config.json", "Layers": names}]).encode()
+        with tarfile.open(fileobj=stream, mode="w|") as output:
+            _add(output, "manifest.json", io.BytesIO(manifest))
+            _add(output, "config.json", io.BytesIO(self.config))
+            for name, layer in zip(names, self.layers, strict=True):
+                with self.open(layer) as stored:
+                    _add(output, name, stored)
+
+
+@contextmanager
+def opened(source: Path | IO[bytes], label: str, name: str = "") -> Iterator[Archive]:
+    """Yields the image called `name` in an archive, or its only image for this machine if `name` is empty.
+
+    Raises `UsageError`, with `label` as the subject, if the archive is malformed. That includes errors in the block.
+    """
+    try:
+        with ExitStack() as stack:
+            if isinstance(source, Path) and source.is_dir():
+                open_file = _of_directory(source)
+            else:
+                file = stack.enter_context(_regular(source)) if isinstance(source, Path) else source
+                open_file = _of_tar(stack.enter_context(_tar(file)))
+            yield _image(open_file, name)
+    except _MALFORMED as problem:
+        raise UsageError(f"{label} cannot be read as an image: {problem}") from None
+    except _MISSHAPEN as problem:
+        raise UsageError(f"{label} cannot be read as an image: its metadata is malformed ({problem!r})") from None
+
+
+def _regular(path: Path) -> IO[bytes]:
+    if not path.is_file():
+        raise ValueError(f"there is no file {path}")
+    return path.open("rb")
+
+
+def _tar(file: IO[bytes]) -> tarfile.TarFile:
+    try:
+        return tarfile.open(fileobj=file)
+    except tarfile.ReadError:
+        raise ValueError("it is not a tar file") from None
+
+
+def _of_directory(directory: Path) -> _Open:
+    def open_file(name: str) -> IO[bytes]:
+        if not (directory / name).resolve().is_relative_to(directory.resolve()):
+            raise ValueError(f"{name} is outside the directory")
+        return _regular(directory / name)
+
+    return open_file
+
+
+def _of_tar(archive: tarfile.TarFile) -> _Open:
+    entries = {entry.name.removeprefix("./"): entry for entry in archive}
+
+    def open_file(name: str) -> IO[bytes]:
+        if name not in entries or (file := archive.extractfile(entries[name])) is None:
+            raise ValueError(f"it has no file {name}")
+        return file
+
+    return open_file
+
+
+def _image(open_file: _Open, name: str) -> Archive:
+    try:
+        open_file("manifest.json").close()
+    except ValueError:
+        config, layers = _of_index(open_file, name)
+    else:
+        saved = json.loads(_read(open_file, "manifest.json"))
+        chosen = _only([(one.get("RepoTags") or [], one) for one in saved], name)
+        config, layers = chosen["Config"], chosen["Layers"] or []
+    image = Archive(_read(open_file, config), tuple(layers), open_file)
+    described = json.loads(image.config)
+    built_for = f"{described.get('os') or 'linux'}/{described.get('architecture') or ARCHITECTURE}"
+    if built_for != f"linux/{ARCHITECTURE}":
+        raise ValueError(f"it is built for {built_for}, and this machine needs linux/{ARCHITECTURE}")
+    return image
+
+
+def _of_index(open_file: _Open, name: str) -> tuple[str, list[str]]:
+    """Returns the file names of the configuration and the layers of an image in an OCI layout."""
+    found = json.loads(_read(open_file, "index.json"))
+    for _ in range(INDEXES_MAX):
+        fitting = [one for one in found["manifests"] if _fits(one.get("platform"))]
+        named = [
+            ([text for key, text in (one.get("annotations") or {}).items() if key in _NAMES], one) for one in fitting
+        ]
+        found, name = json.loads(_read(open_file, _blob(_only(named, name)))), ""
+        if "manifests" not in found:
+            return _blob(found["config"]), [_blob(layer) for layer in found["layers"]]
+    raise ValueError(f"it has more than {INDEXES_MAX} nested indexes")
+
+
+def _fits(built_for: Mapping[str, str] | None) -> bool:
+    return not built_for or (built_for.get("os"), built_for.get("architecture")) == ("linux", ARCHITECTURE)
+
+
+def _only(images: list[tuple[list[str], Any]], name: str) -> Any:
+    """Returns the image that has `name` among its names, or the only image if `name` is empty."""
+    matching = [image for names, image in images if not name or name in names or f"{name}:latest" in names]
+    known = listed(one for names, _ in images for one in names)
+    if not matching:
+        raise ValueError(f"it has no image {name or f'for linux/{ARCHITECTURE}'}; its images are: {known}")
+    if not name and any(names for names, _ in images[1:]):
+        raise ValueError(f"it has several images: append a colon and one of {known}")
+    return matching[0]
+
+
+def _blob(descriptor: Mapping[str, Any]) -> str:
+    if not DIGEST.fullmatch(digest := descriptor["digest"]):
+        raise ValueError(f"{digest!r:.80} is not a SHA-256 digest")
+    return f"blobs/{digest.replace(':', '/')}"
+
+
+def _read(open_file: _Open, name: str) -> bytes:
+    with open_file(name) as file:
+        content = file.read(JSON_BYTES_MAX + 1)
+    if len(content) > JSON_BYTES_MAX:
+        raise ValueError(f"{name} is larger than {JSON_BYTES_MAX >> 20} MiB")
+    return content
+
+
+def _add(output: tarfile.TarFile, name: str, content: IO[bytes]) -> None:
+    entry = tarfile.TarInfo(name)
+    entry.size = content.seek(0, io.SEEK_END)
+    content.seek(0)
+    output.addfile(entry, content)
+
+
+@contextmanager
+def _decompressed(stored: IO[bytes], temporary: Path) -> Iterator[IO[bytes]]:
+    magic = stored.read(len(_ZSTD))
+    stored.seek(0)
+    if magic.startswith(_GZIP):
+        with gzip.GzipFile(fileobj=stored) as plain:
+            yield cast("IO[bytes]", plain)
+    elif magic == _ZSTD:
+        if shutil.which("zstd") is None:
+            raise ValueError("a layer is compressed with zstd, which is not installed")
+        with tempfile.TemporaryFile(dir=temporary) as copy:
+            shutil.copyfileobj(stored, copy)
+            copy.seek(0)
+            with subprocess.Popen(["zstd", "-dcqq"], stdin=copy, stdout=subprocess.PIPE) as program:
+                assert program.stdout is not None
+                yield program.stdout
+    else:
+        yield stored
+
+
+class _Hashed:
+    """A stream that computes the digest of everything that is read from it."""
+
+    def __init__(self, stream: IO[bytes]) -> None:
+        self._stream = stream
+        self._hash = hashlib.sha256()
+
+    def read(self, size: int) -> bytes:
+        data = self._stream.read(size)
+        self._hash.update(data)
+        return data
+
+    def digest(self) -> str:
+        """Reads the rest of the stream, and returns the digest of all of it."""
+        while self.read(1 << 20):
+            pass
+        return f"sha256:{self._hash.hexdigest()}"

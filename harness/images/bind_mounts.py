@@ -1,0 +1,82 @@
+"""Copies of the host paths that services mount. A run works on these copies and never writes to the host's files."""
+
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+
+from splitbrain.harness.contracts.errors import ClusterError
+
+BYTES_MAX = 4 << 30
+FILES_MAX = 500_000
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """A file, directory or symbolic link of the copy. `source` is None for an empty directory that the host lacks."""
+
+    name: PurePosixPath
+    source: Path | None
+
+
+class BindMounts:
+    """The layout of one copy of the host paths `sources`.
+
+    A path inside another one is copied only as part of that path, so services share exactly what they would share on
+    the host.
+    """
+
+    def __init__(self, sources: Iterable[str]) -> None:
+        self._real = {source: Path(os.path.realpath(source)) for source in sources}
+        paths = dict.fromkeys(self._real.values())
+        outermost = [path for path in paths if not any(parent in paths for parent in path.parents)]
+        self._numbers = {path: str(number) for number, path in enumerate(outermost)}
+
+    def place(self, source: str) -> PurePosixPath:
+        """Returns the relative path of a source in the copy."""
+        path = self._real[source]
+        top = next(one for one in (path, *path.parents) if one in self._numbers)
+        return PurePosixPath(self._numbers[top], path.relative_to(top))
+
+    def entries(self) -> list[Entry]:
+        """Lists the copy, each directory before its contents. Sockets, pipes, devices and splitbrain's own run
+        directories are left out. Raises `ClusterError` if a source is unreadable or too large."""
+        found: dict[PurePosixPath, Path | None] = {}
+        for top, number in self._numbers.items():
+            try:
+                found |= _listed(top, PurePosixPath(number)) if top.exists() else {}
+            except OSError as problem:
+                raise ClusterError(f"cannot copy the bind mount {problem.filename}: {problem.strerror}") from problem
+        for place in map(self.place, self._real):
+            for step in (*reversed(place.parents[:-1]), place):
+                found.setdefault(step, None)
+        return [Entry(name, source) for name, source in found.items()]
+
+
+def _listed(top: Path, name: PurePosixPath) -> dict[PurePosixPath, Path | None]:
+    found: dict[PurePosixPath, Path | None] = {}
+    pending, size = [top], 0
+    while pending:
+        path = pending.pop()
+        status = path.lstat()
+        if stat.S_ISDIR(status.st_mode) and not _holds_runs(path):
+            pending += sorted(path.iterdir(), reverse=True)
+        elif stat.S_ISREG(status.st_mode):
+            size += status.st_size
+        elif not stat.S_ISLNK(status.st_mode):
+            continue
+        found[name / path.relative_to(top)] = path
+        if size > BYTES_MAX or len(found) > FILES_MAX:
+            raise ClusterError(
+                f"the bind mount {top} has more than {BYTES_MAX >> 30} GiB or {FILES_MAX:,} files, and each run copies "
+                "it: mount a smaller directory, or put the files into the image"
+            )
+    return found
+
+
+def _holds_runs(directory: Path) -> bool:
+    """Returns whether a directory holds run directories, which differ from one run to the next."""
+    return directory.name == "runs" and any(directory.glob("*/*/plan.yaml"))

@@ -1,0 +1,94 @@
+"""Lays out the writable layers and volumes of simulated nodes whose root file systems are images."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import stat
+from collections.abc import Mapping
+from pathlib import Path, PurePosixPath
+from typing import Any
+
+from splitbrain.harness.contracts.errors import ClusterError
+from splitbrain.harness.contracts.system import Container, Mount
+from splitbrain.harness.images import cache
+from splitbrain.harness.images.bind_mounts import BindMounts
+from splitbrain.harness.images.paths import inside
+
+
+def lay_out(directory: Path, containers: Mapping[str, Container]) -> dict[str, dict[str, Any]]:
+    """Creates the nodes' files in a new directory. Raises `ClusterError`.
+
+    Returns the fields `image`, `mounts` and `disk` of each node in the supervisor's configuration. The images are not
+    copied, so the cost depends only on the number of nodes and the size of their mounts.
+    """
+    binds = BindMounts(mount.source for one in containers.values() for mount in one.mounts if mount.source)
+    volumes: dict[str, Path] = {}
+
+    def place(mount: Mount, image: str) -> Path:
+        if mount.source:
+            return directory / "binds" / binds.place(mount.source)
+        volume = volumes.setdefault(mount.volume, directory / "volumes" / str(len(volumes)))
+        volume.mkdir(parents=True, exist_ok=True)
+        if mount.temporary:
+            volume.chmod(0o1777)
+        elif (content := inside(cache.root(image), mount.at)).is_dir() and not any(volume.iterdir()):
+            _fill(volume, content)
+        return volume
+
+    try:
+        _copy(binds, directory / "binds")
+        nodes = {}
+        for name, container in containers.items():
+            layer = {part: directory / "layers" / name / part for part in ("upper", "work")}
+            for path in layer.values():
+                path.mkdir(parents=True)
+                path.chmod(0o755)
+            mounts = sorted(container.mounts, key=lambda mount: PurePosixPath(mount.at).parts)
+            places = [(mount, place(mount, container.image)) for mount in mounts]
+            nodes[name] = {
+                "image": {
+                    "layers": [str(cache.root(container.image))],
+                    **{key: str(one) for key, one in layer.items()},
+                },
+                "mounts": [{"at": mount.at, "from": str(path), "read_only": mount.read_only} for mount, path in places],
+                "disk": ["/", *(mount.at for mount, path in places if _is_stored(mount) and path.is_dir())],
+            }
+    except OSError as problem:
+        raise ClusterError(f"cannot prepare the files of the services: {problem}") from problem
+    return nodes
+
+
+def _is_stored(mount: Mount) -> bool:
+    return not mount.temporary and not mount.read_only
+
+
+def _fill(volume: Path, content: Path) -> None:
+    """Copies an image's directory into an empty volume, as Docker does."""
+
+    def pipes(parent: str, names: list[str]) -> list[str]:
+        return [name for name in names if stat.S_ISFIFO(Path(parent, name).lstat().st_mode)]
+
+    shutil.copytree(content, volume, symlinks=True, ignore=pipes, dirs_exist_ok=True)
+
+
+def _copy(binds: BindMounts, directory: Path) -> None:
+    directory.mkdir(parents=True)
+    entries = binds.entries()
+    for entry in entries:
+        copy = directory / entry.name
+        if entry.source is None:
+            copy.mkdir()
+            copy.chmod(0o755)
+            continue
+        status = entry.source.lstat()
+        if stat.S_ISDIR(status.st_mode):
+            copy.mkdir()
+        else:
+            shutil.copyfile(entry.source, copy, follow_symlinks=False)
+            os.utime(copy, ns=(status.st_mtime_ns, status.st_mtime_ns), follow_symlinks=False)
+        if not stat.S_ISLNK(status.st_mode):
+            copy.chmod(status.st_mode & 0o1777 | (0o700 if stat.S_ISDIR(status.st_mode) else 0o400))
+    for copy in (directory / entry.name for entry in entries):
+        if stat.S_ISDIR(copy.lstat().st_mode):
+            os.utime(copy, (0, 0))  # the host's time would change with every file that is added beside the mount

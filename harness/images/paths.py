@@ -1,0 +1,47 @@
+"""Resolves paths inside an unpacked image, as a process whose root directory is that image would."""
+
+from __future__ import annotations
+
+import errno
+import os
+from pathlib import Path
+
+LINKS_MAX = 40
+DEPTH_MAX = 200
+
+
+def inside(root: Path, path: str) -> Path:
+    """Returns the host path that `path` names inside `root`. The result has no symbolic link below `root`.
+
+    An absolute link starts again at `root`, and `..` stops there. The file need not exist. Raises OSError for a loop of
+    links or a path that is too deep.
+    """
+    pending = path.split("/")[::-1]
+    done: list[str] = []
+    links = 0
+    while pending:
+        name = pending.pop()
+        if name == "..":
+            del done[-1:]
+        elif name not in ("", "."):
+            target = _link(root.joinpath(*done, name))
+            if target is None:
+                done.append(name)
+            else:
+                links += 1
+                done = [] if target.startswith("/") else done
+                pending += target.split("/")[::-1]
+        if links > LINKS_MAX or len(done) > DEPTH_MAX:
+            number = errno.ELOOP if links > LINKS_MAX else errno.ENAMETOOLONG
+            raise OSError(number, os.strerror(number), path)
+    return root.joinpath(*done)
+
+
+def _link(path: Path) -> str | None:
+    """Returns the target of a symbolic link, or None if `path` is something else or does not exist."""
+    try:
+        return os.readlink(path)  # noqa: PTH115 - `Path` would normalize the target
+    except OSError as problem:
+        if problem.errno in (errno.EINVAL, errno.ENOENT, errno.ENOTDIR):
+            return None
+        raise

@@ -1,0 +1,160 @@
+"""Finds the image that a reference names, and puts it into the cache.
+
+A reference is a name such as `postgres:17`, or an archive: `oci-archive:FILE`, `docker-archive:FILE` or
+`oci:DIRECTORY`, optionally followed by a colon and the name of one image in it. A name is looked up in the local Docker
+engine, then among earlier downloads, and then in its registry.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import logging
+import re
+import tempfile
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.images import archives, cache, tools
+from splitbrain.harness.images.tools import ToolError
+
+BUILT = "splitbrain-build"
+"""The repository of the images that are built from a user's Dockerfile."""
+
+_ARCHIVE = re.compile(r"(oci-archive|docker-archive|oci):(?!\w[\w.-]*\Z(?<!\.tar)(?<!gz))([^:]+)(?::(.+))?")
+"""Matches a reference to an archive, but not an image that is merely called `oci`, such as `oci:1.2`."""
+
+_NAME = re.compile(r"[A-Za-z0-9\[][\w.:/@\[\]+-]*", re.ASCII)
+
+_log = logging.getLogger(__name__)
+
+
+def anchored(reference: str, folder: Path) -> str:
+    """Returns a reference in which the path of an archive is absolute. Raises `UsageError` if it is malformed."""
+    if found := _ARCHIVE.fullmatch(reference):
+        return ":".join(filter(None, (found[1], str(folder / found[2]), found[3])))
+    if not _NAME.fullmatch(reference):
+        raise UsageError(f"{reference!r} is not the name of an image, such as postgres:17 or oci-archive:app.tar")
+    return reference
+
+
+def fetch(reference: str, *, pull: str = "missing") -> str:
+    """Caches an image and returns its ID. `pull` says when to contact the registry: `missing`, `always` or `never`.
+
+    Raises `UsageError` if the image cannot be found or read, and `HarnessError` if it cannot be stored.
+    """
+    if _ARCHIVE.fullmatch(anchored(reference, Path())):
+        with archive(reference) as found:
+            return cache.add(found)
+    if pull != "always" and (image := local(reference)):
+        return image
+    if pull == "never":
+        raise UsageError(f"there is no local image {reference}, and its pull_policy is never")
+    with cache.locked(reference):
+        image = (pull != "always" and cache.named(reference)) or _download(reference)
+        cache.remember(reference, image)
+    return image
+
+
+def local(name: str) -> str | None:
+    """Returns the ID of an image that the Docker engine has, or that was downloaded earlier. Otherwise returns None."""
+    return _from_engine(name) or cache.named(name)
+
+
+def ensure(image: str, reference: str) -> None:
+    """Makes sure that the image with this ID is cached, fetching `reference` if necessary.
+
+    Raises the errors of `fetch`, and `UsageError` if the reference now names another image.
+    """
+    if cache.has(image) or _from_engine(image) == image:
+        return
+    if (found := fetch(reference)) != image:
+        raise UsageError(f"the plan needs the image {image[:19]}, but {reference} is now {found[:19]}")
+
+
+def build(context: str, options: Sequence[str]) -> str:
+    """Builds an image with `docker build` and these options, and returns a name for `fetch`. Raises `UsageError`."""
+    name = f"{BUILT}:{hashlib.sha256(repr((context, options)).encode()).hexdigest()[:16]}"
+    try:
+        with cache.locked(name):
+            tools.run(["docker", "build", "--quiet", "--force-rm", f"--tag={name}", *options, "--", context])
+    except ToolError as problem:
+        raise UsageError(f"cannot build {context}: {problem}") from None
+    return name
+
+
+@contextmanager
+def archive(reference: str) -> Iterator[archives.Archive]:
+    """Yields the image that a reference names, from its archive or else from its registry. Raises `UsageError`."""
+    if found := _ARCHIVE.fullmatch(reference):
+        try:
+            with archives.opened(Path(found[2]), found[2], found[3] or "") as image:
+                yield image
+        except PermissionError as problem:
+            raise UsageError(f"{found[2]} cannot be read: {problem.strerror}") from None
+    else:
+        with _written_by(_skopeo(reference), reference) as image:
+            yield image
+
+
+def in_engine(name: str) -> str | None:
+    """Returns the Docker engine's ID of an image, or None if there is no engine or it lacks the image."""
+    with suppress(ToolError):
+        return tools.run(["docker", "image", "inspect", "--format={{.Id}}", name], timeout_s=tools.ANSWER_S_MAX)
+    return None
+
+
+def _from_engine(name: str) -> str | None:
+    # An engine that stores its images in containerd identifies them by their manifest, not by their configuration.
+    if (known := in_engine(name)) is None:
+        return None
+    if image := cache.named(known):
+        return image
+    with cache.locked(known):
+        if (image := cache.named(known)) is None:
+            with _written_by(["docker", "save", known], name) as found:
+                image = cache.add(found)
+            cache.remember(known, image)
+    return image
+
+
+def _download(name: str) -> str:
+    """Downloads an image with Docker, or with skopeo if that fails."""
+    _log.warning("downloading the image %s", name)
+    reasons: dict[str, object] = {}
+    try:
+        tools.run(["docker", "pull", "--quiet", name])
+        if image := _from_engine(name):
+            return image
+    except ToolError as problem:
+        reasons["docker"] = problem
+    try:
+        with archive(name) as found:
+            return cache.add(found)
+    except UsageError as problem:
+        reasons["skopeo"] = problem.__cause__ or problem
+    details = "".join(f"\n  {tool}: {reason}" for tool, reason in reasons.items())
+    raise UsageError(f"there is no local image {name}, and it cannot be downloaded:{details}")
+
+
+def _skopeo(name: str) -> list[str]:
+    repository, at, digest = name.partition("@")
+    if at:  # skopeo refuses a tag beside a digest, and Docker ignores it
+        name = re.sub(r":[^:/]+\Z", "", repository) + at + digest
+    # Docker, too, allows plain HTTP to a registry on this machine.
+    plain = ["--src-tls-verify=false"] if re.match(r"(localhost|127(\.\d+){3})(:\d+)?/", name) else []
+    return ["skopeo", "copy", "--quiet", *plain, f"docker://{name}", "docker-archive:/dev/stdout"]
+
+
+@contextmanager
+def _written_by(argv: Sequence[str], name: str) -> Iterator[archives.Archive]:
+    """Yields the image that a program writes to its standard output. The temporary copy has no name on disk."""
+    with tempfile.TemporaryFile(dir=cache.directory()) as file:
+        try:
+            tools.copy(argv, file)
+        except ToolError as problem:
+            raise UsageError(f"cannot read the image {name}: {problem}") from problem
+        file.seek(0)
+        with archives.opened(file, name) as image:
+            yield image

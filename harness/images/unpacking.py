@@ -1,0 +1,135 @@
+"""Applies the layers of an image to a directory, without root and without writing outside that directory.
+
+A layer is untrusted. The directory of each entry is resolved inside the tree (see `paths`), and the entry itself is
+created without following a link. Owners, extended attributes, set-ID bits and device files are dropped.
+"""
+
+from __future__ import annotations
+
+import os
+import posixpath
+import shutil
+import tarfile
+from pathlib import Path
+from typing import IO
+
+from splitbrain.harness.images.paths import inside
+
+WHITEOUT = ".wh."
+"""The prefix of an entry that deletes a file of the lower layers."""
+
+OPAQUE = ".wh..wh..opq"
+"""The entry that deletes everything that the lower layers have in its directory."""
+
+_MODE_BITS = 0o1777
+_TIME_S_MAX = 1 << 33
+_CHUNK_BYTES = 1 << 20
+
+
+class Tree:
+    """A root file system under construction in the empty directory `root`, which nothing else may change meanwhile."""
+
+    def __init__(self, root: Path) -> None:
+        self._root = root
+        self._directories: dict[str, Path] = {}
+        """The resolved form of each directory name seen since a link or directory was last removed."""
+        self._times: dict[Path, int] = {}
+        self._written: set[Path] = set()
+        """The entries of the current layer and their parents. A whiteout does not apply to them."""
+
+    def apply(self, layer: IO[bytes]) -> None:
+        """Applies one uncompressed layer. Raises `tarfile.TarError`, OSError or ValueError."""
+        self._written = {self._root}
+        with tarfile.open(fileobj=layer, mode="r|", bufsize=64 << 10) as archive:
+            for entry in archive:
+                self._apply(archive, entry)
+
+    def finish(self) -> None:
+        """Gives the directories their times, so that the tree does not depend on when it was unpacked."""
+        for directory, _, _ in os.walk(self._root):
+            time_s = self._times.get(Path(directory), 0)
+            os.utime(directory, (time_s, time_s))
+
+    def _apply(self, archive: tarfile.TarFile, entry: tarfile.TarInfo) -> None:
+        directory, name = _split(entry.name)
+        if not name:  # the root itself
+            return
+        if name == OPAQUE:
+            self._hide(list(self._directory(directory).iterdir()))
+        elif name.startswith(WHITEOUT):
+            hidden = name.removeprefix(WHITEOUT)
+            if hidden in ("", ".", ".."):
+                raise ValueError(f"invalid whiteout {entry.name!r}")
+            self._hide([inside(self._root, directory) / hidden])
+        else:
+            path = self._directory(directory) / name
+            self._create(archive, entry, path)
+            while path not in self._written:
+                self._written.add(path)
+                path = path.parent
+
+    def _create(self, archive: tarfile.TarFile, entry: tarfile.TarInfo, path: Path) -> None:
+        time_s = int(min(max(entry.mtime, 0), _TIME_S_MAX))
+        if entry.isdir():
+            if not _is_directory(path):
+                self._remove(path)
+                path.mkdir()
+            path.chmod(entry.mode & _MODE_BITS | 0o700)
+            self._times[path] = time_s
+            return
+        self._remove(path)
+        if entry.islnk():
+            directory, name = _split(entry.linkname)
+            os.link(inside(self._root, directory) / name, path, follow_symlinks=False)
+            return
+        if entry.issym():
+            os.symlink(entry.linkname, path)  # noqa: PTH211 - `Path` would normalize the target
+        elif entry.isfifo():
+            os.mkfifo(path)
+        elif entry.isreg() and (content := archive.extractfile(entry)):
+            with path.open("xb") as file:
+                shutil.copyfileobj(content, file, _CHUNK_BYTES)
+        else:
+            return
+        if not entry.issym():
+            path.chmod(entry.mode & _MODE_BITS | 0o400)
+        os.utime(path, (time_s, time_s), follow_symlinks=False)
+
+    def _directory(self, name: str) -> Path:
+        """Returns the directory that `name` resolves to, and creates it if the layer has no entry for it."""
+        if name not in self._directories:
+            path = inside(self._root, name)
+            for step in (*reversed(path.parents), path)[len(self._root.parents) + 1 :]:
+                if not step.is_dir():
+                    step.mkdir()
+                    step.chmod(0o755)
+            self._directories[name] = path
+        return self._directories[name]
+
+    def _hide(self, paths: list[Path]) -> None:
+        """Removes what the lower layers have at or below these paths."""
+        while paths:
+            path = paths.pop()
+            if path not in self._written:
+                self._remove(path)
+            elif _is_directory(path):
+                paths += path.iterdir()
+
+    def _remove(self, path: Path) -> None:
+        if not os.path.lexists(path):
+            return
+        if path.is_symlink() or path.is_dir():
+            self._directories.clear()
+        if _is_directory(path):
+            shutil.rmtree(path)
+        else:
+            path.unlink()
+
+
+def _split(name: str) -> tuple[str, str]:
+    """Returns the directory and the last component of an entry's name. Neither contains `..`."""
+    return posixpath.split(posixpath.normpath(f"/{name}"))
+
+
+def _is_directory(path: Path) -> bool:
+    return not path.is_symlink() and path.is_dir()

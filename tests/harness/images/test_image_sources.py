@@ -1,0 +1,218 @@
+"""Images come from archives, the Docker engine and registries, and are cached once by their digest."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import os
+import secrets
+import shutil
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from waiting import until
+
+from splitbrain.harness.contracts.errors import HarnessError, UsageError
+from splitbrain.harness.images import archives, cache, sources
+from splitbrain.harness.images.image import Account, Image
+from tests import images
+from tests.images import configuration, entry, layer, oci_archive, oci_files, write_tar
+from tests.tiers import needs
+
+LAYERS = (layer([entry("a", "1"), entry("b", "2")]), layer([entry(".wh.a"), entry("c", "3")]))
+CONFIG = configuration(LAYERS)
+ID = images.digest(CONFIG)
+
+
+@pytest.fixture(autouse=True)
+def _own_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+
+
+def only_programs(monkeypatch: pytest.MonkeyPatch, folder: Path, *names: str) -> None:
+    folder.mkdir()
+    for name in names:
+        (folder / name).symlink_to(str(shutil.which(name)))
+    monkeypatch.setenv("PATH", str(folder))
+
+
+def contents(image: str) -> dict[str, str]:
+    return {path.name: path.read_text() for path in cache.root(image).iterdir()}
+
+
+def cached() -> list[str]:
+    return sorted(path.name for path in cache.directory().iterdir() if path.name != "names")
+
+
+@pytest.mark.parametrize("kind", ["plain", "gzip", "directory", "docker"])
+def test_every_form_of_an_image_has_the_same_id_and_files(tmp_path: Path, kind: str) -> None:
+    if kind == "directory":
+        for name, content in oci_files({"v1": (CONFIG, LAYERS)}).items():
+            (tmp_path / "layout" / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / "layout" / name).write_bytes(content)
+        reference = f"oci:{tmp_path}/layout:v1"
+    else:
+        reference = oci_archive(tmp_path / "a.tar", *LAYERS, compressed=kind == "gzip")
+    if kind == "docker":
+        with sources.archive(reference) as found, (tmp_path / "saved.tar").open("wb") as file:
+            found.write(file)
+        reference = f"docker-archive:{tmp_path}/saved.tar"
+    assert sources.fetch(reference) == ID
+    assert contents(ID) == {"b": "2", "c": "3"}
+
+
+@needs("zstd")
+def test_layers_may_be_compressed_with_zstd(tmp_path: Path) -> None:
+    stored = [subprocess.run(["zstd", "-c"], input=one, capture_output=True, check=True).stdout for one in LAYERS]
+    file = write_tar(tmp_path / "a.tar", oci_files({"v1": (CONFIG, stored)}))
+    assert contents(sources.fetch(f"oci-archive:{file}")) == {"b": "2", "c": "3"}
+
+
+def test_an_archive_with_several_images_needs_a_name(tmp_path: Path) -> None:
+    both = {"v1": (configuration(LAYERS[:1]), LAYERS[:1]), "v2": (CONFIG, LAYERS)}
+    reference = f"oci-archive:{write_tar(tmp_path / 'a.tar', oci_files(both))}"
+    assert sources.fetch(f"{reference}:v2") == ID
+    with pytest.raises(UsageError, match="several images: append a colon and one of v1, v2"):
+        sources.fetch(reference)
+
+
+@pytest.mark.parametrize(
+    ("files", "message"),
+    [
+        (oci_files({"x": (CONFIG, [LAYERS[0], LAYERS[0]])}), "has the digest sha256:"),
+        (oci_files({"x": (CONFIG, LAYERS[:1])}), "it has 1 layers, but its configuration lists 2"),
+        (oci_files({"x": (CONFIG, [gzip.compress(LAYERS[0])[:30], LAYERS[1]])}), "ended before"),
+        (oci_files({"x": (configuration(LAYERS, "s390x"), LAYERS)}), "built for linux/s390x"),
+        (oci_files({"x": (b"[]", LAYERS)}), "malformed"),
+        ({"index.json": b'{"manifests": [{"digest": "sha256:../../x"}]}'}, "is not a SHA-256 digest"),
+        ({"readme": b""}, "it has no file index.json"),
+    ],
+    ids=["digest", "count", "truncated", "architecture", "configuration", "blob name", "no image"],
+)
+def test_a_damaged_archive_is_refused_and_leaves_nothing(tmp_path: Path, files: dict[str, bytes], message: str) -> None:
+    with pytest.raises(UsageError, match=f"a.tar cannot be read as an image: .*{message}"):
+        sources.fetch(f"oci-archive:{write_tar(tmp_path / 'a.tar', files)}")
+    assert not cache.directory().exists() or cached() == []
+
+
+def test_a_cache_that_cannot_be_written_is_one_message(tmp_path: Path) -> None:
+    (tmp_path / "cache").write_text("")
+    with pytest.raises(HarnessError, match="cannot unpack an image in"):
+        sources.fetch(oci_archive(tmp_path / "a.tar", *LAYERS))
+
+
+def test_concurrent_runs_unpack_an_image_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    unpack, calls = archives.Archive.unpack, []
+    monkeypatch.setattr(archives.Archive, "unpack", lambda *given: calls.append(unpack(*given)))
+    with ThreadPoolExecutor(8) as pool:
+        assert set(pool.map(sources.fetch, [oci_archive(tmp_path / "a.tar", *LAYERS)] * 8)) == {ID}
+    assert (len(calls), contents(ID)) == (1, {"b": "2", "c": "3"})
+
+
+def test_what_a_killed_run_unpacked_is_never_used_and_is_removed(tmp_path: Path) -> None:
+    reference = oci_archive(tmp_path / "a.tar", *LAYERS)
+    dying = (
+        "import os, sys; from splitbrain.harness.images import sources, unpacking;"
+        "unpacking.Tree._hide = lambda *_: os.kill(os.getpid(), 9); sources.fetch(sys.argv[1])"
+    )
+    assert subprocess.run([sys.executable, "-c", dying, reference], check=False).returncode == -signal.SIGKILL
+    assert len(cached()) == 1
+    assert not cache.has(ID)
+    other = sources.fetch(oci_archive(tmp_path / "b.tar", LAYERS[0]))
+    assert cached() == [other.removeprefix("sha256:")]
+    assert contents(sources.fetch(reference)) == {"b": "2", "c": "3"}
+
+
+def test_only_images_that_were_long_unused_are_removed(tmp_path: Path) -> None:
+    old, used = (sources.fetch(oci_archive(tmp_path / "a.tar", one)) for one in LAYERS)
+    for image in (old, used):
+        os.utime(cache.root(image).parent, (0, 0))
+    sources.ensure(used, "unused")
+    sources.fetch(oci_archive(tmp_path / "a.tar", *LAYERS))
+    assert (cache.has(old), cache.has(used)) == (False, True)
+
+
+def test_a_plan_refuses_another_image_under_the_same_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    only_programs(monkeypatch, tmp_path / "bin")
+    with pytest.raises(UsageError, match=f"the plan needs the image {ID[:19]}, but .* is now sha256:"):
+        sources.ensure(ID, oci_archive(tmp_path / "a.tar", LAYERS[0]))
+
+
+def test_a_missing_image_names_the_tools_that_were_tried(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    only_programs(monkeypatch, tmp_path / "bin")
+    with pytest.raises(UsageError, match=r"(?s)no local image app:1.*docker is not installed.*skopeo is not installed"):
+        sources.fetch("app:1")
+    with pytest.raises(UsageError, match="is not the name of an image"):
+        sources.fetch("--help")
+
+
+@pytest.mark.parametrize(
+    ("user", "expected"),
+    [
+        ("", Account(0, 0, (), "/root")),
+        ("app", Account(70, 71, (9,), "/home/app")),
+        ("70", Account(70, 71, (9,), "/home/app")),
+        ("app:extra", Account(70, 9, (), "/home/app")),
+        ("1234:5", Account(1234, 5, (), "/")),
+        ("root:root", Account(0, 0, (), "/root")),
+    ],
+)
+def test_users_are_looked_up_in_the_image(tmp_path: Path, user: str, expected: Account) -> None:
+    tables = [
+        entry("real/passwd", "broken\napp:x:70:71::/home/app:/bin/sh\n"),
+        entry("real/group", "extra:x:9:other,app\n"),
+        images.symlink("etc", "/real"),
+    ]
+    image = Image(sources.fetch(oci_archive(tmp_path / "a.tar", layer(tables))))
+    assert image.account(user) == expected
+    with pytest.raises(UsageError, match="the image has no user 'nobody'"):
+        image.account("nobody")
+
+
+@pytest.fixture
+def pushed(tmp_path: Path) -> Iterator[tuple[str, str, subprocess.Popen[bytes]]]:
+    """Yields the name and ID of a new image in a registry on loopback, and the registry's process."""
+    settings = {
+        "version": "0.1",
+        "storage": {"filesystem": {"rootdirectory": str(tmp_path / "registry")}},
+        "http": {"addr": "127.0.0.1:0"},
+    }
+    (tmp_path / "registry.yml").write_text(json.dumps(settings))
+    log = tmp_path / "registry.log"
+    with log.open("wb") as output:
+        server = subprocess.Popen(["docker-registry", "serve", tmp_path / "registry.yml"], stdout=output, stderr=output)
+    with server:
+        try:
+            until(lambda: "listening on " in log.read_text(), log.read_text)
+            name = log.read_text().partition("listening on ")[2].partition('"')[0] + "/app:1"
+            config = {"Labels": {"unique": secrets.token_hex()}}
+            source = oci_archive(tmp_path / "a.tar", *LAYERS, **config)
+            subprocess.run(["skopeo", "copy", "-q", "--dest-tls-verify=false", source, f"docker://{name}"], check=True)
+            yield name, images.digest(configuration(LAYERS, **config)), server
+        finally:
+            server.kill()
+
+
+@needs("docker-registry", "skopeo")
+@pytest.mark.parametrize("tool", ["skopeo", pytest.param("docker", marks=pytest.mark.docker)])
+def test_an_image_is_downloaded_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pushed: tuple[str, str, subprocess.Popen[bytes]], tool: str
+) -> None:
+    name, image, server = pushed
+    only_programs(monkeypatch, tmp_path / "bin", tool)
+    try:
+        with pytest.raises(UsageError, match=r"(?s)cannot be downloaded.*manifest unknown"):
+            sources.fetch(f"{name}-missing")
+        assert sources.fetch(name) == image
+        server.kill()
+        server.wait()
+        assert sources.fetch(name) == image
+        assert contents(image) == {"b": "2", "c": "3"}
+    finally:
+        if tool == "docker":
+            subprocess.run(["docker", "rmi", name], capture_output=True, check=False)
