@@ -83,13 +83,18 @@ class Document:
 
 def read(path: Path, expected: Any = Any) -> Document:
     """Reads and parses a YAML file of an `expected` type. Raises `PlanError` with file and line."""
+    return parse(read_text(path), str(path), expected)
+
+
+def read_text(path: Path) -> str:
+    """Reads and decodes a text file of limited size. Raises `PlanError`."""
     try:
         text = path.read_bytes()
     except OSError as problem:
         raise PlanError(f"cannot be read: {problem.strerror}", file=str(path)) from problem
     if len(text) > SIZE_BYTES_MAX:
         raise PlanError(f"is {len(text)} bytes long; the limit is {SIZE_BYTES_MAX}", file=str(path))
-    return parse(text, str(path), expected)
+    return _decoded(text, str(path))
 
 
 def parse(text: bytes | str, file: str, expected: Any = Any) -> Document:
@@ -112,14 +117,19 @@ def _compose(text: str, file: str, lines: dict[Location, int]) -> Any:
             return None
         _index(root, (), lines, file)
         return loader.construct_document(root)
-    except yaml.MarkedYAMLError as problem:
-        mark = problem.problem_mark or problem.context_mark
-        message = f"is not YAML: {problem.problem}{_blank(text, mark.line) if mark else ''}"
-        raise PlanError(message, file=file, line=mark.line + 1 if mark else None) from problem
     except RecursionError:
         raise PlanError(f"has more than {DEPTH_MAX} levels", file=file) from None
     except (yaml.YAMLError, UnicodeDecodeError, ValueError) as problem:
-        raise PlanError(f"is not YAML: {str(problem).splitlines()[0]}", file=file) from problem
+        raise not_yaml(problem, text, file) from problem
+
+
+def not_yaml(problem: Exception, text: str, file: str) -> PlanError:
+    """Converts an error from parsing `text` to a `PlanError`."""
+    if not isinstance(problem, yaml.MarkedYAMLError):
+        return PlanError(f"is not YAML: {str(problem).splitlines()[0]}", file=file)
+    mark = problem.problem_mark or problem.context_mark
+    message = f"is not YAML: {problem.problem}{_blank(text, mark.line) if mark else ''}"
+    return PlanError(message, file=file, line=mark.line + 1 if mark else None)
 
 
 def _decoded(text: bytes, file: str) -> str:

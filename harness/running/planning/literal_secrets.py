@@ -58,15 +58,16 @@ _Replace = Callable[[str, str], str]
 """A function that takes a secret and its dotted location, and returns the text that replaces the secret."""
 
 
-def withheld(value: Any, files: Iterable[Path]) -> Any:
-    """Returns a JSON value in which each secret that comes from `files` is replaced by a reference."""
+def withheld(value: Any, files: Iterable[Path], variables: Mapping[str, str] | None = None) -> Any:
+    """Returns a JSON value in which each secret that comes from `files`, or from one of the environment `variables`, is
+    replaced by a reference."""
     if _replaced(value, "", lambda _secret, _location: "") == value:  # avoids reading the files again
         return value
     references = {
         secret: f"${{secret:{quote(bytes(file.resolve()))}#{quote(label)}}}"
         for file in files
         for label, secret in _secrets_in(file).items()
-    }
+    } | {secret: f"${{{name}}}" for name, secret in (variables or {}).items()}
     return _replaced(value, "", lambda secret, _: references.get(secret, secret))
 
 

@@ -1,0 +1,1 @@
+"""Targets that a Docker Compose file describes."""

@@ -1,0 +1,65 @@
+"""Substitutes variables as Compose does: `$NAME`, `${NAME}`, `${NAME:-default}`, `${NAME:?error}` and the like."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+Lookup = Callable[[str], str | None]
+"""A function that returns the value of a variable, or None if it is not set."""
+
+DEPTH_MAX = 50
+CHARS_MAX = 1 << 20
+
+_NAME = r"[A-Za-z_][A-Za-z0-9_]*"
+_START = re.compile(rf"\$(?:(?P<dollar>\$)|(?P<bare>{_NAME})|\{{(?:(?P<name>{_NAME})(?P<operator>\}}|:?[-+?]))?)")
+_BRACE = re.compile(r"[{}]")
+
+
+def substitute(text: str, lookup: Lookup, depth: int = 0) -> str:
+    """Returns `text` with its variables replaced. An unset variable is empty, and `$$` is one dollar sign.
+
+    Raises ValueError for a malformed expression, and for a required variable that is not set.
+    """
+    if depth > DEPTH_MAX:
+        raise ValueError(f"more than {DEPTH_MAX} variables are nested")
+    result, position = "", 0
+    while found := _START.search(text, position):
+        result += text[position : found.start()]
+        position = found.end()
+        if found["dollar"]:
+            result += "$"
+        elif found["bare"] or found["operator"] == "}":
+            result += lookup(found["bare"] or found["name"]) or ""
+        elif found["name"] and (end := _closing(text, position)) >= 0:
+            result += _chosen(found["name"], found["operator"], text[position:end], lookup, depth)
+            position = end + 1
+        else:
+            read = text[found.start() : found.start() + 40]
+            raise ValueError(f"invalid variable in {read!r}: expected ${{NAME}}, or $$ for a dollar sign")
+        if len(result) > CHARS_MAX:
+            raise ValueError(f"the text is longer than {CHARS_MAX} characters once its variables are replaced")
+    return result + text[position:]
+
+
+def _closing(text: str, start: int) -> int:
+    """Returns the position of the brace that closes an expression, or of the last one if they do not balance."""
+    depth = 1
+    for brace in _BRACE.finditer(text, start):
+        depth += 1 if brace[0] == "{" else -1
+        if not depth:
+            return brace.start()
+    return text.rfind("}", start)
+
+
+def _chosen(name: str, operator: str, argument: str, lookup: Lookup, depth: int) -> str:
+    value = lookup(name)
+    is_set = bool(value) if operator.startswith(":") else value is not None
+    if operator.endswith("+"):
+        return substitute(argument, lookup, depth + 1) if is_set else ""
+    if is_set:
+        return value or ""
+    other = substitute(argument, lookup, depth + 1)
+    if operator.endswith("?"):
+        raise ValueError(f"the variable {name} is required" + (f": {other}" if other else ""))
+    return other

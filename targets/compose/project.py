@@ -1,0 +1,190 @@
+"""Loads a compose file: variables, profiles, environment files and relative paths, as `docker compose config` does."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+from pydantic import ValidationError
+
+from splitbrain.harness.contracts.errors import PlanError
+from splitbrain.harness.contracts.suggestions import did_you_mean
+from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning.documents import Document, Location
+from splitbrain.targets.compose import env_files, references
+from splitbrain.targets.compose.fields import ComposeFile, Service
+from splitbrain.targets.compose.interpolation import Lookup, substitute
+
+SETTINGS = "x-splitbrain"
+"""The section of a compose file that describes the test."""
+
+_REMOTE = re.compile(r"[a-z][a-z+]*://|git@|github\.com/")
+"""Matches a build context that is not a directory."""
+
+
+@dataclass(slots=True)
+class Environment:
+    """The variables that a compose file can refer to.
+
+    `fixed` takes precedence over the environment of this process, which takes precedence over `defaults`. `used`
+    collects the variables that were taken from this process.
+    """
+
+    fixed: Mapping[str, str] = field(default_factory=dict)
+    defaults: dict[str, str] = field(default_factory=dict)
+    used: dict[str, str] = field(default_factory=dict)
+
+    def get(self, name: str) -> str | None:
+        """Returns the value of a variable, or None if it is not set."""
+        if name in self.fixed:
+            return self.fixed[name]
+        if name in os.environ:
+            return self.used.setdefault(name, os.environ[name])
+        return self.defaults.get(name)
+
+
+@dataclass(frozen=True, slots=True)
+class Project:
+    """A compose file with its variables replaced.
+
+    `content` has only the services of the active profiles, with complete environments and absolute host paths. `files`
+    lists every file that was read.
+    """
+
+    document: Document
+    content: ComposeFile
+    environment: Environment
+    files: Sequence[Path]
+
+
+def load(
+    document: Document,
+    *,
+    variables: Mapping[str, str] | None = None,
+    profiles: Collection[str] = (),
+    ignored: Collection[str] = (),
+) -> Project:
+    """Loads a parsed compose file, leaving out the `ignored` fields. Raises `PlanError` with file and line."""
+    if not isinstance(document.value, dict) or not isinstance(document.value.get("services"), dict):
+        raise document.error("a compose file needs `services`, a mapping from names to services", ("services",))
+    file = Path(os.path.abspath(document.file))  # noqa: PTH100 - Compose does not resolve symbolic links
+    environment, files = Environment(variables or {}), [file]
+    if (dotenv := file.parent / ".env").is_file():
+        environment.defaults |= env_files.read(dotenv, environment.get)
+        files.append(dotenv)
+    name = interpolated(document, document.value.get("name"), ("name",), environment.get) or file.parent.name
+    environment.defaults.setdefault("COMPOSE_PROJECT_NAME", re.sub(r"[^a-z0-9_-]", "", str(name).lower()).lstrip("_-"))
+    document = replace(document, value=interpolated(document, document.value, (), environment.get))
+    active = _active(document, profiles or (environment.get("COMPOSE_PROFILES") or "").replace(" ", "").split(","))
+    content = _validated(document, {**document.value, "services": active}, ignored)
+    services = {
+        name: _completed(document, name, service, file.parent, environment, files)
+        for name, service in content.services.items()
+    }
+    content = content.model_copy(update={"services": services})
+    references.check(document, content)
+    return Project(document, content, environment, files)
+
+
+def interpolated(document: Document, value: Any, location: Location, lookup: Lookup) -> Any:
+    """Returns the value at `location` with the variables in all of its strings replaced. Raises `PlanError`."""
+    if isinstance(value, dict):
+        return {name: interpolated(document, inner, (*location, name), lookup) for name, inner in value.items()}
+    if isinstance(value, list):
+        return [interpolated(document, inner, (*location, place), lookup) for place, inner in enumerate(value)]
+    if not isinstance(value, str):
+        return value
+    try:
+        if "\0" in (text := substitute(value, lookup)):
+            raise ValueError("a value cannot contain a zero byte")
+    except ValueError as problem:
+        raise references.error(document, location, str(problem)) from None
+    return text
+
+
+def _active(document: Document, profiles: Collection[str]) -> dict[str, Any]:
+    """Returns the services that have no profile or an active one."""
+    active, known = {}, set()
+    for name, service in document.value["services"].items():
+        own = service.get("profiles") if isinstance(service, dict) else None
+        own = set(map(str, own)) if isinstance(own, list) else set()
+        known |= own
+        if not own or "*" in profiles or not own.isdisjoint(profiles):
+            active[name] = service
+    if not active:
+        hint = f": add `profiles: [{min(known)}]` to {SETTINGS}" if known else ""
+        raise document.error(f"there is no service to start{hint}", ("services",))
+    return active
+
+
+def _validated(document: Document, value: dict[str, Any], ignored: Collection[str]) -> ComposeFile:
+    """Validates the file. Every unsupported field is reported by name, unless it is among the `ignored` ones."""
+    try:
+        return ComposeFile.model_validate(value)
+    except ValidationError as problem:
+        unknown = [tuple(one["loc"]) for one in problem.errors() if one["type"] == "extra_forbidden"]
+        if not unknown:
+            raise documents.explain(problem, document, ComposeFile) from None
+    if refused := [location for location in unknown if location[-1] not in ignored]:
+        raise _unsupported(document, value, refused)
+    for location in unknown:
+        del _at(value, location[:-1])[location[-1]]
+    return _validated(document, value, ())
+
+
+def _at(value: Any, location: Location) -> Any:
+    for step in location:
+        value = value[step]
+    return value
+
+
+def _unsupported(document: Document, value: Any, locations: Sequence[Location]) -> PlanError:
+    errors = []
+    for location in sorted(locations, key=document.line):
+        inner, name = _at(value, location), ".".join(map(str, location))
+        parts = f" ({', '.join(inner)})" if location[-1] == "deploy" and isinstance(inner, dict) else ""
+        known = ComposeFile.model_fields if len(location) == 1 else Service.model_fields
+        hint = did_you_mean(location[-1], known, likeness=0.8).strip()
+        errors.append(document.error(f"{name}{parts} is not supported" + (f": {hint}" if hint else ""), location))
+    names = ", ".join(dict.fromkeys(str(location[-1]) for location in locations))
+    joined = PlanError("\n".join([*map(str, errors), f"to test without that, add `ignore: [{names}]` to {SETTINGS}"]))
+    joined.file, joined.line = errors[0].file, errors[0].line
+    return joined
+
+
+def _completed(
+    document: Document, name: str, service: Service, folder: Path, environment: Environment, files: list[Path]
+) -> Service:
+    """Returns a service with its environment files read, its inherited variables set, and absolute host paths."""
+
+    def inherited(variables: Mapping[str, str | None]) -> dict[str, str | None]:
+        return {key: environment.get(key) if value is None else value for key, value in variables.items()}
+
+    def on_host(path: str) -> str:
+        return os.path.normpath(folder / os.path.expanduser(path))  # noqa: PTH111 - `Path` raises for an unknown user
+
+    own = inherited(service.environment)
+    read: dict[str, str | None] = {}
+
+    def lookup(key: str) -> str | None:
+        return next((value for value in (environment.get(key), own.get(key), read.get(key)) if value is not None), None)
+
+    for place, entry in enumerate(service.env_file):
+        if (file := Path(on_host(entry.path))).is_file():
+            read |= env_files.read(file, lookup)
+            files.append(file)
+        elif entry.required:
+            raise references.error(document, ("services", name, "env_file", place), f"there is no file {file}")
+    build = service.build
+    if build:
+        context = build.context if _REMOTE.match(build.context) else on_host(build.context)
+        build = build.model_copy(update={"context": context, "args": inherited(build.args)})
+    volumes = {
+        one.target: one.model_copy(update={"source": on_host(str(one.source))}) if one.type == "bind" else one
+        for one in service.volumes
+    }
+    return service.model_copy(update={"environment": read | own, "build": build, "volumes": list(volumes.values())})

@@ -1,0 +1,296 @@
+"""Compose files are read as Compose reads them, and what is not supported is refused by name."""
+
+from __future__ import annotations
+
+import codecs
+import json
+import os
+import random
+import subprocess
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.contracts.errors import PlanError
+from splitbrain.harness.contracts.units import duration_s
+from splitbrain.targets.compose import project, syntax, words
+from splitbrain.targets.compose.fields import Service
+from splitbrain.targets.compose.interpolation import substitute
+from tests.tiers import examples, needs
+
+VARIABLES = {"SET": "value", "EMPTY": ""}
+
+DOT_ENV = """\
+TAG=from-dotenv
+SET=loses to the environment
+export DERIVED="${TAG}/$SET"
+COMPOSE_PROFILES=extra
+"""
+
+ENV_FILE = r"""# a comment
+comment=1 # c
+hash=1#c
+export spaced = "x\ny\t\"\$a $comment \\ \q" # c
+single='$comment \' \n'
+yaml: 5
+SET
+UNSET
+empty=
+lines="one
+two"
+bare=$comment ${hash} $$a ${TAG}
+blanks=  a  b
+overridden=file
+own=$OCTAL
+"""
+
+FILE = r"""
+version: "3.9"
+name: Demo
+x-base: &base
+  image: "app:${TAG:-latest}"
+  restart: unless-stopped
+  init: true
+x-more: &more {restart: no, user: "${UID_OF_NOBODY:-1000}:${EMPTY:-5}", working_dir: /srv}
+services:
+  db:
+    <<: [*more, *base]
+    hostname: store
+    container_name: the_db
+    env_file: [a.env, {path: missing.env, required: false}]
+    environment: &again
+      overridden: service
+      OCTAL: 010
+      FLOAT: 1.10
+      HEX: 0x10
+      GROUPED: 1_000
+      EXPONENT: 1e3
+      LARGE: 100000000.0
+      SMALL: 0.00001
+      CLOCK: 12:30
+      NORWAY: no
+      SWITCH: on
+      TRUTH: True
+      QUOTED: "010"
+      TAGGED: !!str 1.10
+      SET:
+      NOWHERE: ~
+      NESTED: ${NO:-${NO2:-x}y}z} ${NO:-{a}} ${SET:+yes}${EMPTY:+no}${EMPTY+set} ${EMPTY-no} $$SET a$ $1 $DERIVED
+      PROJECT: $COMPOSE_PROJECT_NAME
+    healthcheck: {test: echo "$$HOME", interval: 1m30s, timeout: 500ms, retries: "${RETRIES:-7}", start_period: 2s}
+    volumes: ["./conf:/conf:ro,z", /anonymous, "data:/data/", "~/x:/home", {type: tmpfs, target: /t}]
+    networks:
+      net: {ipv4_address: 172.28.0.5, aliases: [primary, db.internal]}
+    ports: [22:22, 80, "127.0.0.1:8000-8001:9000-9001/udp", {target: 443, published: "8443"}]
+  app:
+    <<: *base
+    build: {context: ./app, dockerfile: Other, target: run, args: [A=1, SET]}
+    command: sh -c 'echo "a b" $$X' a\ b "c\"d" "" x"y"z 2>&1
+    entrypoint: ["/bin/tini", "--"]
+    environment: [A=1=2, "B=", SET]
+    depends_on:
+      db: {condition: service_healthy}
+      once: {condition: service_completed_successfully}
+    networks: [net]
+    privileged: true
+    cap_add: [NET_ADMIN]
+    group_add: [mail, 7]
+    tmpfs: /run
+    labels: [com.antithesis.exclude_from_faults=kill]
+    restart: on-failure:3
+  once:
+    build: ..
+    profiles: [extra]
+    command: >
+      first
+      second
+    entrypoint: ""
+    environment: &again {REDEFINED: 1}
+    depends_on: [db]
+    networks: [net]
+    volumes: [{type: bind, source: ../up, target: /up, read_only: true}]
+  unused: {image: x, profiles: [other], devices: [/dev/kvm], environment: *again}
+volumes:
+  data:
+networks:
+  net: {driver: bridge, ipam: {config: [{subnet: 172.28.0.0/16, gateway: 172.28.0.1}]}}
+"""
+
+
+@pytest.fixture(autouse=True)
+def _variables(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name, value in VARIABLES.items():
+        monkeypatch.setenv(name, value)
+
+
+def load(folder: Path, text: str | bytes, **options: Any) -> dict[str, Service]:
+    file = folder / "compose.yaml"
+    file.write_bytes(text.encode() if isinstance(text, str) else text)
+    return project.load(syntax.read(file), **options).content.services
+
+
+def with_every_feature(folder: Path, *, windows: bool = False) -> dict[str, Service]:
+    def encoded(text: str) -> bytes:
+        return codecs.BOM_UTF8 + text.replace("\n", "\r\n").encode() if windows else text.encode()
+
+    (folder / ".env").write_bytes(encoded(DOT_ENV))
+    (folder / "a.env").write_bytes(encoded(ENV_FILE))
+    return load(folder, encoded(FILE))
+
+
+def test_every_supported_feature(tmp_path: Path) -> None:
+    db, app, once = with_every_feature(tmp_path).values()
+    assert (db.image, db.restart, db.user, db.init) == ("app:from-dotenv", "no", "1000:5", True)
+    assert db.environment == {
+        **{"comment": "1", "hash": "1#c", "spaced": 'x\ny\t"$a 1 \\ \\q', "single": "$comment ' \\n", "yaml": "5"},
+        **{"SET": "value", "empty": "", "lines": "one\ntwo", "bare": "1 1#c $a from-dotenv", "blanks": "a  b"},
+        **{"overridden": "service", "own": "8", "OCTAL": "8", "FLOAT": "1.1", "HEX": "16", "GROUPED": "1000"},
+        **{"EXPONENT": "1000", "LARGE": "1e+08", "SMALL": "1e-05", "CLOCK": "12:30", "NORWAY": "no", "SWITCH": "on"},
+        **{"TRUTH": "true", "QUOTED": "010", "TAGGED": "1.10", "NOWHERE": None, "PROJECT": "demo"},
+        "NESTED": "xyz} {a} yesset  $SET a$ $1 from-dotenv/value",
+    }
+    assert db.ports == [(22, 22), (80, 80), (9000, 9001), (443, 443)]
+    assert [(one.source, one.target, one.read_only) for one in db.volumes[:3]] == [
+        (f"{tmp_path}/conf", "/conf", True),
+        (None, "/anonymous", False),
+        ("data", "/data", False),
+    ]
+    assert app.command == ["sh", "-c", 'echo "a b" $X', "a b", 'c"d', "", "xyz"]
+    assert (once.command, once.entrypoint) == (["first", "second"], [])
+
+
+def test_a_byte_order_mark_and_windows_line_ends_change_nothing(tmp_path: Path) -> None:
+    windows, unix = with_every_feature(tmp_path, windows=True), with_every_feature(tmp_path)
+    unix["db"].environment["lines"] = "one\r\ntwo"  # inside quotes, the line end is part of the value
+    assert windows == unix
+
+
+def test_settings_choose_variables_profiles_and_ignored_fields(tmp_path: Path) -> None:
+    text = "services:\n  a: {image: '$SET', ulimits: {nofile: 1}, profiles: [p]}\n  b: {image: b, profiles: [q]}\n"
+    services = load(tmp_path, text, variables={"SET": "fixed"}, profiles=["p"], ignored=["ulimits"])
+    assert {name: one.image for name, one in services.items()} == {"a": "fixed"}
+
+
+@pytest.mark.parametrize(
+    ("lines", "line", "message"),
+    [
+        ("    extends: b", 4, "services.a.extends is not supported\n.*add `ignore: .extends.`"),
+        ("    deploy: {replicas: 3}", 4, r"services.a.deploy \(replicas\) is not supported"),
+        ("    network_mode: host", 4, "services.a.network_mode is not supported"),
+        ("    enviroment: {}", 4, "is not supported: did you mean environment?"),
+        ("    build:\n      secrets: [a]", 5, "services.a.build.secrets is not supported"),
+        ("include: [b.yaml]", 4, "include is not supported"),
+        ("x-a: &a\n  pid: host\nvolumes:\n  v:\n    <<: *a", 5, "volumes.v.pid is not supported"),
+        ("volumes: {v: {external: true}}", 4, "volumes.v.external is not supported"),
+        ("    networks: [m, n]\nnetworks: {m: , n: }", 4, r"several networks \(m, n\) are not supported"),
+        ("    networks: [m]", 4, "the network m is not listed"),
+        ("    networks: {default: {ipv4_address: 10.0.0.2}}", 4, "needs a subnet"),
+        ("    volumes: [/var/run/docker.sock:/s]", 4, "mounting /var/run/docker.sock is not supported"),
+        ("    volumes:\n      - conf:/conf", 5, "the volume conf is not listed"),
+        ("    volumes: [./a:/a:rshared]", 4, "the mount option rshared is not supported"),
+        ("    volumes: [./a:a]", 4, "expected an absolute path in the container, read 'a'"),
+        ("    depends_on: [b]", 4, "no service is called 'b'"),
+        ("    depends_on: [b]\n  b: {image: b, depends_on: [a]}", 4, "wait for each other: a -> b -> a"),
+        ("    depends_on: [b]\n  b: {image: b, profiles: [p]}", 4, "no profile of b is active"),
+        ("    depends_on: {a: {condition: up}}", 4, "service_healthy.*read 'up'"),
+        ("    user: ${NO:?say who}", 4, "services.a.user: the variable NO is required: say who"),
+        ("    user: ${1}", 4, "invalid variable in '..1.'"),
+        ("    command: echo 'a", 4, "cannot split the command into words"),
+        ("    env_file: none.env", 4, "there is no file .*none.env"),
+        ("    healthcheck: {interval: soon}", 4, "'soon' is not a duration"),
+        ("    healthcheck: {test: [curl, x]}", 4, "expected CMD or CMD-SHELL"),
+        ("    restart: sometimes", 4, "expected no, always"),
+        ("    ports: [http]", 4, "expected a port"),
+        ("    platform: linux/s390x", 4, "linux/s390x is not supported"),
+        ("    image: b", 4, "'image' is given twice"),
+        ("    user: *nowhere", 4, "the anchor &nowhere is not defined"),
+        ("    ports: !reset []", 4, "the tag !reset is not supported"),
+        ("\tuser: x", 4, "there is a tab"),
+        ("  b:", 4, "a service needs an image or a build"),
+        ("  ../b: {image: b}", 4, "expected a name of at most 63"),
+        ("---\nservices: {}", 5, "a second YAML document"),
+        ("x-deep: " + "[" * 60 + "]" * 60, 4, "more than 50 levels"),
+        ("x-0: &a [" + "1, " * 300 + "]\nx-1: [" + "*a, " * 300 + "]", 4, "more than 50000 values"),
+    ],
+    ids=lambda value: str(value).strip()[:24],
+)
+def test_a_mistake_is_reported_with_its_line(tmp_path: Path, lines: str, line: int, message: str) -> None:
+    with pytest.raises(PlanError, match=f"compose.yaml:{line}: .*{message}"):
+        load(tmp_path, f"services:\n  a:\n    image: a\n{lines}\n")
+
+
+@pytest.mark.parametrize(("text", "message"), [("A=1\nB='x\n", "has no closing quote"), ("A=1\nB C=2", "NAME=VALUE")])
+def test_a_mistake_in_an_environment_file_has_its_own_line(tmp_path: Path, text: str, message: str) -> None:
+    (tmp_path / ".env").write_text(text)
+    with pytest.raises(PlanError, match=rf"\.env:2: .*{message}"):
+        load(tmp_path, "services: {a: {image: a}}")
+
+
+def test_a_value_of_any_shape_in_any_field_is_read_or_refused(tmp_path: Path) -> None:
+    shapes = ["~", "5", "x", "[]", "[5]", "[~]", "[[x]]", "[{}]", "{a: [x]}", "{a: {b: c}}", "[{target: []}]"]
+    cases = [(name, shape) for name in Service.model_fields for shape in shapes]
+    refused = []
+    for name, shape in random.Random(1).sample(cases, examples(150, len(cases))):
+        try:
+            load(tmp_path, f"services:\n  a:\n    <<: {{image: a}}\n    {name}: {shape}\n")
+        except PlanError as problem:
+            refused.append(problem.line)
+    assert {4} <= set(refused) <= {1, 2, 4}
+
+
+def compose_config(folder: Path) -> dict[str, Any]:
+    argv = ["docker-compose", "--file", "compose.yaml", "config", "--format", "json"]
+    done = subprocess.run(argv, cwd=folder, capture_output=True, text=True, env={**os.environ, "PWD": str(folder)})
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout.replace("$$", "$"))["services"]
+
+
+def in_long_form(service: Service) -> dict[str, Any]:
+    """Returns what splitbrain has read in the form that `docker compose config` prints."""
+    read = service.model_dump(mode="json", exclude_defaults=True)
+    read["ports"] = [port for first, last in service.ports for port in range(first, last + 1)]
+    read["depends_on"] = {name: one.condition for name, one in service.depends_on.items()}
+    read["build"] = service.build and service.build.model_dump(include={"context", "dockerfile", "args", "target"})
+    read["volumes"] = [(one.type, one.source, one.target, one.read_only) for one in service.volumes]
+    read["networks"] = {name: one or None for name, one in read.get("networks", {}).items()}
+    return {"command": None, "entrypoint": None, **read, "env_file": None, "restart": service.restart}
+
+
+@needs("docker-compose")
+@pytest.mark.parametrize("windows", [False, True])
+def test_every_supported_feature_agrees_with_compose(tmp_path: Path, windows: bool) -> None:
+    ours = {name: in_long_form(one) for name, one in with_every_feature(tmp_path, windows=windows).items()}
+    theirs = compose_config(tmp_path)
+    for read in theirs.values():
+        read["ports"] = [port["target"] for port in read.get("ports", [])]
+        read["depends_on"] = {name: one["condition"] for name, one in read.get("depends_on", {}).items()}
+        read["build"] = read.get("build") and {"args": {}, "target": None, **read["build"]}
+        mounts = read.get("volumes", [])
+        read["volumes"] = [(one["type"], one.get("source"), one["target"], "read_only" in one) for one in mounts]
+        read |= {"env_file": None, "restart": read.get("restart", "no")}
+        for name in ("interval", "timeout", "start_period") if "healthcheck" in read else ():
+            read["healthcheck"][name] = duration_s(read["healthcheck"][name])
+    assert ours == theirs
+
+
+@needs("docker-compose")
+def test_generated_commands_and_variables_agree_with_compose(tmp_path: Path) -> None:
+    generator = random.Random(1)
+
+    def text(*pieces: str) -> str:
+        return "".join(generator.choices(pieces, k=generator.randint(1, 6)))
+
+    def expression(depth: int = 0) -> str:
+        name, operator = generator.choice(["SET", "EMPTY", "NO"]), generator.choice(["-", ":-", "+", ":+"])
+        inner = expression(depth + 1) if depth < 2 else "z"
+        return text("a", " ", "-", ":", f"${name}.", f"${{{name}}}", f"${{{name}{operator}{inner}}}")
+
+    pieces = ("a", "2", " ", "\t", "'b c'", '"d e"', "''", '"\\""', "'\\'", "\\ ", "\\n", "#", ";", ">", "=")
+    cases = {f"s{number}": (text(*pieces), expression()) for number in range(examples(150, 1500))}
+    services = {name: {"image": "a", "command": one, "environment": {"A": two}} for name, (one, two) in cases.items()}
+    (tmp_path / "compose.yaml").write_text(json.dumps({"services": services}))
+    for name, theirs in compose_config(tmp_path).items():
+        command, value = cases[name]
+        assert words.split(command) == theirs["command"], command
+        assert substitute(value, VARIABLES.get) == theirs["environment"]["A"], value
