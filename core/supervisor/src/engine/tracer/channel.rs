@@ -56,6 +56,7 @@ pub struct Channel {
     pub resumptions: AtomicU64,
     /// Whether other threads are runnable. If there are none, the running thread gets more CPU time before preemption.
     pub others_wait: AtomicBool,
+    pub interrupts: super::interrupts::Interrupts,
 }
 
 impl Channel {
@@ -74,6 +75,7 @@ impl Channel {
             running: AtomicU64::new(0),
             resumptions: AtomicU64::new(0),
             others_wait: AtomicBool::new(false),
+            interrupts: Default::default(),
         }
     }
     fn state(&self) -> MutexGuard<'_, State> {
@@ -86,6 +88,12 @@ impl Channel {
             // SAFETY: the main thread is alive, because it sets `is_closed` under this lock before it finishes.
             unsafe { libc::pthread_kill(self.main, WAKE) };
         }
+    }
+    /// Wakes the tracer. Returns `false` if the simulation has ended.
+    pub(super) fn wake_tracer(&self) -> bool {
+        let state = self.state();
+        // SAFETY: the tracer stores its ID before any program runs, and sets `all_dead` under this lock before it exits.
+        !state.all_dead && !state.is_closed && unsafe { libc::pthread_kill(self.tracer.load(SeqCst), WAKE) } == 0
     }
 
     // Methods for the main loop.

@@ -4,9 +4,12 @@
 //! threads. It also stops new threads, and parents that return from `vfork`, so that only one thread runs at a time.
 //! System calls never cause a ptrace stop. The main loop communicates with the tracer through `channel`.
 pub mod channel;
+#[allow(dead_code)]
+pub mod interrupts;
 mod setup;
 mod shortcuts;
 pub use setup::GET_CLOCK;
+mod spinning;
 mod vdso;
 pub mod watchdog;
 
@@ -60,6 +63,7 @@ impl Tracer {
         seized(Ok(()));
         loop {
             self.channel.resume_released(resume);
+            self.channel.send_interrupts();
             let has_notices = self.channel.announce();
             let mut status = 0;
             // SAFETY: `status` is valid for writes.
@@ -72,6 +76,7 @@ impl Tracer {
                 _ => {
                     self.free.remove(&tid);
                     self.stopped.remove(&tid);
+                    self.channel.interrupts.forget(tid);
                     self.channel.exited(tid, status);
                 }
             }
@@ -79,6 +84,9 @@ impl Tracer {
     }
 
     fn stop(&mut self, tid: i32, signal: c_int, event: c_int) {
+        if self.handle_interrupt(tid, signal, event) {
+            return;
+        }
         match event {
             PTRACE_EVENT_FORK | PTRACE_EVENT_CLONE | PTRACE_EVENT_VFORK => {
                 let mut child: c_ulong = 0;
