@@ -91,7 +91,7 @@ def _configuration(experiment: Experiment, home: Path) -> Mapping[str, Any]:
         experiment.target,
         [sys.executable, "-P", "-m", inner_harness.__name__],
         seed=experiment.load_streams.seed,
-        limit_s=plan.time + plan.settle + SPARE_S,
+        limit_s=plan.time + plan.extend + plan.settle + SPARE_S,
         needs=frozenset().union(*(nemesis.needs for nemesis in experiment.nemeses)),
         variables=experiment.confidential.variables,
     )
