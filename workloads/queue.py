@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from random import Random
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from splitbrain.harness.contracts.generators import Context, Generator, each_thread
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, Pending, node
@@ -43,6 +43,9 @@ class Queue(BaseWorkload):
         "recovers",
         "replicas-agree",
     )
+    revealing: ClassVar[Sequence[Mapping[str, Any]]] = ({"mix": {"enqueue": 1, "dequeue": 0}},)
+    """Options for campaigns. Each indeterminate dequeue excuses one lost element, and faults cause dozens of them. If
+    the queues are drained only after the faults, nothing excuses a loss."""
 
     def __init__(
         self, *, keys: int = 10, rate: float = 100, mix: Mapping[str, int] | None = None, concurrency: int = 10

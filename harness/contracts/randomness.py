@@ -9,6 +9,10 @@ from __future__ import annotations
 
 import hashlib
 import random
+from collections.abc import Sequence
+from typing import TypeVar
+
+T = TypeVar("T")
 
 
 class Streams:
@@ -22,3 +26,13 @@ class Streams:
         """Returns an independent generator, seeded with the SHA-256 hash of the run's seed and `name`."""
         digest = hashlib.sha256(f"{self.seed}/{name}".encode()).digest()
         return random.Random(int.from_bytes(digest, "big"))
+
+
+def dealt(name: str, cards: Sequence[T], turn: int) -> T:
+    """Returns the card for a turn, counted from 1, from a deck that is shuffled again whenever it is used up.
+
+    Consecutive turns thus get every card equally often, which independent choices do not guarantee. Decks with
+    different names are shuffled independently.
+    """
+    deck, place = divmod(turn - 1, len(cards))
+    return Streams(deck).stream(f"deck/{name}").sample(cards, len(cards))[place]

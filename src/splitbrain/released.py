@@ -31,6 +31,8 @@ CHARS_MAX = 900_000
 CLUSTERS = ("__init__.py", "base.py", "damage.py")
 FILE = Path(__file__).with_suffix(".methods")
 METHODS_MAX = 5000
+STANDARD_FAULTS: Mapping[str, Mapping[str, Any]] = {"partition": {}, "kill": {"targets": "all"}}
+STANDARD_SHARE = 4
 
 Lines = Console
 lines = console

@@ -7,7 +7,7 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any
+from typing import Any, ClassVar
 
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
@@ -44,6 +44,7 @@ class Etcd:
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()
     recovery_s: float = 1
+    variants: ClassVar[Sequence[Mapping[str, int]]] = ({"snapshot_count": 20, "catch_up_entries": 10},)
 
     @property
     def claims(self) -> Sequence[Claim]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import ClassVar
 
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
@@ -32,6 +33,7 @@ class HashicorpRaft:
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()
     recovery_s: float = 2
+    variants: ClassVar[Sequence[Mapping[str, int]]] = ({"snapshot_count": 20}, {"snapshot_count": 100})
 
     @property
     def claims(self) -> Sequence[Claim]:

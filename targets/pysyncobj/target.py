@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import ClassVar
 
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
@@ -38,6 +39,7 @@ class PySyncObj:
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()
     recovery_s: float = 2
+    variants: ClassVar[Sequence[Mapping[str, int]]] = ({"snapshot_count": 50},)
 
     @property
     def claims(self) -> Sequence[Claim]:

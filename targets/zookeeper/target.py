@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import Any, ClassVar
 
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
@@ -42,6 +42,7 @@ class ZooKeeper:
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()
     recovery_s: float = 3
+    variants: ClassVar[Sequence[Mapping[str, int]]] = ({"snapshot_count": 50},)
     files_vanish: bool = False
 
     @property

@@ -16,6 +16,7 @@ from splitbrain.harness.batch.campaign.features import Features
 from splitbrain.harness.batch.campaign.mutate import Parent, again, made_of, vary
 from splitbrain.harness.batch.campaign.observations import REMEMBERED, Derivation, Observations
 from splitbrain.harness.batch.campaign.random_plan import draw, draw_or_try, round_of_trials
+from splitbrain.harness.batch.campaign.schedules import SCHEDULES
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
 from splitbrain.harness.batch.gate.judged_run import Observe
 from splitbrain.harness.contracts.randomness import Streams
@@ -28,6 +29,9 @@ OPENING = 6
 
 Random runs find a frequent defect sooner than guided runs do.
 """
+
+UNGUIDED = 2 * len(SCHEDULES)
+"""The number of random runs with which a target without trials starts. Each fault schedule gets two turns."""
 
 CANDIDATES = 8
 """The sample size for choosing an earlier run to mutate. The run with the rarest features in the sample is chosen."""
@@ -114,8 +118,8 @@ class Guided:
     """A strategy that derives plans from earlier runs with rare features.
 
     Each target starts with `OPENING` random runs, and then runs each of its predefined tests once (`round_of_trials`).
-    After that, half of the plans are random, a quarter repeat an earlier plan with a new seed, and a quarter mutate an
-    earlier run's faults.
+    A target without such tests starts with `UNGUIDED` random runs. After that, half of the plans are random, a quarter
+    repeat an earlier plan with a new seed, and a quarter mutate an earlier run's faults.
 
     `done` holds the seeds that are already in the campaign record. `seen` maps those seeds to the observations of their
     runs.
@@ -157,7 +161,8 @@ class Guided:
             varied = Derivation(self._rounds[at][place], (), seed, seed)
             return made_of(menu, varied), varied
         random = Streams(seed).stream("guide")
-        if not len(corpus) or random.randrange(2):
+        is_opening = not menu.trials and OPENING + place < UNGUIDED
+        if is_opening or not len(corpus) or random.randrange(2):
             return draw_or_try(menu, seed), None
         parent = corpus.pick(random)
         if random.randrange(2):

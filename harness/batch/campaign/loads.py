@@ -1,4 +1,4 @@
-"""Variations of a workload's options, for targets that declare no trials (predefined tests)."""
+"""Variations of a workload's options, from which a campaign chooses the load of each run."""
 
 from __future__ import annotations
 
@@ -34,6 +34,15 @@ def loads(target: Target, workload: str) -> list[dict[str, Any]]:
     return [
         options for options in combined if not options or _accepted(target, PluginSpec(name=workload, options=options))
     ]
+
+
+def revealing(target: Target, workload: str) -> list[dict[str, Any]]:
+    """Returns the sets of options in a workload's optional attribute `revealing` that the target accepts.
+
+    A workload lists options there if its default load can hide a kind of defect.
+    """
+    listed = getattr(make("workloads", PluginSpec(name=workload), concurrency=CLIENTS), "revealing", ())
+    return [dict(one) for one in listed if _accepted(target, PluginSpec(name=workload, options=one))]
 
 
 def _accepted(target: Target, part: PluginSpec) -> bool:

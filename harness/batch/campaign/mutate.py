@@ -83,8 +83,8 @@ def vary(menu: SearchSpace, parent: Parent, other: Parent, load: int, random: Ra
         known = {family_of(id) for id, _, _ in faults}
         faults += [fault for fault in other.seen.faults if family_of(fault[0]) not in known]
     plan = made_of(menu, varied)
-    faults = [fault for fault in faults if family_of(fault[0]) in plan.families]
     material = _Material(random, round(plan.time * 1000), parent.seen.moments)
+    faults = [fault for fault in faults if family_of(fault[0]) in plan.families and fault[1] < material.time_ms]
     for _ in range(random.randint(1, CHANGES_MAX) if faults else 0):
         faults = random.choice(CHANGES)(faults, material)
     times = {

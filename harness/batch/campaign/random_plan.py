@@ -1,8 +1,9 @@
 """Random plans: a seed determines the workload, the faults, their interval and the cluster size.
 
-A trial is a predefined test that a target declares. Half of the runs take their faults from a trial of the chosen
-workload. The other runs use one to four fault families that a single claim covers. The fault interval, nodes, clients
-and rate are sampled for every plan.
+A target without trials always gets a plan of `harness.batch.campaign.scheduled_plan`. A trial is a predefined test that
+a target declares. For a target with trials, every other random plan is derived from them instead. Half of those take
+their faults from a trial of the chosen workload, and the others use one to four fault families that a single claim
+covers. The fault interval, nodes, clients and rate are sampled for every plan.
 
 Trials are tuned to expose defects, so a plan also takes its load and options from a trial. A trial is eligible only if
 every claim to be checked covers the trial's faults. For example, a load that deliberately overflows queues must not be
@@ -14,51 +15,24 @@ Generation is deterministic: a search space and a seed give the same plan on eve
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from random import Random
 from typing import Any
 
+from splitbrain.harness.batch.campaign.scheduled_plan import CLIENTS, EXTENSION, RATES, ROOM, TIME_S, scheduled_plan
+from splitbrain.harness.batch.campaign.schedules import FAMILIES_MAX
 from splitbrain.harness.batch.campaign.search_space import STAYS, SearchSpace
-from splitbrain.harness.contracts.randomness import Streams
+from splitbrain.harness.contracts.randomness import Streams, dealt
 from splitbrain.harness.contracts.target import Trial
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
-
-FAMILIES_MAX = 4
-"""The maximum number of fault families in a run. With more families, too few operations complete to check a claim."""
 
 INTERVALS_MS = (500, 1000, 2000, 3000, 5000, 8000)
 """The possible mean intervals between nemesis events. `_interval` skips intervals that are too long for the run."""
 
 NODES = (3, 5)
-CLIENTS = (5, 10, 15)
-RATES = (50, 100, 200)
-
-TIME_S = 30.0
-"""The default load duration. Real clusters always use this default, because their faults are slow to inject."""
-
-RECOVERIES = (0.5, 1, 2)
-TIMES_S = (20.0, 30.0)
-"""The possible fault intervals and load durations for targets that declare a recovery time.
-
-The intervals are multiples of that recovery time.
-"""
-
-ROOM = 4
-"""The minimum number of nemesis events per fault family that should occur during the load."""
 
 BLIND_SHARE = 4
 """One in this many new plans is fully random, even if the target has trials. See `draw_or_try`."""
-
-STANDARD_FAULTS: Mapping[str, Mapping[str, Any]] = {"partition": {}, "kill": {"targets": "all"}}
-"""The fault families and options of the standard trials, which are used for targets that declare no trials.
-
-The `kill` trial kills all nodes, to expose data loss in a crash. Random plans kill at most a minority of the nodes, so
-a surviving node always restores the data.
-"""
-
-STANDARD_SHARE = 4
-"""One in this many new plans is a standard trial. The remaining plans test the other faults."""
 
 DRAWS_PER_TRIAL = 80
 """The number of seeds that `round_of_trials` examines per trial. This many seeds are enough to find every trial."""
@@ -69,6 +43,10 @@ PACES = (1, 1, 2, 4)
 
 def draw(menu: SearchSpace, seed: int) -> Plan:
     """Returns the random plan for a seed. The plan is always valid. This function has no side effects."""
+    return (dealt("sources", (scheduled_plan, _from_trials), seed) if menu.trials else scheduled_plan)(menu, seed)
+
+
+def _from_trials(menu: SearchSpace, seed: int) -> Plan:
     random = Streams(seed).stream("campaign")
     workload = random.choice(sorted(menu.regimes))
     own = [trial for trial in menu.trials if trial.workload == workload]
@@ -95,43 +73,22 @@ def draw(menu: SearchSpace, seed: int) -> Plan:
         "nodes": menu.bounds.nodes or _nodes(fields.get("nodes"), families, random),
         "concurrency": random.choice(CLIENTS),
         "time": time_s,
+        "extend": EXTENSION * time_s,
         "seed": seed,
     }
-    if menu.loads:
-        drawn |= _without_trials(menu, workload, families, random)
     return Plan.build({**fields, **drawn})
-
-
-def _without_trials(menu: SearchSpace, workload: str, families: Sequence[str], random: Random) -> dict[str, Any]:
-    """Returns plan fields with a varied load and a fault interval that matches the target's recovery time.
-
-    A system that never has time to elect a leader serves no requests, so its run would be inconclusive.
-    """
-    options = {**random.choice(menu.loads[workload]), "rate": random.choice(RATES)}
-    drawn: dict[str, Any] = {"workload": PluginSpec(name=workload, options=options)}
-    if menu.recovery_s is None:
-        return drawn
-    bounds, families = menu.bounds, families[: random.choice((1, 2))]
-    interval_s = menu.recovery_s * random.choice(RECOVERIES) * max(len(families), 1)
-    time_s = bounds.time_s or max(random.choice(TIMES_S), ROOM * interval_s)
-    interval = _interval(bounds.interval_s or min(interval_s, time_s / ROOM), time_s, random)
-    nemeses = [PluginSpec(name=family, options={"interval": interval}) for family in families]
-    return drawn | {"nemeses": nemeses, "time": time_s, "settle": ROOM * menu.recovery_s + 1}
 
 
 def draw_or_try(menu: SearchSpace, seed: int) -> Plan:
     """Returns the plan for a seed. The plan is either one of the target's trials or a random plan (`draw`).
 
     One plan in `BLIND_SHARE` is random. Half of the trials are used unchanged, because some defects need the exact
-    fault interval that the trial's author chose. The other half get more frequent faults. A target without trials
-    usually gets a random plan, and sometimes a standard trial (`_trials`).
+    fault interval that the trial's author chose. The other half get more frequent faults.
     """
     random = Streams(seed).stream("trials")
     trial = _trial(menu, random)
     if trial is None:
         return draw(menu, seed)
-    if not menu.trials:
-        return _standard_plan(menu, trial, seed)
     fields = dict(trial.fields)
     bounds = menu.bounds
     nemeses = [PluginSpec.of(one) for one in fields.pop("nemeses", trial.nemeses)]
@@ -139,12 +96,14 @@ def draw_or_try(menu: SearchSpace, seed: int) -> Plan:
     nemeses = [
         PluginSpec(name=part.name, options=part.options | _at_pace(part, pace, bounds.interval_s)) for part in nemeses
     ]
+    time_s = bounds.time_s or _time_s(bounds.cluster, fields)
     drawn = {
         "target": PluginSpec(name=menu.target.name, options={**trial.options, **menu.target.options}),
         "cluster": bounds.cluster,
         "workload": fields.pop("workload", trial.workload),
         "nemeses": nemeses,
-        "time": bounds.time_s or _time_s(bounds.cluster, fields),
+        "time": time_s,
+        "extend": EXTENSION * time_s,
         "seed": seed,
     }
     if bounds.nodes:
@@ -161,38 +120,17 @@ def round_of_trials(menu: SearchSpace, first: int) -> list[int]:
     found: dict[int, int] = {}
     for seed in range(first, first + DRAWS_PER_TRIAL * wanted):
         if len(found) < wanted and (trial := _trial(menu, Streams(seed).stream("trials"))):
-            found.setdefault(_trials(menu).index(trial), seed)
+            found.setdefault(menu.trials.index(trial), seed)
     return list(found.values())
-
-
-def _trials(menu: SearchSpace) -> Sequence[Trial]:
-    """Returns the target's trials.
-
-    A target that declares a recovery time but no trials gets the standard trials. There is one standard trial for each
-    combination of a workload and a fault in `STANDARD_FAULTS`.
-    """
-    if menu.trials or menu.recovery_s is None:
-        return menu.trials
-    return [Trial(workload, (family,)) for workload in sorted(menu.regimes) for family in STANDARD_FAULTS]
-
-
-def _standard_plan(menu: SearchSpace, trial: Trial, seed: int) -> Plan:
-    """Returns the plan for a standard trial, with a random load, fault interval and cluster size."""
-    plan = draw(replace(menu, regimes={trial.workload: [trial.nemeses]}), seed)
-    nemeses = [
-        PluginSpec(name=part.name, options={**part.options, **STANDARD_FAULTS[part.name]}) for part in plan.nemeses
-    ]
-    return plan.model_copy(update={"nemeses": nemeses})
 
 
 def _trial(menu: SearchSpace, random: Random) -> Trial | None:
     usable = _usable(menu, random.randrange(1 << 32))
-    wanted = random.randrange(BLIND_SHARE) > 0 if menu.trials else random.randrange(STANDARD_SHARE) == 0
-    return random.choice(usable) if usable and wanted else None
+    return random.choice(usable) if usable and random.randrange(BLIND_SHARE) else None
 
 
 def _usable(menu: SearchSpace, turn: int) -> list[Trial]:
-    return [trial for trial in _trials(menu) if trial.has(turn) and _allowed(menu, trial)]
+    return [trial for trial in menu.trials if trial.has(turn) and _allowed(menu, trial)]
 
 
 def _at_pace(part: PluginSpec, pace: int, asked_s: float | None) -> dict[str, str]:
@@ -221,7 +159,7 @@ def _families(own: Sequence[Trial], regime: Sequence[str], random: Random) -> li
 
 def _patient(trials: Sequence[Trial], workload: str) -> Trial:
     """Returns a trial without faults. The duration, settle time and timeout are copied from `trials[0]`."""
-    patience = trials[0].fields if trials else {}
+    patience = trials[0].fields
     return Trial(workload, (), {name: patience[name] for name in ("time", "settle", "timeout") if name in patience})
 
 

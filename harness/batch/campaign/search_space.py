@@ -9,9 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
-from splitbrain.harness.batch.campaign.loads import loads
+from splitbrain.harness.batch.campaign.loads import loads, revealing
+from splitbrain.harness.batch.campaign.schedules import SCHEDULES, SWARM, Schedule
+from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.nemesis import MeetsTarget
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
@@ -29,6 +32,9 @@ NODES_MIN = {"membership": STAYS + 1, "pause": 2, "partition": 2, "packet": 2}
 On a smaller cluster every run is inconclusive: `membership` cannot remove a node, `pause` leaves no node to respond,
 and the network faults have no link to act on.
 """
+
+TIMED = frozenset({"availability", "contained", "recovers", "converges", "catches-up", "staleness", "stale-reads"})
+"""The checkers whose verdict depends on how fast the system is."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,8 +68,11 @@ class SearchSpace:
 
     `promised` maps each workload to the sets of fault families that its claims cover. `regimes` has the same sets as
     sorted tuples, without the families that cannot be used. `trials` are the target's default tests. `missing` gives
-    the reason why each unusable family was left out. For a target without trials, `loads` maps each workload to
-    candidate options. `recovery_s` is the target's declared recovery time, if any.
+    the reason why each unusable family was left out. `loads` maps each workload to candidate options, and
+    `revealing` to the options that it recommends. `recovery_s` is the target's declared recovery time, if any. `timed`
+    has the sets of `promised` whose claims depend on timing. `variants` are other options of the target, under which
+    the same claims hold. `cluster` is the class of the cluster, and `schedules` are limited to the faults that it
+    supports.
     """
 
     target: PluginSpec
@@ -74,6 +83,11 @@ class SearchSpace:
     missing: Mapping[str, str]
     loads: Mapping[str, Sequence[Mapping[str, Any]]] = field(default_factory=dict)
     recovery_s: float | None = None
+    revealing: Mapping[str, Sequence[Mapping[str, Any]]] = field(default_factory=dict)
+    timed: Mapping[str, Sequence[frozenset[str]]] = field(default_factory=dict)
+    variants: Sequence[Mapping[str, Any]] = ()
+    cluster: type | None = None
+    schedules: Sequence[Schedule] = (SWARM,)
 
 
 def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
@@ -95,7 +109,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         raise Unsupported(f"cluster {bounds.cluster} cannot inject {impossible[0]}: {missing[impossible[0]]}")
     if named is None and bounds.nodes:
         missing |= _too_few_nodes(target, bounds.nodes)
-    promised = {workload: _promised(target, workload) for workload in bounds.workloads or target.workloads}
+    promised = {name: [one.nemeses for one in _claims(target, name)] for name in bounds.workloads or target.workloads}
     regimes = {workload: found for workload, sets in promised.items() if (found := _regimes(sets, missing, named))}
     if not regimes:
         raise UsageError(
@@ -105,10 +119,44 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     trials = optional(target, "trials")
     if bounds.nodes == NODES_MIN["partition"]:
         trials = tuple(map(_with_default_grudges, trials))
-    varied = {} if trials else {workload: loads(target, workload) for workload in regimes}
+    cluster = cluster_class(PluginSpec(name=bounds.cluster), target)
+    capabilities = cluster.probe()
     return SearchSpace(
-        asked, bounds, regimes, promised, trials, missing, varied, optional(target, "recovery_s") or None
+        asked,
+        bounds,
+        regimes,
+        promised,
+        trials,
+        missing,
+        loads={workload: loads(target, workload) for workload in regimes},
+        recovery_s=optional(target, "recovery_s") or None,
+        revealing={workload: revealing(target, workload) for workload in regimes},
+        timed={name: [one.nemeses for one in _claims(target, name) if _is_timed(one)] for name in regimes},
+        variants=[one for one in optional(target, "variants") if _keeps_claims(target, asked, one)],
+        cluster=cluster,
+        schedules=[one.only(partial(_is_possible, capabilities)) for one in SCHEDULES],
     )
+
+
+def _is_possible(capabilities: Mapping[str, str | None], fault: PluginSpec) -> bool:
+    try:
+        return not any(capabilities.get(need, "unknown") for need in make("nemeses", fault).needs)
+    except UsageError:
+        return False
+
+
+def _is_timed(claim: Claim) -> bool:
+    """Returns whether a slow network, a slow disk or a crowd of clients may violate the claim without any defect."""
+    return claim.expect.name.replace("_", "-") in TIMED or claim.nemeses.isdisjoint(("pause", "packet"))
+
+
+def _keeps_claims(target: Target, asked: PluginSpec, variant: Mapping[str, Any]) -> bool:
+    """Returns whether the target accepts a variant next to the user's options, and then makes the same claims."""
+    try:
+        varied = make("targets", PluginSpec(name=asked.name, options={**variant, **asked.options}))
+    except UsageError:
+        return False
+    return list(varied.claims) == list(target.claims)
 
 
 def _with_default_grudges(trial: Trial) -> Trial:
@@ -123,12 +171,12 @@ def _with_default_grudges(trial: Trial) -> Trial:
     return replace(trial, fields={**trial.fields, "nemeses": parts})
 
 
-def _promised(target: Target, workload: str) -> list[frozenset[str]]:
-    """Returns the fault families that each claim about the workload covers.
+def _claims(target: Target, workload: str) -> list[Claim]:
+    """Returns the claims about a workload.
 
     Skips claims that expect a violation (`{not: X}`), because those claims need no runs of their own.
     """
-    return [claim.nemeses for claim in target.claims if claim.workload == workload and not claim.expect.negated]
+    return [claim for claim in target.claims if claim.workload == workload and not claim.expect.negated]
 
 
 def _regimes(

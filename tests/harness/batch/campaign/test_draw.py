@@ -12,6 +12,7 @@ from splitbrain.harness.batch.selftest import subjects
 from splitbrain.harness.clusters.sim import SimCluster
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import PluginSpec
 from splitbrain.nemeses.grudges import NODES_MIN
@@ -42,7 +43,7 @@ def need_met(need: str) -> bool:
 
 
 def test_a_seed_is_a_plan_and_another_seed_another() -> None:
-    first, second = ([draw(of("raft"), seed).to_yaml() for seed in SEEDS] for _ in range(2))
+    first, second = ([draw(offered, seed).to_yaml() for seed in SEEDS] for offered in (of("raft"), of("raft")))
     assert first == second
     assert len(set(first)) == len(first)
     # What seed 7 means is written in records: a change here is a change for whoever repeats one.
@@ -59,8 +60,9 @@ def test_a_load_that_overruns_queues_is_not_judged_on_availability() -> None:
 
 
 def test_draws_go_through_all_that_there_is() -> None:
-    plans = [draw(of("raft"), seed) for seed in range(400)]
-    assert {plan.workload.name for plan in plans} == set(of("raft").regimes)
+    offered = of("raft")
+    plans = [draw(offered, seed) for seed in range(400)]
+    assert {plan.workload.name for plan in plans} == set(offered.regimes)
     assert {family for plan in plans for family in plan.families} >= {"membership", "power", "clock", "packet"}
     assert {plan.nodes for plan in plans} >= {3, 5}
     assert {len(plan.families) for plan in plans} == set(range(1, FAMILIES_MAX + 1))
@@ -89,11 +91,12 @@ def test_what_is_said_is_kept_to() -> None:
     assert {plan.workload.name for plan in plans} == {"register", "set"}
     assert {family for plan in plans for family in plan.families} == {"kill", "pause"}
     assert {(plan.nodes, plan.time) for plan in plans} == {(7, 3.0)}
-    assert all(part.options["interval"] == "500ms" for plan in plans for part in plan.nemeses)
+    assert all(duration_s(part.options["interval"]) <= 3 / 4 for plan in plans for part in plan.nemeses)
 
 
 def test_a_trial_of_the_target_keeps_to_what_is_said_and_its_own_options() -> None:
-    free = [draw_or_try(of("raft"), seed) for seed in range(100)]
+    unbounded = of("raft")
+    free = [draw_or_try(unbounded, seed) for seed in range(100)]
     assert any(part.options.get("when") == "election" for plan in free for part in plan.nemeses)
     assert all(len(resolve(plan).claims) >= 1 for plan in free[:25])
     offered = of("raft", workloads=("register",), families=("partition", "kill"), nodes=7, time_s=3.0, interval_s=0.7)
@@ -156,5 +159,5 @@ def test_loads_of_real_systems_vary_and_faults_leave_them_time_to_recover(target
         assert len({str(plan.workload.options.get(option)) for plan in plans}) > 2, option
     assert len({plan.time for plan in plans}) > 1
     for experiment in map(resolve, plans):
-        assert experiment.claims and 1 <= len(experiment.nemeses) <= 2
-        assert all(offered.recovery_s / 2 <= one.interval_s <= experiment.plan.time / 4 for one in experiment.nemeses)
+        assert experiment.claims and experiment.nemeses and experiment.plan.await_recovery >= 3 * offered.recovery_s
+        assert all(offered.recovery_s / 4 <= one.interval_s <= experiment.plan.time / 4 for one in experiment.nemeses)

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import replace
 from random import Random
 from typing import Any
 from zlib import crc32
 
 import pytest
 
-from splitbrain.harness.batch.campaign.guide import OPENING, Blind, Guided, distance
+from splitbrain.harness.batch.campaign.guide import OPENING, UNGUIDED, Blind, Guided, distance
 from splitbrain.harness.batch.campaign.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign.random_plan import draw, draw_or_try
 from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
@@ -116,30 +115,19 @@ def test_after_the_opening_every_trial_is_run_once(first: int) -> None:
 
 @needs_supervisor
 @pytest.mark.parametrize("first", [1, 1000])
-def test_a_real_system_gets_each_workload_under_partitions_and_with_all_nodes_killed(first: int) -> None:
+def test_a_target_without_trials_gets_every_schedule_before_any_run_is_varied(first: int) -> None:
     offered = of("etcd")
     guided = Guided([offered], first, (), {})
-    plans = [guided.plan(seed)[0] for seed in range(first, first + 200)][OPENING:]
-    count = 2 * len(offered.regimes)
-    assert {
-        (plan.workload.name, part.name, part.options.get("targets")) for plan in plans[:count] for part in plan.nemeses
-    } == {(workload, *fault) for workload in offered.regimes for fault in (("partition", None), ("kill", "all"))}
-    assert all(resolve(plan).claims for plan in plans[:count])
-    later = plans[count:]
-    assert sum(plan == draw(offered, plan.seed) for plan in later) > len(later) / 2
-    assert any(part.options.get("targets") == "all" for plan in later for part in plan.nemeses)
+    for seed in range(first, first + UNGUIDED):
+        plan, made = guided.plan(seed)
+        guided.learn(seed, ran(plan, made))
+        assert (plan, made) == (draw(offered, seed), None)
 
 
 @needs_supervisor
-def test_standard_trials_keep_to_the_faults_that_were_asked_for() -> None:
+def test_schedules_keep_to_the_faults_that_were_asked_for() -> None:
     offered = of("etcd", families=("pause", "partition"))
     assert {family for seed in range(100) for family in draw_or_try(offered, seed).families} == {"pause", "partition"}
-
-
-@needs_supervisor
-def test_a_target_that_states_no_recovery_time_gets_no_standard_trials() -> None:
-    offered = replace(of("etcd"), recovery_s=None)
-    assert all(draw_or_try(offered, seed) == draw(offered, seed) for seed in range(100))
 
 
 def test_more_may_be_under_way_the_longer_a_campaign_is() -> None:

@@ -1,0 +1,117 @@
+"""Plans that need no knowledge of the target: a fault schedule, a load and simulated conditions, all from a seed.
+
+The workloads take turns, and so do the schedules (`harness.batch.campaign.schedules`), so that even a short campaign
+tries each of them. Everything else is sampled independently for each run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from random import Random
+from typing import Any
+
+from splitbrain.harness.batch.campaign.schedules import Schedule
+from splitbrain.harness.batch.campaign.search_space import STAYS, SearchSpace
+from splitbrain.harness.contracts.cluster import SupervisedCluster
+from splitbrain.harness.contracts.randomness import Streams, dealt
+from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.running.planning import swarm
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+CLIENTS = (5, 10, 15)
+CROWDS = (24, 48)
+"""The possible numbers of clients in a crowded run. Some are still free while others wait for an isolated node."""
+
+RATES = (50, 100, 200)
+QUIET_RATE = 20
+"""A rate at which a new leader often has no entry of its own yet, and logs of different terms have similar lengths."""
+
+RECOVERY_S = 2.0
+RECOVERIES_S = (1.0, 2.0, 4.0)
+"""The recovery time that is assumed if a target declares none, and the values to which its faults are then scaled."""
+
+TIME_S = 30.0
+TIMES_S = (12.0, 20.0)
+"""The default load duration, and the shorter ones for simulated programs, whose CPU time grows with the duration."""
+
+ROOM = 4
+"""The minimum number of nemesis events per fault family that should occur during the load."""
+
+EXTENSION = 2
+"""The longest extension of the load, as a multiple of its duration."""
+
+GRUDGE_NODES = 3
+"""The number of nodes on which every partition shape is possible."""
+
+
+def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
+    """Returns the plan for a seed. Its faults are covered by at least one claim about its workload."""
+    random, bounds = Streams(seed).stream("schedule"), menu.bounds
+    workload = dealt("workloads", sorted(menu.regimes), seed)
+    regimes = menu.regimes[workload]
+    schedule = dealt("schedules", [one for one in menu.schedules if any(map(one.fits, regimes))], seed)
+    faults = schedule.faults(random.choice([one for one in regimes if schedule.fits(one)]), random)
+    families = {one.name for one in faults}
+    nodes = bounds.nodes or (STAYS + 2 if "membership" in families else random.choice(schedule.nodes))
+    is_timed = any(timed >= families for timed in menu.timed.get(workload, ()))
+    scale_s = menu.recovery_s or random.choice(RECOVERIES_S)
+    timing = _timing(menu, scale_s, is_timed, random)
+    conditions = swarm.cluster_options(menu.cluster, random, slow=not is_timed) if menu.cluster else {}
+    variant = random.choice(menu.variants) if menu.variants and random.randrange(2) else {}
+    fields = {
+        "target": PluginSpec(name=menu.target.name, options={**variant, **menu.target.options}),
+        "cluster": PluginSpec(name=bounds.cluster, options=conditions),
+        "nodes": nodes,
+        "nemeses": [
+            _nemesis(
+                one, nodes, bounds.interval_s or min(scale_s * random.choice(schedule.paces), timing["time"] / ROOM)
+            )
+            for one in faults
+        ],
+        "infer_leader": bounds.cluster == "sim",
+        "seed": seed,
+    }
+    return Plan.build(fields | timing | _load(menu, workload, schedule, is_timed, random))
+
+
+def _nemesis(fault: PluginSpec, nodes: int, interval_s: float) -> PluginSpec:
+    options = {name: value for name, value in fault.options.items() if name != "grudges" or nodes >= GRUDGE_NODES}
+    return PluginSpec(name=fault.name, options=options | {"interval": f"{interval_s * 1000:g}ms"})
+
+
+def _timing(menu: SearchSpace, scale_s: float, is_timed: bool, random: Random) -> dict[str, Any]:
+    """Returns the durations of a plan. If the target has trials, it gets at least the time that its first one gets."""
+    recovery_s = menu.recovery_s or RECOVERY_S
+    usual = menu.trials[0].fields if menu.trials else {}
+    is_costly = menu.cluster is not None and issubclass(menu.cluster, SupervisedCluster)
+    time_s = random.choice(TIMES_S) if is_costly or menu.trials else TIME_S
+    time_s = menu.bounds.time_s or max(time_s, scale_s * random.choice((6, 8)))
+    timeout_s = duration_s(usual.get("timeout", Plan.model_fields["timeout"].default))
+    # With a long timeout, clients still wait for the response that a deposed leader sends after the heal.
+    is_patient = not is_timed and not random.randrange(5)
+    return {
+        "time": time_s,
+        "extend": EXTENSION * time_s,
+        "await_recovery": 0 if menu.bounds.interval_s else min(ROOM * recovery_s, time_s / 2),
+        "settle": max(ROOM * recovery_s + 1, duration_s(usual.get("settle", 0))),
+        "timeout": max(timeout_s, ROOM * recovery_s) if is_patient else timeout_s,
+    }
+
+
+def _load(menu: SearchSpace, workload: str, schedule: Schedule, is_timed: bool, random: Random) -> dict[str, Any]:
+    """Returns the workload with its options, and the number of clients."""
+    usual, *_ = variants = menu.loads[workload]
+    is_crowded = not is_timed and random.random() < schedule.crowds
+    options = random.choice(_with_fewest_keys(variants) if is_crowded else [usual, random.choice(variants)])
+    if (revealing := menu.revealing.get(workload)) and random.randrange(2):
+        options = {**options, **random.choice(revealing)}
+    rate = random.choice(RATES[1:] if is_crowded else (QUIET_RATE, *RATES))
+    return {
+        "workload": PluginSpec(name=workload, options={**options, "rate": rate}),
+        "concurrency": random.choice(CROWDS if is_crowded else CLIENTS),
+    }
+
+
+def _with_fewest_keys(variants: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
+    fewest = min((one["keys"] for one in variants if "keys" in one), default=None)
+    return [one for one in variants if one.get("keys") == fewest]

@@ -1,0 +1,148 @@
+"""The fault schedules with which a campaign tests every target.
+
+Most defects of replicated systems need several conditions at once, such as a crash while a partition hides the newest
+log. Independent random faults seldom combine them, so each schedule here combines some on purpose.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass, replace
+from random import Random
+from typing import Any
+
+from splitbrain.harness.running.planning.plan import PluginSpec
+
+FAMILIES_MAX = 4
+"""The maximum number of fault families in a run. With more families, too few operations complete to check a claim."""
+
+RECOVERIES = (0.25, 0.5, 1, 2)
+"""The possible mean intervals between the events of a nemesis, as multiples of the target's recovery time."""
+
+VICTIMS = ("one", "minority", "majority", "all", "primaries", "followers")
+GRUDGES = ("one", "halves", "majority", "ring", "bridge", "one_way", "primaries")
+
+_SWARMED = {
+    "kill": ("targets", VICTIMS),
+    "power": ("targets", VICTIMS),
+    "pause": ("targets", ("one", "minority", "majority", "primaries")),
+    "partition": ("grudges", GRUDGES),
+}
+"""For some families, an option that lists alternatives. A run uses a random subset of the alternatives."""
+
+Alternatives = Sequence[PluginSpec]
+"""Nemeses that can play the same part in a schedule. A run uses one of them."""
+
+
+@dataclass(frozen=True, slots=True)
+class Schedule:
+    """A combination of faults.
+
+    `parts` are the faults that the schedule needs. Each other family is added with the probability `others`. `paces`
+    are the possible intervals, as in `RECOVERIES`. `crowds` is the probability of many clients on few keys.
+    """
+
+    name: str
+    parts: Sequence[Alternatives]
+    others: float = 0.2
+    paces: Sequence[float] = RECOVERIES
+    nodes: Sequence[int] = (3, 3, 5)
+    crowds: float = 0.25
+
+    def only(self, is_possible: Callable[[PluginSpec], bool]) -> Schedule:
+        """Returns the schedule without the alternatives that are not possible."""
+        return replace(self, parts=[list(filter(is_possible, part)) for part in self.parts])
+
+    def fits(self, families: Collection[str]) -> bool:
+        """Returns whether the schedule can be made from the given fault families."""
+        return all(any(one.name in families for one in part) for part in self.parts)
+
+    def faults(self, families: Sequence[str], random: Random) -> list[PluginSpec]:
+        """Returns the nemeses of one run, without intervals. The schedule must fit `families`."""
+        needed = [random.choice([one for one in part if one.name in families]) for part in self.parts]
+        rest = [family for family in families if family not in {one.name for one in needed}]
+        random.shuffle(rest)
+        added = [family for family in rest if random.random() < self.others] or ([] if needed else rest[:1])
+        return [*needed, *(_swarmed(family, random) for family in added)][:FAMILIES_MAX]
+
+
+def _swarmed(family: str, random: Random) -> PluginSpec:
+    if family not in _SWARMED:
+        return _fault(family)
+    option, values = _SWARMED[family]
+    return _fault(family, **{option: random.sample(values, random.randint(1, len(values)))})
+
+
+def _fault(family: str, **options: Any) -> PluginSpec:
+    return PluginSpec(name=family, options=options)
+
+
+def _crashes(*targets: Sequence[str]) -> Alternatives:
+    return [_fault(family, targets=list(one)) for family in ("kill", "power") for one in targets]
+
+
+_OUTAGE = (["all"], ["all", "majority"])
+_ACKNOWLEDGED = [
+    _fault("power", targets="all", aim=events, loses="all")
+    for events in (["unsynced-send"], ["unsynced-send", "unsynced-reply"])
+]
+_WRITING = ["before-sync", "during-sync", "after-sync", "before-rename", "after-rename"]
+
+SWARM = Schedule("swarm", (), others=0.4)
+"""A random subset of the faults. This schedule fits every target."""
+
+SCHEDULES = (
+    # Data that was acknowledged before it was durable survives as long as one node remembers it.
+    Schedule("outage", [_crashes(*_OUTAGE)], paces=(0.25, 0.5, 1)),
+    Schedule("blackout", [[*_ACKNOWLEDGED, _fault("power", targets="all")]], paces=(0.25, 0.5)),
+    # At a random instant a node is almost always idle, so these faults wait for an event.
+    Schedule("unsynced-acknowledgement", [_ACKNOWLEDGED], others=0.1, paces=(0.25, 0.5), nodes=(3,)),
+    Schedule(
+        "interrupted-write",
+        [
+            [
+                _fault("power", targets=["one", "all"], aim=_WRITING),
+                _fault("power", targets=["one", "primaries"], aim="any"),
+                _fault("kill", targets=["one", "all"], aim=_WRITING),
+                _fault("pause", targets=["one", "primaries"], aim="any"),
+            ]
+        ],
+        paces=(0.25, 0.5, 1),
+    ),
+    # A node that forgets its term, vote or log matters only if the nodes that know better cannot be heard.
+    Schedule(
+        "outage-in-partition",
+        [[_fault("partition", grudges=["one", "primaries", "halves"])], _crashes(*_OUTAGE)],
+        paces=(0.5, 1, 2),
+    ),
+    Schedule("crash-in-partition", [[_fault("partition")], _crashes(["one", "primaries", "followers", "majority"])]),
+    # A deposed leader has clients and uncommitted entries, and does not know that it was deposed.
+    Schedule(
+        "deposed-leader",
+        [[_fault("partition", grudges=["primaries", "primaries", "bridge"]), _fault("pause", targets="primaries")]],
+        paces=(0.5, 1, 2),
+        crowds=0.75,
+    ),
+    # Right after an election, the votes are fresh and the leader has committed nothing.
+    Schedule(
+        "election",
+        [
+            [_fault("partition", grudges=["primaries", "primaries", "one", "bridge"])],
+            [_fault("kill", when="election", targets=one) for one in (["primaries"], ["followers", "all"])],
+        ],
+        paces=(0.5, 1),
+        crowds=0.5,
+    ),
+    Schedule("handover", [[_fault("partition", when="handover")]], others=0, paces=(0.5, 1), nodes=(3,), crowds=0.5),
+    # A membership change makes the cluster's size even, and a partition then splits it into equal halves.
+    Schedule(
+        "reconfiguration",
+        [[_fault("membership")], [_fault("partition", grudges=one) for one in (["halves"], ["halves", "primaries"])]],
+        others=0.1,
+        paces=(1, 2),
+    ),
+    SWARM,
+    SWARM,
+    SWARM,
+)
+"""The schedules, which take turns. A schedule that is listed several times gets that many turns."""

@@ -1,0 +1,45 @@
+"""Swarm testing: each simulated run gets its own network latency, sync time and thread stalls.
+
+A defect often needs one condition to be extreme for a whole run, such as syncs that take longer than a round trip. Runs
+that all use the default conditions never meet it (Groce et al., "Swarm Testing", ISSTA 2012).
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from random import Random
+from typing import Any
+
+Options = Mapping[str, Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Condition:
+    """The values of one condition, as options of a cluster.
+
+    Every system must cope with the `ordinary` values. The `slow` values may break a promise about time.
+    """
+
+    ordinary: Sequence[Options]
+    slow: Sequence[Options] = ()
+
+
+def _ms(what: str, least: float, most: float, **more: Any) -> Options:
+    return {f"{what}_ms_min": least, f"{what}_ms_max": most, **more}
+
+
+LATENCY = Condition(({}, _ms("latency", 0.05, 0.2)), (_ms("latency", 2, 10), _ms("latency", 1, 40)))
+SYNC = Condition(({}, _ms("sync", 0.5, 2)), (_ms("sync", 2, 10), _ms("sync", 10, 40)))
+STALLS = Condition(
+    ({}, {"stall_reads": 0}, _ms("stall", 1, 5, stall_reads=100)), (_ms("stall", 50, 300, stall_reads=3000),)
+)
+CONDITIONS = (LATENCY, SYNC, STALLS)
+
+
+def cluster_options(cluster: type, random: Random, *, slow: bool) -> dict[str, Any]:
+    """Returns random options for a cluster class. Leaves out the conditions that the class cannot control."""
+    known = inspect.signature(cluster).parameters.keys()
+    drawn = [random.choice([*one.ordinary, *(one.slow if slow else ())]) for one in CONDITIONS]
+    return {name: value for options in drawn if options.keys() <= known for name, value in options.items()}
