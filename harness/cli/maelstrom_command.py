@@ -100,8 +100,8 @@ def command() -> None:
 @click.option(
     "--seeds",
     type=click.IntRange(1),
-    help="Number of runs, executed in parallel. Every run after the first adds partitions unless --nemesis is given. "
-    "For lin-kv, those runs also add 100 ms of latency unless --latency is given.",
+    help="Number of runs, executed in parallel. Every run after the first adds partitions unless --nemesis is given, "
+    "and varies the latency, rate and concurrency unless they are given.",
 )
 @click.option("--test-count", type=click.IntRange(1), help="Number of runs that differ only in their seed.")
 @click.option(

@@ -297,9 +297,10 @@ def test_all_runs_but_the_first_are_harder() -> None:
         return [conditions(plan) for plan in plans]
 
     assert withstood("lin-kv") == ["", "partition, latency 100 ms", "each new leader cut off, latency 100 ms"]
-    assert withstood("broadcast") == withstood("lin-kv", latency=0, node_count=2) == ["", "partition", "partition"]
+    for workload in ("broadcast", "lin-kv"):
+        assert withstood(workload, latency=0, node_count=2) == ["", "partition", "partition"]
     assert withstood("broadcast", latency=5, nemesis=["kill"]) == ["kill, latency 5 ms"] * 3
-    assert withstood("broadcast", nemesis=["none"]) == withstood("broadcast", node_count=1) == ["", "", ""]
+    assert withstood("broadcast", nemesis=["none"], latency=0) == withstood("broadcast", node_count=1) == ["", "", ""]
     assert withstood("echo") == ["", "", ""]
     intervals = [plan.nemeses[0].options["interval"] for plan in plans_of(Options("lin-kv", NODE), "sim", 7, 4)[1:]]
     assert intervals == [5, 4, 10]

@@ -5,14 +5,17 @@ from __future__ import annotations
 import math
 import re
 import shutil
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache, partial
 from itertools import cycle
 from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.clusters.maelstrom.simulated import SimulatedLines
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.randomness import Streams, dealt
+from splitbrain.harness.running.planning import swarm
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 TIMEOUT_S = 5.0
@@ -50,6 +53,33 @@ RATE, BUSY_RATE = 5.0, 100.0
 WRITES_PER_KEY, FEW_WRITES = 16, 2
 """The default number of writes per key, and a number low enough to expose dirty writes. Only the last writes to a key
 can prove a dirty write, so many keys are needed."""
+
+ONE_EACH = "1n"
+"""The default number of clients."""
+
+SLOW_RATE = 20.0
+"""The highest request rate that is chosen for a slow network."""
+
+KEPT_SHARE = 0.7
+"""The probability that a run after the first injects one particular family of the requested faults."""
+
+
+@dataclass(frozen=True, slots=True)
+class Strain:
+    """A latency with a load that a correct node can bear at that latency."""
+
+    latency_ms: float
+    distribution: str
+    rate: float
+    concurrency: str
+
+
+STRAINS = (
+    Strain(0, "constant", BUSY_RATE, "4n"),
+    Strain(10, "exponential", SLOW_RATE, "2n"),
+    Strain(SLOW_MS, "uniform", RATE, ONE_EACH),
+)
+"""The strains of the runs after the first, which take turns. Races need either load or latency."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +127,7 @@ class Options:
     node_count: int | None = None
     time_limit: float = 60
     rate: float = RATE
-    concurrency: str = "1n"
+    concurrency: str = ONE_EACH
     latency: float | None = None
     latency_dist: str = "constant"
     nemesis: Sequence[str] = ()
@@ -157,18 +187,49 @@ def plan_of(options: Options, cluster: str, seed: int | None = None) -> Plan:
 def plans_of(options: Options, cluster: str, seed: int | None, count: int) -> list[Plan]:
     """Returns `count` plans with consecutive seeds. Raises `UsageError`.
 
-    Plans after the first use harsher values for the options that the user did not set.
+    Plans after the first use harsher values for the options that the user did not set. Each of them also gets its own
+    latency, load, simulated conditions and subset of the requested faults.
     """
     first = _first_of(options, cluster, seed, count)
-    if count == 1:
-        return [first]
-    harder = [plan_of(_harder(options, often), cluster, first.seed) for often in (True, False)]
-    if options.workload == "lin-kv" and not options.nemesis and first.nodes >= HANDOVER_NODES:
-        harder.insert(1, _with_handovers(options, cluster, first.seed))
+
+    @cache
+    def harder(often: bool, strain: Strain) -> Plan:
+        return plan_of(_strained(_harder(options, often), strain), cluster, first.seed)
+
+    kinds: list[Callable[[Strain], Plan]] = [partial(harder, True), partial(harder, False)]
+    if count > 1 and options.workload == "lin-kv" and not options.nemesis and first.nodes >= HANDOVER_NODES:
+        handovers = _with_handovers(options, cluster, first.seed)
+        kinds.insert(1, lambda _: handovers)
+    later = zip(range(1, count), cycle(kinds))
+    plans = [(kind(dealt(f"strains/{first.seed}", STRAINS, turn)), first.seed + turn) for turn, kind in later]
+    return [first, *(_swarmed(plan, options, seed) for plan, seed in plans)]
+
+
+def _strained(options: Options, strain: Strain) -> Options:
+    """Returns the options with the latency and load of `strain`, where they have their defaults.
+
+    A requested availability is promised only for the requested latency and load.
+    """
+    if options.availability is not None:
+        return options
+    if options.latency is None and options.workload not in ALONE and _nodes(options)[1] > 1:
+        options = replace(options, latency=strain.latency_ms, latency_dist=strain.distribution)
+    if options.rate == RATE:
+        # A slow network limits the rate at which a correct node can serve conflicting requests.
+        is_slow = (options.latency or 0) > strain.latency_ms
+        options = replace(options, rate=min(strain.rate, SLOW_RATE) if is_slow else strain.rate)
+    return replace(options, concurrency=strain.concurrency) if options.concurrency == ONE_EACH else options
+
+
+def _swarmed(plan: Plan, options: Options, seed: int) -> Plan:
+    """Returns the plan with its seed, its simulated conditions and a random subset of its faults."""
+    random = Streams(seed).stream("swarm")
+    is_simulated = plan.cluster.name == "sim"
+    conditions = swarm.cluster_options(SimulatedLines, random, slow=False) if is_simulated else {}
+    kept = [part for part in plan.nemeses if random.random() < KEPT_SHARE] or plan.nemeses
+    fields = {"seed": seed, "cluster": PluginSpec(name=plan.cluster.name, options=conditions), "nemeses": kept}
     # Linearizability is checked during the run, so a failed run can stop early.
-    ends = {"stop_on_violation": options.workload == "lin-kv"}
-    later = zip(range(first.seed + 1, first.seed + count), cycle(harder))
-    return [first, *(plan.model_copy(update={"seed": each, **ends}) for each, plan in later)]
+    return plan.model_copy(update=fields | {"stop_on_violation": options.workload == "lin-kv"})
 
 
 def repetitions_of(options: Options, cluster: str, seed: int | None, count: int) -> list[Plan]:
