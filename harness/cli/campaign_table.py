@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -22,6 +23,9 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
     for failure in found["failures"]:
         if failure["here"]:
             _failure(out, failure, runs_root)
+    if any(failure["run"] for failure in found["failures"] if failure["here"]):
+        command = shlex.join(["splitbrain", "findings", found["name"], "--runs", str(runs_root)])
+        out.print(f"to shrink and report each failure: {show.plain(command)}\n")
     earlier = [failure for failure in found["failures"] if not failure["here"]]
     for failure in earlier[:EARLIER_MAX]:
         out.print(f"not seen this time: {_named(failure)}: {_times(failure['times'])} before")

@@ -26,6 +26,7 @@ _COMMANDS = {
     "compare": "Test several targets under the same faults and compare them.",
     "gate": "Check all claims in a file, for CI jobs.",
     "campaign": "Test with new seeds and random faults for hours, for nightly jobs.",
+    "findings": "Shrink each distinct failure of a campaign, and report it in Markdown.",
     "lint": "Check claims files for errors without running them.",
     "check": "Check a finished run again, or any history file.",
     "history": "Print the history of a run.",

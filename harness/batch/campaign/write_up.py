@@ -1,0 +1,58 @@
+"""Turns a distinct failure of a campaign into a shrunk run with a Markdown report."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+from splitbrain.harness.batch import fingerprint
+from splitbrain.harness.batch.campaign.findings import Finding
+from splitbrain.harness.batch.shrink import Limits, aim, shrink
+from splitbrain.harness.batch.shrink.reductions import Failing
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning.experiment import packages_of, resolve
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run import execute
+from splitbrain.harness.running.run_directory import RunFolder
+
+
+def saved_run(finding: Finding, runs_root: Path) -> RunFolder:
+    """Returns the smallest run of a failure that is still saved below `runs_root`. Raises `UsageError`."""
+    for run in sorted(finding.runs, key=lambda run: (run.ops, run.at_s)):
+        folder = RunFolder(runs_root / run.folder)
+        if run.folder and folder.path.resolve().is_relative_to(runs_root.resolve()) and folder.plan.is_file():
+            return folder
+    raise UsageError(f"none of its runs is saved in {runs_root}")
+
+
+def shrunk(finding: Finding, folder: RunFolder, runs_root: Path, failing: Failing, limits: Limits) -> RunFolder:
+    """Returns a saved run that is smaller than `folder` and shows the same kind of anomaly, or else `folder`."""
+    plan = aim(folder, finding.failure.claim)
+    smallest = shrink(plan, failing, limits)
+    if smallest == plan:
+        return folder
+    outcome = execute(resolve(smallest), runs_root)
+    if any(one.type == finding.failure.anomaly for claim in outcome.claims for one in claim.anomalies):
+        return outcome.folder
+    shutil.rmtree(outcome.folder.path)
+    return folder
+
+
+def write_up(finding: Finding, folder: RunFolder) -> Path:
+    """Writes the Markdown report of a failure into the directory of one of its runs, and returns its path."""
+    write = plugins.load("reports", "markdown")
+    return Path(write(folder.path, versions=_versions(plan_file.read(folder)), anomaly=finding.failure.anomaly))
+
+
+def _versions(plan: Plan) -> dict[str, str]:
+    """Returns the releases that a plan downloads, or else the hashes of the installed programs."""
+    target = resolve(plan).target
+    versions = {target.name: str(plan.target.options["version"])} if plan.target.options.get("version") else {}
+    if versions or packages_of(plan, target):
+        return versions
+    for (kind, name), identity in fingerprint.parts_of([(plan.target.name, target)]).items():
+        if identity and name != "splitbrain":
+            versions[Path(name).name if kind == fingerprint.PROGRAM else name] = f"as installed, {identity.strip()}"
+    return versions

@@ -1,0 +1,101 @@
+"""The `splitbrain findings` command."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from splitbrain.harness.cli.options import json_option, runs_option
+from splitbrain.harness.cli.output import echo
+
+if TYPE_CHECKING:
+    from splitbrain.harness.batch.campaign.findings import Finding
+    from splitbrain.harness.batch.campaign.record import Record
+
+
+@click.command("findings")
+@click.argument("campaign", required=False)
+@click.option(
+    "--tries",
+    type=click.IntRange(0),
+    default=100,
+    show_default=True,
+    help="Maximum number of runs for shrinking each failure; 0 reports the runs as they are.",
+)
+@click.option("--budget", metavar="DURATION", default="2m", show_default=True, help="Time for shrinking each failure.")
+@runs_option
+@json_option
+def command(campaign: str | None, tries: int, budget: str, runs_root: Path, as_json: bool) -> int:
+    """Shrink each distinct failure of CAMPAIGN, and write a short Markdown report of it.
+
+    A report has the versions, the faults in plain words, the evidence and the commands that replay the failure.
+    CAMPAIGN is the campaign that ran last by default. The exit code is 1 if the campaign has a failure.
+
+    \b
+    Examples:
+      splitbrain findings
+      splitbrain findings nightly --budget 10m
+    """
+    from splitbrain.harness.batch.campaign.findings import findings
+    from splitbrain.harness.contracts.foreign_text import printable
+    from splitbrain.harness.contracts.units import duration_s
+
+    budget_s = duration_s(budget)
+    name, record = _record(runs_root, campaign)
+    reported = []
+    for finding in findings(record.runs):
+        reported.append(one := _report(finding, runs_root, tries, budget_s))
+        if not as_json:
+            where = one["report"] or f"no report: {one['problem']}"
+            echo(printable(f"{one['target']}: {one['claim']}: {one['anomaly']} in {one['workload']}: {where}"))
+    code = 1 if reported else 0
+    if as_json:
+        echo(json.dumps({"name": name, "findings": reported, "exit_code": code}))
+    elif not reported:
+        echo(printable(f"campaign {name} has no failures"))
+    return code
+
+
+def _record(runs_root: Path, name: str | None) -> tuple[str, Record]:
+    """Reads the record of the named campaign, or of the one that ran last. Raises `UsageError`."""
+    from splitbrain.harness.batch.campaign import record
+    from splitbrain.harness.contracts.errors import UsageError
+    from splitbrain.harness.contracts.suggestions import did_you_mean, listed
+
+    files = {file.parent.name: file for file in (runs_root / record.FOLDER).glob(f"*/{record.FILE}") if file.is_file()}
+    if not files:
+        raise UsageError(f"{runs_root} has no campaign: start one with splitbrain campaign, or use --runs")
+    name = name or max(files, key=lambda one: files[one].stat().st_mtime)
+    if name not in files:
+        raise UsageError(f"{runs_root} has no campaign {name!r}: {did_you_mean(name, files)}it has {listed(files)}")
+    with files[name].open("rb") as file:
+        return name, record.Record.read(record.lines(file), str(files[name]))
+
+
+def _report(finding: Finding, runs_root: Path, tries: int, budget_s: float) -> dict[str, Any]:
+    """Shrinks and reports one failure. A failure that cannot be reported does not prevent the others."""
+    from splitbrain.harness.batch import shrink
+    from splitbrain.harness.batch.campaign import write_up
+    from splitbrain.harness.batch.parallel import processors
+    from splitbrain.harness.cli.shrink_command import REPEATS
+    from splitbrain.harness.cli.shrink_progress import ShrinkProgress
+    from splitbrain.harness.contracts.errors import SplitbrainError
+    from splitbrain.harness.running.planning import plan_file
+
+    failure, first = finding.failure, finding.runs[0]
+    named = {"fingerprint": failure.fingerprint, "target": first.target, "workload": first.workload}
+    named |= {"claim": failure.claim, "anomaly": failure.anomaly}
+    try:
+        folder = write_up.saved_run(finding, runs_root)
+        if tries:
+            is_real = plan_file.read(folder).cluster.name != "sim"
+            limits = shrink.Limits(tries, budget_s, REPEATS if is_real else 1)
+            jobs = 1 if is_real else processors()
+            with ShrinkProgress(limits) as progress, shrink.tries(progress.tell, jobs) as failing:
+                folder = write_up.shrunk(finding, folder, runs_root, failing, limits)
+        return named | {"run": str(folder.path), "report": str(write_up.write_up(finding, folder)), "problem": None}
+    except SplitbrainError as problem:
+        return named | {"run": None, "report": None, "problem": str(problem)}

@@ -1,0 +1,125 @@
+"""A short Markdown report of a failed run, written for the maintainers of the system under test.
+
+Text that comes from the target or the plan is escaped, or placed in code blocks.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+import yaml
+
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.foreign_text import printable
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.witness import witness
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.reports.affected_nodes import whom
+from splitbrain.reports.data import FaultRecord, RunData
+from splitbrain.reports.markdown import _fenced as fenced
+from splitbrain.reports.sentences import sentence
+from splitbrain.reports.text import clean, count
+
+FILE = "finding.md"
+FAULTS_MAX = 20
+
+_ACTIONS = {
+    "kill": ("Kill {}", "restart"),
+    "power": ("Cut the power of {}", "restart"),
+    "pause": ("Pause {}", "resume"),
+    "partition": ("Partition the network ({})", "heal it"),
+    "membership": ("Remove {} from the cluster", "add it again"),
+    "packet": ("Disturb the packets that {} sends", "stop"),
+    "clock": ("Change the clock of {}", "reset it"),
+    "disk": ("Impair the disk of {}", "repair it"),
+    "corruption": ("Corrupt the files of {}", "restart"),
+    "limits": ("Limit the resources of {}", "lift the limit"),
+}
+"""For each bundled fault family, the words for its injection and for its healing."""
+
+_DESCRIBED = ("nodes", "drops", "elected")
+"""The parameters of a fault that its sentence already contains."""
+
+
+def write_finding(folder: Path, *, versions: Mapping[str, str] | None = None, anomaly: str | None = None) -> Path:
+    """Writes `finding.md` into a run directory and returns its path.
+
+    `versions` maps the software under test to its versions. The report shows the first violation of the type `anomaly`,
+    or else the first violation. Raises `UsageError` if the run violated no claim, and `RecordingError`.
+    """
+    stored, run = RunFolder.find(folder), RunData.load(folder)
+    text = "\n".join(_lines(run, plan_file.read(stored), stored.path, versions or {}, anomaly))
+    stored.write(stored.path / FILE, printable(text, keep="\n\t") + "\n")
+    return stored.path / FILE
+
+
+def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], wanted: str | None) -> Iterator[str]:
+    violated = [claim for claim in run.claims if claim.verdict is Verdict.FAIL]
+    if not violated:
+        raise UsageError(f"{folder} violated no claim: there is no finding to report")
+    shown = [(claim, anomaly) for claim in violated for anomaly in claim.anomalies]
+    claim, anomaly = next((one for one in shown if one[1].type == wanted), shown[0] if shown else (violated[0], None))
+    yield f"# {_escaped(run.subject)}: {_escaped(anomaly.type if anomaly else claim.id)}\n"
+    yield f"{_escaped(sentence(run.history, anomaly) if anomaly else claim.why)}\n"
+    yield f"This violates the claim {_code(claim.id)}, which expects {_code(_plain(claim.expect))}.\n"
+    yield "## Versions\n"
+    packages = {package.package: package.version for package in plan.packages}
+    for name, version in {**packages, **versions, "splitbrain": run.version}.items():
+        yield f"- {_code(name)}: {_escaped(version)}"
+    yield f"\n## What happened\n\n{_setting(plan)}\n"
+    faults = sorted((fault for fault in run.faults if fault.status != "skipped"), key=lambda fault: fault.start_ns)
+    for number, fault in enumerate(faults[:FAULTS_MAX], 1):
+        yield f"{number}. {_step(fault)}"
+    if len(faults) > FAULTS_MAX:
+        yield f"\n{count(len(faults) - FAULTS_MAX, 'more fault follows', 'more faults follow')}."
+    if not faults:
+        yield "No fault was injected."
+    if anomaly and (operations := witness(run.history, anomaly)):
+        yield "\n## Evidence\n\nThese operations prove the violation:\n"
+        yield from fenced(list(operations), "text")
+    yield "\n## Replay\n"
+    yield from fenced([f"splitbrain replay {shlex.quote(str(folder))}"], "sh")
+    yield "\nWithout that directory, save this plan as `plan.yaml` and run `splitbrain run --plan plan.yaml`:\n"
+    fields = plan.model_dump(include={"workload", "nodes"}) | plan.model_dump(exclude_defaults=True)
+    yield from fenced(yaml.safe_dump(fields, sort_keys=False, default_flow_style=None).splitlines(), "yaml")
+    if plan.cluster.name != "sim":
+        yield "\nThe run used real time, so a replay may need several attempts."
+
+
+def _setting(plan: Plan) -> str:
+    where = "in the simulator" if plan.cluster.name == "sim" else f"on the cluster {_code(plan.cluster.name)}"
+    return (
+        f"{count(plan.concurrency, 'client')} ran the workload {_code(plan.workload.name)} against "
+        f"{count(plan.nodes, 'node')} {where}. Times are counted from the start of the load."
+    )
+
+
+def _step(fault: FaultRecord) -> str:
+    """Describes a fault, as in `At 1.200 s: Kill n1, just after an election; restart at 2.000 s.`"""
+    action, undo = _ACTIONS.get(fault.family, (f"Inject {_code(fault.family)} into {{}}", "heal it"))
+    text = action.replace("{}", _escaped(whom(fault)))
+    if fault.resolved.get("elected"):
+        text += ", just after an election"
+    if details := {name: value for name, value in fault.resolved.items() if name not in _DESCRIBED}:
+        text += f", with {_code(_plain(details))}"
+    ended = "" if fault.end_ns is None else f"; {undo} at {fault.end_ns / 1e9:.3f} s"
+    return f"At {fault.start_ns / 1e9:.3f} s: {text}{ended}."
+
+
+def _plain(value: object) -> str:
+    return value if isinstance(value, str) else json.dumps(value).replace('"', "")
+
+
+def _code(text: str) -> str:
+    return "`" + " ".join(clean(text).replace("`", "'").split()) + "`"
+
+
+def _escaped(text: str) -> str:
+    """Escapes the characters that start Markdown or HTML syntax within a line, and removes line breaks."""
+    return re.sub(r"([\\`*_\[<#~&@])", r"\\\1", " ".join(clean(text).split()))
