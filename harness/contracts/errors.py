@@ -9,6 +9,7 @@ SplitbrainError
 └── HarnessError          splitbrain or its environment failed (exit code 4)
     ├── ClusterError      a cluster could not be created, reached or removed
     ├── NodeError         a node crashed or never became ready
+    ├── HealError         the faults could not be healed at the end of a run
     └── RecordingError    the history could not be written
 
 A violated claim is never an exception, but a `Result` with the verdict `fail`. The exceptions that clients raise for
@@ -81,6 +82,10 @@ class ClusterError(HarnessError):
 class NodeError(HarnessError):
     """The error for a node that crashed at startup or never became ready. The message includes the end of the node's
     log."""
+
+
+class HealError(HarnessError):
+    """A failure to heal the faults at the end of a run. The cluster has been removed nevertheless."""
 
 
 class RecordingError(HarnessError):

@@ -17,6 +17,7 @@ from itertools import compress
 from typing import Any
 
 from splitbrain.harness.contracts.faults import RESTARTS, FaultSpan, Status
+from splitbrain.harness.contracts.observations import COMMAND
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging.answers import Answers
 
@@ -36,6 +37,8 @@ class FamilyCoverage:
 
     If a fault restarts nodes, the window is extended to the next fault of the family, because lost data shows only
     after the restart.
+
+    A test command may last as long as the whole load, so it counts if it overlaps the window.
     """
 
     applied: int
@@ -121,13 +124,14 @@ def _never_served(answers: Answers) -> dict[str, int]:
 
 def _family(answers: Answers, spans: Sequence[FaultSpan]) -> FamilyCoverage:
     seen = bytearray(len(answers))
+    is_commands = answers.fs == [COMMAND]
     for span in spans:
         if not span.applied:
             continue
         end_ns = _next_start(span, spans) if span.family in RESTARTS else span.end_ns
-        for row in answers.between(span.start_ns, end_ns):
+        for row in (_overlapping if is_commands else Answers.between)(answers, span.start_ns, end_ns):
             if seen[row] < _ANSWERED:
-                inside = answers.outcome[row] == Type.OK and answers.completed_ns[row] <= end_ns
+                inside = answers.outcome[row] == Type.OK and (is_commands or answers.completed_ns[row] <= end_ns)
                 seen[row] = _ANSWERED if inside else _ASKED
     ok_ops = seen.count(_ANSWERED)
     statuses = [span.status for span in spans]
@@ -142,6 +146,10 @@ def _family(answers: Answers, spans: Sequence[FaultSpan]) -> FamilyCoverage:
 
 
 _ASKED, _ANSWERED = 1, 2
+
+
+def _overlapping(answers: Answers, start_ns: int, end_ns: int) -> Sequence[int]:
+    return [row for row in answers.between(0, end_ns) if not 0 <= answers.completed_ns[row] <= start_ns]
 
 
 def _next_start(span: FaultSpan, spans: Sequence[FaultSpan]) -> int:

@@ -10,6 +10,7 @@ import json
 from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.operation import Operation, Type
 
 if TYPE_CHECKING:
@@ -20,11 +21,20 @@ VALUE_CHARS_MAX = 120
 
 
 def witness(history: History, anomaly: Anomaly) -> tuple[str, ...]:
-    """Returns one line for each operation of the anomaly. Skips indices outside the history."""
+    """Returns one line for each operation of the anomaly. Skips indices outside the history.
+
+    If the anomaly quotes the end of a log, those lines follow.
+    """
     rows = sorted(invocations_of(history, anomaly))
     lines = [_line(history, row) for row in rows[:OPS_MAX]]
     more = len(rows) - OPS_MAX
-    return (*lines, *([f"and {more} more operations"] if more > 0 else []))
+    return (*lines, *([f"and {more} more operations"] if more > 0 else []), *quoted_log(anomaly))
+
+
+def quoted_log(anomaly: Anomaly) -> list[str]:
+    """Returns the log lines in an anomaly's details, if any, with control characters escaped."""
+    log = anomaly.details.get("log")
+    return [printable(str(line).expandtabs(4)) for line in log] if isinstance(log, list) else []
 
 
 def invocations_of(history: History, anomaly: Anomaly) -> set[int]:

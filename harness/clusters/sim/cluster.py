@@ -27,6 +27,7 @@ from splitbrain.harness.contracts.errors import ClusterError, Unsupported, Usage
 from splitbrain.harness.contracts.options import flag, number
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.service import CommandService, Deployable, LineService, NodeService
+from splitbrain.harness.contracts.system import Exit
 from splitbrain.harness.judging.messages import MessageObserver
 
 T = TypeVar("T")
@@ -90,8 +91,12 @@ class SimCluster(Cluster):
         self._client_ns = _range_ns("client_latency", client_latency_ms_min, client_latency_ms_max)
         self._clients = streams.stream("clients")
         self._clients_made = 0
+        self._exits: list[Exit] = []
         sync_ns = _range_ns("sync", sync_ms_min, sync_ms_max)
-        self._machines = {name: Machine(self._loop, name, self.nodes, streams, sync_ns=sync_ns) for name in self.nodes}
+        self._machines = {
+            name: Machine(self._loop, name, self.nodes, streams, sync_ns=sync_ns, exits=self._exits)
+            for name in self.nodes
+        }
         self._connection: Callable[..., SimConnection] = SimConnection
         self._network = partial(
             SimNetwork,
@@ -200,6 +205,10 @@ class SimCluster(Cluster):
 
     async def dial(self, node: str, port: int) -> socket.socket:
         raise Unsupported(f"a simulated node has no port {port}; use `connect` instead of `dial`")
+
+    async def exits(self, since: int = 0) -> Sequence[Exit]:
+        """See `harness.contracts.cluster.ReportsExits`."""
+        return self._exits[since:]
 
     async def collect_logs(self, directory: Path) -> None:
         for name, machine in self._machines.items():

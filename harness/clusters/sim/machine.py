@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import re
 import traceback
 from collections import deque
 from collections.abc import Callable, Coroutine, Mapping
@@ -15,6 +16,7 @@ from splitbrain.harness.clusters.sim.disk import MountedDisk, SimDisk
 from splitbrain.harness.clusters.sim.loop import SECOND_NS, SimLoop, Timer
 from splitbrain.harness.clusters.sim.node_loop import NodeLoop
 from splitbrain.harness.contracts.randomness import Streams
+from splitbrain.harness.contracts.system import Exit
 from splitbrain.harness.node import Body, Node
 
 if TYPE_CHECKING:
@@ -38,6 +40,11 @@ RUNNING, PAUSED, STOPPED = "running", "paused", "killed"
 
 KILLED, LOST_POWER = "it was killed", "it lost power"
 """The exit reasons that are recorded when a fault ends a process."""
+
+EXIT_LINES = 20
+
+_INSTALLATION = re.compile(r'(?<=File ")[^"\n]*/|^ +[~^]+ *\n', re.MULTILINE)
+"""Matches the parts of a traceback that differ between machines, and must therefore stay out of a history."""
 
 
 class ClientConnection(Protocol):
@@ -142,6 +149,7 @@ class Process:
         if not self.alive:
             return
         self.log(why)
+        self._machine.note_exit()
         # The node's code is still on the stack, so cut it off now and let the machine clean up in a callback.
         self._cut_off()
         self.loop.shut()
@@ -160,7 +168,14 @@ class Machine:
     running."""
 
     def __init__(
-        self, root: SimLoop, name: str, nodes: tuple[str, ...], streams: Streams, *, sync_ns: tuple[int, int]
+        self,
+        root: SimLoop,
+        name: str,
+        nodes: tuple[str, ...],
+        streams: Streams,
+        *,
+        sync_ns: tuple[int, int],
+        exits: list[Exit] | None = None,
     ) -> None:
         self.root = root
         self.name = name
@@ -173,6 +188,7 @@ class Machine:
         self._logged = 0
         self.process: Process | None = None
         self.incarnation = 0
+        self.exits = [] if exits is None else exits
         self._streams = streams
         self._paused_at_ns = 0
 
@@ -207,6 +223,11 @@ class Machine:
         self.connections.clear()
         self.log(f"-- end of incarnation {process.incarnation}: {why}")
         return self.disk.cut_power()
+
+    def note_exit(self) -> None:
+        """Adds to `exits` that the process has exited by itself."""
+        log = _INSTALLATION.sub("", "\n".join(list(self.lines)[-EXIT_LINES:]))
+        self.exits.append(Exit(self.name, "", None, log, self.root.now_ns))
 
     def reap(self, process: Process, why: str) -> None:
         """Cleans up after a process that exited by itself. Does nothing if the process has been killed in the

@@ -59,10 +59,19 @@ class _Down:
 class Watchdog:
     """Monitors a cluster's services. If `restart` is true, also restarts the services that crash.
 
-    `now` returns the current time on the history's clock.
+    `now` returns the current time on the history's clock. `found_down` is called with each node that has crashed.
     """
 
-    def __init__(self, cluster: Cluster, in_force: InForce, now: Callable[[], int], *, restart: bool) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        in_force: InForce,
+        now: Callable[[], int],
+        *,
+        restart: bool,
+        found_down: Callable[[str], None] = lambda node: None,
+    ) -> None:
+        self._found_down = found_down
         self._cluster = cluster
         self._in_force = in_force
         self._now = now
@@ -94,6 +103,7 @@ class Watchdog:
             elif name not in self._down and not self._in_force.held(name):
                 self._down[name] = _Down()
                 self._in_force.crashed(name, True)
+                self._found_down(name)
 
     def end(self) -> None:
         """Stops reporting and restarting services, at the end of the run."""

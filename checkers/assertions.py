@@ -1,0 +1,81 @@
+"""Assertions in the system's own code, which the programs report through the Antithesis SDKs.
+
+An `always` assertion that is false and an `unreachable` assertion that is reached are violations. One run cannot
+violate `sometimes` or `reachable`. Campaigns and gates list those that no run hit.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import asdict
+from typing import TYPE_CHECKING, Annotated, Any
+
+from splitbrain.checkers.collection import ANOMALIES_MAX, count
+from splitbrain.checkers.findings import at
+from splitbrain.harness.contracts import observations
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.observations import ASSERTION, ASSERTIONS, SDK, markers, violates
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.option_signatures import FLAG, Takes, declared
+from splitbrain.harness.contracts.verdict import Verdict
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+LISTED_MAX = 1000
+DETAILS_CHARS_SHOWN = 300
+
+
+class Assertions:
+    """Assertions in the system's own code: no `always` assertion is false, and no `unreachable` one is reached.
+
+    Args:
+        require_hits: whether a gate is inconclusive if none of its runs hits some `always`, `sometimes` or `reachable`
+            assertion. A single run ignores this option.
+    """
+
+    @declared(ASSERTIONS)
+    def __init__(self, *, require_hits: Annotated[bool, Takes(FLAG)] = True) -> None:
+        self.require_hits = require_hits
+
+    def check(self, history: History, *, budget: Budget) -> Result:
+        """Checks the recorded assertions. `stats` lists them under `assertions`, with the violated ones first."""
+        known = sorted(observations.assertions(history), key=lambda one: (not one.violated, not one.hit))
+        messages = list(markers(history, SDK))
+        reached, missed = sum(one.hit for one in known), sum(one.is_missed for one in known)
+        stats = {"reached": reached, "not_hit": missed, "assertions": [asdict(one) for one in known[:LISTED_MAX]]}
+        violations: dict[tuple[Any, Any], Operation] = {}
+        for op in markers(history, ASSERTION):
+            if violates(op.value):
+                violations.setdefault((op.value.get("kind"), op.value.get("message")), op)
+        if violations:
+            anomalies = [_anomaly(op) for op in list(violations.values())[:ANOMALIES_MAX]]
+            why = f"{len(violations):,} of {count(len(known), 'assertion')} violated"
+            return Result(Verdict.FAIL, ASSERTIONS, anomalies, stats, why)
+        if unreadable := [op for op in messages if op.value.get("type") == "unreadable"]:
+            why = f"{unreadable[0].node} reported an assertion that cannot be read: {unreadable[0].value.get('text')}"
+            return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, why)
+        if not known and not messages:
+            why = "no program reported anything through an Antithesis SDK"
+            return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, why)
+        why = f"{count(reached, 'assertion')} held" + (f"; {missed:,} not hit in this run" if missed else "")
+        if nodes := dict.fromkeys(str(op.node) for op in messages if op.value.get("type") == "truncated"):
+            why += f"; a process on {', '.join(nodes)} overwrote the output of another, so some may be missing"
+        return Result(Verdict.PASS, ASSERTIONS, (), stats, why)
+
+
+def _anomaly(op: Operation) -> Anomaly:
+    value: Mapping[str, Any] = op.value
+    is_unreachable = value.get("kind") == "unreachable"
+    where = f" at {value['location']}" if value.get("location") else ""
+    text = str(value.get("details") or "")
+    shown = text if len(text) <= DETAILS_CHARS_SHOWN else f"{text[:DETAILS_CHARS_SHOWN]}..."
+    message = (
+        f"{value.get('message')!r}{where} was {'reached' if is_unreachable else 'false'} on {op.node} at {at(op.time)}"
+        + (f", with the details {shown}" if shown else "")
+    )
+    details = {
+        name: value[name] for name in ("message", "location", "function", "program", "details") if value.get(name)
+    }
+    type = "unreachable-reached" if is_unreachable else "always-violated"
+    return Anomaly(type, message, (op.index,), None, details | {"node": op.node, "time_s": op.time / 1e9})

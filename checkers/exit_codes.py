@@ -1,0 +1,91 @@
+"""Exit codes: every test command of the target exits with 0.
+
+A command that a fault or a time limit killed is indeterminate. A pass requires that a command of the load succeeded, if
+the commands are the workload, and that every final command of the run succeeded.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from splitbrain.checkers.collection import ANOMALIES_MAX, count
+from splitbrain.checkers.failures import stopping_fault
+from splitbrain.checkers.findings import at
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.contracts.observations import COMMANDS, EXIT_CODES, commands, markers
+from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.verdict import Verdict
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+OK, FAILED, INDETERMINATE, NOT_STARTED = "ok", "failed", "indeterminate", "not_started"
+
+
+class ExitCodes:
+    """Exit codes: every test command of the target exits with 0, unless a fault killed it."""
+
+    def check(self, history: History, *, budget: Budget) -> Result:
+        """Checks the test commands. `stats` has the number of executions of each command, by outcome."""
+        faults = spans(history)
+        outcomes: dict[str, Counter[str]] = {}
+        anomalies: dict[str, Anomaly] = {}
+        for invoked, completed in commands(history):
+            name, outcome = str(invoked.key), _outcome(completed)
+            if outcome == FAILED and completed and stopping_fault(invoked.node, completed.time, faults):
+                outcome = INDETERMINATE
+            elif outcome == FAILED and completed:
+                anomalies.setdefault(name, _anomaly(invoked, completed))
+            outcomes.setdefault(name, Counter())[outcome] += 1
+        stats = {"commands": {name: dict(counts) for name, counts in sorted(outcomes.items())}}
+        total = sum(outcomes.values(), Counter[str]())
+        if anomalies:
+            why = f"{total[FAILED]:,} of {count(total.total(), 'command')} failed"
+            return Result(Verdict.FAIL, EXIT_CODES, list(anomalies.values())[:ANOMALIES_MAX], stats, why)
+        planned = next((op.value for op in markers(history, COMMANDS)), {})
+        if why := _unproven(planned, {name for name, counts in outcomes.items() if counts[OK]}, set(outcomes)):
+            return Result(Verdict.INCONCLUSIVE, EXIT_CODES, (), stats, why)
+        why = f"{count(total[OK], 'command')} exited with 0"
+        if others := total.total() - total[OK]:
+            why += f", {others:,} were killed, indeterminate or could not start"
+        if unused := [name for name in planned.get("all", ()) if name not in outcomes]:
+            why += f"; not used in this run: {', '.join(unused[:5])}{', ...' if len(unused) > 5 else ''}"
+        return Result(Verdict.PASS, EXIT_CODES, (), stats, why)
+
+
+def _outcome(completed: Operation | None) -> str:
+    if completed is None or completed.type is Type.INFO:
+        return INDETERMINATE
+    if completed.type is Type.OK:
+        return OK
+    return FAILED if isinstance(completed.error, Mapping) and "status" in completed.error else NOT_STARTED
+
+
+def _unproven(planned: Mapping[str, Any], succeeded: set[str], started: set[str]) -> str:
+    """Returns why the commands that succeeded are too few for a pass, or an empty string if they suffice."""
+    if not started:
+        return "no test command was executed"
+    if planned.get("load") and succeeded.isdisjoint(planned["load"]):
+        return "no command of the load exited with 0"
+    for name in planned.get("final", ()):
+        if name in started and name not in succeeded:
+            return f"the final command {name} was killed, was indeterminate or could not start"
+        if name not in started and planned.get("fallback") not in succeeded:
+            return f"the final command {name} did not run, because an earlier command was killed or the run ended early"
+    return ""
+
+
+def _anomaly(invoked: Operation, completed: Operation) -> Anomaly:
+    error = completed.error
+    message = f"{invoked.key} exited with status {error['status']} on {invoked.node} at {at(completed.time)}"
+    details = {"command": invoked.key, "node": invoked.node, "status": error["status"], "time_s": completed.time / 1e9}
+    return Anomaly(
+        "command-failed",
+        message + (f": {error['text']}" if error.get("text") else ""),
+        (invoked.index, completed.index),
+        None,
+        details | {"log": error.get("log", [])},
+    )

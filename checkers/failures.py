@@ -1,0 +1,132 @@
+"""Extracts the exits and failed restarts of nodes from a history, and relates them to the faults."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any
+
+from splitbrain.harness.contracts.faults import RESTARTS, FaultSpan, Status
+from splitbrain.harness.contracts.observations import EXIT, markers
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.judging.start_errors import FailedStart, failed_starts
+from splitbrain.harness.running.execution.log_excerpt import excerpt
+from splitbrain.harness.running.execution.watchdog import crashes
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+NOTICE_NS = 1_000_000_000
+"""The time within which an exit is attributed to the restart before it."""
+
+AFTERMATH_NS = 5_000_000_000
+"""The time after a fault within which a node may still react to it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """An exit of a node's program, or a restart that failed.
+
+    `event` is the index of the event that recorded the failure. `after` is the fault whose healing had just started the
+    node, if any. If that start raised an error, `attempt_ns` is the time at which the attempt began. `exited` is false
+    if the node only did not respond. The other fields are those of an exit marker.
+    """
+
+    node: str
+    at_ns: int
+    event: int
+    program: str = ""
+    status: int | None = None
+    log: Sequence[str] = ()
+    cause: str = ""
+    expected: bool = False
+    start: str = "confirmed"
+    after: FaultSpan | None = None
+    attempt_ns: int | None = None
+    exited: bool = True
+
+
+def failures(history: History, faults: Sequence[FaultSpan]) -> list[Failure]:
+    """Returns the failures in order. For a history without exit markers, uses the crashes that the watchdog found."""
+    exits = [_exit(op) for op in markers(history, EXIT)]
+    exits = exits or [Failure(crash.node, crash.found_ns, -1) for crash in crashes(history)]
+    found = []
+    for start in failed_starts(history, faults):
+        own = [
+            one for one in exits if one.node == start.node and start.begin_ns <= one.at_ns <= start.end_ns + NOTICE_NS
+        ]
+        exits = [one for one in exits if one not in own]
+        if own:  # a restart policy expects the exit only if a later attempt succeeds
+            expected = own[0].expected and start.fault.healed_at_ns is not None
+            found.append(replace(own[0], after=start.fault, attempt_ns=start.begin_ns, expected=expected))
+        else:
+            found.append(_failed_start(start))
+    found += [replace(one, after=_just_healed(one, faults)) for one in exits]
+    return sorted(found, key=lambda one: one.at_ns)
+
+
+def hits(fault: FaultSpan, node: str | None) -> bool:
+    """Returns whether a fault may have affected a node. If the injection failed, any node may be affected."""
+    if fault.status is Status.SKIPPED or (node in fault.nodes and fault.nodes[node or ""].status is Status.SKIPPED):
+        return False
+    return not fault.resolved or node in fault.resolved.get("nodes", fault.nodes)
+
+
+def stopping_fault(node: str | None, at_ns: int, faults: Sequence[FaultSpan]) -> FaultSpan | None:
+    """Returns a fault under which it is correct for a program on the node to stop at the given time, if there is one.
+
+    A program may stop while its disk fails, its memory is limited or it is not a member, and after file corruption.
+    """
+    for fault in faults:
+        kind = fault.draw.get("kind")
+        match fault.family:
+            case "disk" if kind != "slow":
+                until_ns = fault.end_ns
+            case "limits" if kind == "memory":
+                until_ns = fault.end_ns
+            case "membership":
+                until_ns = at_ns if fault.healed_at_ns is None else fault.healed_at_ns
+            case "corruption":
+                until_ns = at_ns
+            case _:
+                continue
+        if hits(fault, node) and fault.injected_at_ns <= at_ns <= until_ns + AFTERMATH_NS:
+            return fault
+    return None
+
+
+def _exit(op: Operation) -> Failure:
+    value: Mapping[str, Any] = op.value
+    return Failure(
+        str(op.node),
+        int(value.get("at_ns", op.time)),
+        op.index,
+        str(value.get("program", "")),
+        value.get("status"),
+        tuple(map(str, value.get("log", ()))),
+        str(value.get("cause", "")),
+        bool(value.get("expected")),
+        str(value.get("start", "confirmed")),
+    )
+
+
+def _failed_start(start: FailedStart) -> Failure:
+    head, _, rest = start.text.partition("\n")
+    return Failure(
+        start.node,
+        start.end_ns,
+        start.event,
+        log=excerpt(rest)[0],
+        cause=head.partition("; the last lines")[0],
+        after=start.fault,
+        attempt_ns=start.begin_ns,
+        exited=False,
+    )
+
+
+def _just_healed(one: Failure, faults: Sequence[FaultSpan]) -> FaultSpan | None:
+    for fault in reversed(faults):
+        is_recent = fault.healed_at_ns is not None and fault.end_ns <= one.at_ns <= fault.healed_at_ns + NOTICE_NS
+        if fault.family in RESTARTS and is_recent and hits(fault, one.node):
+            return fault
+    return None

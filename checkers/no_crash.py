@@ -1,0 +1,171 @@
+"""No crash: no node exits by itself, and every node restarts from its own files after a fault.
+
+A failure is not a violation in these cases:
+
+- The node's restart policy covers the exit, or its log matches a pattern in the option `expected`.
+- It is correct for the node to stop, for example while its disk fails (see `stopping_fault`).
+- A fault of a family that the claim does not cover was injected earlier.
+- A restart failed while another fault may have kept the node from its peers, unless the node exited and never started
+  again.
+
+A node that exits before the system was ready never started, which is an error. The result is inconclusive if a
+restart policy hides that a node has kept failing from its restart until after the load.
+"""
+
+from __future__ import annotations
+
+import re
+import signal
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Annotated, Any
+
+from splitbrain.checkers.collection import ANOMALIES_MAX, count
+from splitbrain.checkers.failures import Failure, failures, stopping_fault
+from splitbrain.checkers.findings import at
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import RESTARTS, FaultSpan, Status, phases, spans
+from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART, NO_CRASH
+from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.contracts.option_signatures import Takes, declared, list_of
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.answers import client_answers
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+STARTUP_NS = 2_000_000_000
+"""The time within which a node whose readiness nothing checks may still be starting."""
+
+LOOP_EXITS, LOOP_GAP_NS = 3, 15_000_000_000
+"""A crash loop has at least this many exits, at most this far apart."""
+
+
+def _is_pattern(value: Any) -> bool:
+    try:
+        return isinstance(value, str) and bool(re.compile(value))
+    except re.error as problem:
+        raise UsageError(f"invalid regular expression {value!r}: {problem}") from None
+
+
+_FAMILIES = list_of("fault families", lambda value: isinstance(value, str))
+_PATTERNS = list_of("regular expressions", _is_pattern)
+
+
+class NoCrash:
+    """No crash: no node exits by itself, and every node restarts from its own files after a fault.
+
+    Args:
+        faults: the fault families that the nodes must tolerate; all by default. A crash after another fault is ignored.
+        expected: regular expressions; an exit is ignored if one of them matches the end of the program's log.
+    """
+
+    covered_by_invocations = True
+
+    @declared(NO_CRASH)
+    def __init__(
+        self,
+        *,
+        faults: Annotated[Sequence[str] | None, Takes(_FAMILIES)] = None,
+        expected: Annotated[Sequence[str] | None, Takes(_PATTERNS)] = None,
+    ) -> None:
+        self._faults = faults
+        self._expected = [re.compile(pattern) for pattern in expected or ()]
+
+    def check(self, history: History, *, budget: Budget) -> Result:
+        """Checks the exits and restarts. `stats` has the number of `failures`, and the number that are `explained`."""
+        faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
+        found = [(one, self._explanation(one, faults)) for one in failures(history, faults)]
+        reasons = [reason for _, reason in found if reason]
+        stats = {"failures": len(found), "explained": len(reasons)}
+        unexplained = [one for one, reason in found if not reason]
+        for one in unexplained:
+            if _never_started(one, history, faults):
+                return Result(Verdict.ERROR, NO_CRASH, (), stats, f"the system never started: {_describe(one)}")
+        distinct: dict[tuple[str, str], Anomaly] = {}
+        for one in unexplained:
+            distinct.setdefault((one.node, _type(one)), _anomaly(one))
+        if distinct:
+            nodes = ", ".join(dict.fromkeys(node for node, _ in distinct))
+            why = f"{count(len(unexplained), 'unexpected failure')} of {nodes}"
+            return Result(Verdict.FAIL, NO_CRASH, list(distinct.values())[:ANOMALIES_MAX], stats, why)
+        if looping := _crash_loop([one for one, _ in found if one.expected and one.status != 0], history):
+            return Result(Verdict.INCONCLUSIVE, NO_CRASH, (), stats, looping)
+        allowed = f"; {count(len(reasons), 'exit')} allowed: {'; '.join(list(dict.fromkeys(reasons))[:3])}"
+        return Result(Verdict.PASS, NO_CRASH, (), stats, "no node crashed" + (allowed if reasons else ""))
+
+    def _explanation(self, one: Failure, faults: Sequence[FaultSpan]) -> str:
+        """Returns why a failure is not a violation, or an empty string if it is one."""
+        if one.expected:
+            return f"the restart policy of {one.node} expects it"
+        if any(pattern.search("\n".join(one.log)) for pattern in self._expected):
+            return f"the log of {one.node} shows an expected cause"
+        earlier = [fault for fault in faults if fault.injected_at_ns <= one.at_ns]
+        for fault in earlier:
+            if self._faults is not None and fault.family not in self._faults:
+                return f"the claim does not cover {fault.id}"
+        others = earlier
+        if one.attempt_ns is not None:  # the fault that was being healed no longer explains anything
+            others = [fault for fault in earlier if fault is not one.after or fault.family == "corruption"]
+        if stopping := stopping_fault(one.node, one.at_ns, others):
+            return f"{one.node} may stop because of {stopping.id}"
+        if one.after is not None and one.attempt_ns is not None and (not one.exited or one.after.healed_at_ns):
+            for fault in others:
+                if _may_isolate(fault, one.attempt_ns):
+                    return f"{fault.id} may have kept {one.node} from starting"
+        return ""
+
+
+def _may_isolate(fault: FaultSpan, since_ns: int) -> bool:
+    """Returns whether a fault may have kept a starting node from its peers at some time after `since_ns`."""
+    if fault.family == "corruption":
+        return True
+    until_ns = fault.end_ns if fault.family in RESTARTS else fault.healed_at_ns
+    return fault.family != "clock" and (until_ns is None or until_ns > since_ns)
+
+
+def _crash_loop(exits: Sequence[Failure], history: History) -> str:
+    """Describes a node that exited again and again from a restart on, also after all faults were healed."""
+    settle = phases(history).get("settle")
+    loops: dict[str, list[Failure]] = {}
+    for one in exits:
+        loop = loops.get(one.node)
+        if loop and one.at_ns - loop[-1].at_ns <= LOOP_GAP_NS:
+            loop.append(one)
+        elif one.after is not None:
+            loops[one.node] = [one]
+    for loop in loops.values():
+        if settle and len(loop) >= LOOP_EXITS and loop[-1].at_ns > settle.time:
+            return f"{_describe(loop[0])}; it was still failing at {at(loop[-1].at_ns)}, after {len(loop)} attempts"
+    return ""
+
+
+def _never_started(one: Failure, history: History, faults: Sequence[FaultSpan]) -> bool:
+    if one.start != "assumed" or one.at_ns > STARTUP_NS or any(fault.injected_at_ns <= one.at_ns for fault in faults):
+        return one.start == "incomplete"
+    answers = client_answers(history)
+    early = answers.between(0, one.at_ns)
+    return not any(answers.outcome[row] == Type.OK and answers.completed_ns[row] <= one.at_ns for row in early)
+
+
+def _type(one: Failure) -> str:
+    return CRASH if one.after is None else FAILED_RESTART
+
+
+def _anomaly(one: Failure) -> Anomaly:
+    details = {"node": one.node, "program": one.program, "status": one.status, "time_s": one.at_ns / 1e9}
+    details = {name: value for name, value in details.items() if value not in (None, "")}
+    return Anomaly(_type(one), _describe(one), (one.event,) * (one.event >= 0), None, details | {"log": list(one.log)})
+
+
+def _describe(one: Failure) -> str:
+    program = f"{one.program} on {one.node}" if one.program else one.node
+    what = f"{program} {_ending(one.status)} at {at(one.at_ns)}" + (f": {one.cause}" if one.cause else "")
+    if one.after is None:
+        return what
+    return f"{one.node} could not restart after {one.after.id}: {what if one.exited else one.cause}"
+
+
+def _ending(status: int | None) -> str:
+    names = {128 + number: f" ({number.name})" for number in signal.Signals}
+    return "exited" if status is None else f"exited with status {status}{names.get(status, '')}"

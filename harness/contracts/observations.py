@@ -1,0 +1,139 @@
+"""Events that record what the nodes did by themselves: exits of programs, and assertions in their code.
+
+Each of these events is a marker of type `info` on a negative process, without an invocation. Its `node` is the node
+concerned, and its value is one of these JSON objects:
+
+    exit        {"program": "etcd", "status": 2, "at_ns": 1204000000, "log": ["panic: ...", ...], "cause": "panic: ...",
+                 "expected": false, "start": "confirmed"}
+    assertion   {"kind": "always", "message": "...", "hit": true, "condition": false, "location": "store.go:17",
+                 "function": "Put", "details": "{...}", "program": "etcd"}
+    sdk         {"type": "sdk", "language": "Go", "version": "0.9.0"}, or the type `unreadable` or `truncated`
+    commands    {"all": ["a", "b"], "load": ["a"], "final": ["b"]}: the target's test commands, and those of this run
+
+`expected` is true if the node's restart policy covers the exit. `start` is `confirmed` if the node had been seen to be
+ready, `assumed` if nothing checks its readiness, and `incomplete` if the system was not ready yet. An assertion with
+`hit: false` only declares that the assertion exists.
+
+A test command is an operation with the function `command`, whose key is the command's name. It completes as `ok` if it
+exits with 0, as `fail` if it exits with another status or cannot start, and otherwise as `info`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any
+
+from splitbrain.harness.contracts.faults import nemesis_ops
+from splitbrain.harness.contracts.operation import Operation, Type
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+EXIT, ASSERTION, SDK, COMMANDS, COMMAND = "exit", "assertion", "sdk", "commands", "command"
+
+NO_CRASH, ASSERTIONS, EXIT_CODES = "no-crash", "assertions", "exit-codes"
+DEFAULT_CLAIMS = (NO_CRASH, ASSERTIONS, EXIT_CODES)
+"""The claims that every target has unless it drops them. Each is named after its checker."""
+
+CRASH, FAILED_RESTART = "crash", "failed-restart"
+"""The types of the anomalies of `no-crash`."""
+
+MUST_BE_HIT = ("always", "sometimes", "reachable", COMMAND)
+"""The kinds of property that some run of a campaign or gate must satisfy."""
+
+
+def markers(history: History, f: str) -> Iterator[Operation]:
+    """Returns the markers with the function `f`, in order."""
+    return (op for op in nemesis_ops(history) if op.f == f and op.type is Type.INFO and isinstance(op.value, Mapping))
+
+
+def commands(history: History) -> Iterator[tuple[Operation, Operation | None]]:
+    """Yields the invocation of each test command with its completion, if it has one."""
+    column, texts = history.core.codes("f")
+    if COMMAND not in texts:
+        return
+    code, kinds = texts.index(COMMAND), history.types()
+    for row, f in enumerate(memoryview(column)):
+        if f == code and kinds[row] == Type.INVOKE:
+            completion = history.completion(row)
+            yield history[row], None if completion is None else history[completion]
+
+
+def violates(assertion: Mapping[str, Any]) -> bool:
+    """Returns whether the value of an assertion marker is a violation by itself."""
+    kind = assertion.get("kind")
+    is_false = kind in ("always", "always-or-unreachable") and not assertion.get("condition")
+    return bool(assertion.get("hit")) and (kind == "unreachable" or is_false)
+
+
+@dataclass(frozen=True, slots=True)
+class Property:
+    """The assertions that share a kind and a message, or the property that a test command exits with 0.
+
+    `hit` is true if the assertion was reached, and for `sometimes` only if it was also true.
+    """
+
+    kind: str
+    message: str
+    location: str = ""
+    hit: bool = False
+    violated: bool = False
+
+    @property
+    def is_missed(self) -> bool:
+        """Whether the property must be hit, and was not."""
+        return self.kind in MUST_BE_HIT and not self.hit
+
+    def merged(self, other: Property) -> Property:
+        """Returns the combination with another observation of the same property."""
+        location = self.location or other.location
+        return replace(self, location=location, hit=self.hit or other.hit, violated=self.violated or other.violated)
+
+    def to_json(self) -> dict[str, str]:
+        """Returns the fields that identify the property."""
+        return {"kind": self.kind, "message": self.message, "location": self.location}
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.message!r}" + (f" at {self.location}" if self.location else "")
+
+
+class Properties:
+    """A set of properties, combined over one run or many."""
+
+    def __init__(self) -> None:
+        self._known: dict[tuple[str, str], Property] = {}
+
+    def add(self, *observed: Property) -> None:
+        """Adds observations."""
+        for one in observed:
+            key = one.kind, one.message
+            self._known[key] = self._known.get(key, one).merged(one)
+
+    def __iter__(self) -> Iterator[Property]:
+        return (self._known[key] for key in sorted(self._known))
+
+    @property
+    def missed(self) -> list[Property]:
+        """The properties that must be hit, and were not."""
+        return [one for one in self if one.is_missed]
+
+
+def assertions(history: History) -> Properties:
+    """Returns the assertions that a run declared or reached."""
+    found = Properties()
+    for op in markers(history, ASSERTION):
+        kind, message, location = (str(op.value.get(name, "")) for name in ("kind", "message", "location"))
+        hit = bool(op.value.get("hit") and (kind != "sometimes" or op.value.get("condition")))
+        found.add(Property(kind, message, location, hit, violates(op.value)))
+    return found
+
+
+def properties(history: History) -> Properties:
+    """Returns the assertions of a run, and a property for each test command of the target."""
+    found = assertions(history)
+    for op in markers(history, COMMANDS):
+        found.add(*(Property(COMMAND, str(name)) for name in op.value.get("all", ())))
+    for invoked, completed in commands(history):
+        found.add(Property(COMMAND, str(invoked.key), hit=completed is not None and completed.type is Type.OK))
+    return found

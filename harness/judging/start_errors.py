@@ -1,0 +1,53 @@
+"""Finds the nodes that did not start when a fault was healed."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from splitbrain.harness.contracts.errors import NodeError
+from splitbrain.harness.contracts.faults import RESTARTS, FaultSpan, nemesis_ops
+from splitbrain.harness.contracts.operation import Type
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+_RESTARTING = RESTARTS | {"disk", "limits"}
+"""The fault families whose healing restarts nodes from their own files."""
+
+
+@dataclass(frozen=True, slots=True)
+class FailedStart:
+    """An attempt to start a node while healing `fault`. `text` is the node's part of the error of the event `event`."""
+
+    node: str
+    fault: FaultSpan
+    begin_ns: int
+    end_ns: int
+    event: int
+    text: str
+
+
+def failed_starts(history: History, faults: Sequence[FaultSpan]) -> Iterator[FailedStart]:
+    """Yields the failed starts in order."""
+    healed = {index: fault for fault in faults if fault.family in _RESTARTING for index in fault.ops}
+    invoked_ns: dict[int | None, int] = {}
+    for op in nemesis_ops(history) if healed else ():
+        if op.type is Type.INVOKE:
+            invoked_ns[op.process] = op.time
+        elif op.index in healed and op.f.startswith("stop-"):
+            for node, text in _by_node(op.error, healed[op.index]).items():
+                yield FailedStart(node, healed[op.index], invoked_ns[op.process], op.time, op.index, text)
+
+
+def _by_node(error: Any, fault: FaultSpan) -> dict[str, str]:
+    """Splits the `NodeError` of `Processes.start`, in which each failure begins a line with the node's name."""
+    nodes = fault.resolved.get("nodes") or fault.nodes
+    if not isinstance(error, Mapping) or error.get("class") != NodeError.__name__ or not nodes:
+        return {}
+    names = "|".join(re.escape(str(node)) for node in nodes)
+    heads = rf"^(?:node )?({names}) (?=(?:crashed|exited|did not|does not)\b)"
+    _, *parts = re.split(heads, str(error.get("message")), flags=re.MULTILINE)
+    return {node: f"{node} {text}".rstrip() for node, text in zip(parts[::2], parts[1::2], strict=True)}

@@ -1,0 +1,1 @@
+"""The execution of a target's own test commands (`harness.contracts.command_suite`)."""

@@ -1,0 +1,104 @@
+"""Schedules the selected test commands through the phases of a run."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from random import Random
+
+from splitbrain.harness.contracts.command_suite import SuiteCommand
+from splitbrain.harness.running.execution.background import Spawn
+from splitbrain.harness.running.execution.commands.launcher import Launcher
+from splitbrain.harness.running.execution.commands.selection import Commands, Selection
+
+LOAD_S = "SPLITBRAIN_LOAD_S"
+"""The environment variable that holds the whole seconds that remain of the load."""
+
+
+class Runner:
+    """A scheduler of test commands. Call `first`, `start_load`, `end_load` and `finish`, in that order.
+
+    At most `rate` repeated commands start per second on average, and at most `concurrency` of them run in parallel.
+    `timeout_s` is that of the `CommandSuite`.
+    """
+
+    def __init__(
+        self,
+        selection: Selection,
+        launcher: Launcher,
+        spawn: Spawn,
+        random: Random,
+        *,
+        rate: float,
+        concurrency: int,
+        timeout_s: float,
+    ) -> None:
+        self._selection = selection
+        self._launcher = launcher
+        self._spawn = spawn
+        self._random = random
+        self._rate = rate
+        self._concurrency = concurrency
+        self._timeout_s = timeout_s
+        self._load_end_s = 0.0
+        self._loops: list[asyncio.Task[None]] = []
+        self._once: list[asyncio.Task[None]] = []
+        self._running: dict[asyncio.Task[None], None] = {}
+
+    @property
+    def is_exhausted(self) -> bool:
+        """Whether the load consists of commands that run once, and all of them have ended."""
+        return bool(self._once) and not self._selection.repeated and all(task.done() for task in self._once)
+
+    async def first(self) -> None:
+        """Runs the commands that precede the load. Kills them if the call is cancelled."""
+        for one in self._selection.first:
+            await self._start(one)
+
+    def start_load(self, seconds: float) -> None:
+        """Starts the commands of a load that is planned to last `seconds`."""
+        selection = self._selection
+        self._load_end_s = asyncio.get_running_loop().time() + seconds
+        self._once = [self._start(one) for one in selection.once]
+        groups = ((selection.repeated, self._concurrency), (selection.anytime, 1))
+        self._loops = [self._spawn(self._repeat(commands, at_once)) for commands, at_once in groups if commands]
+
+    def end_load(self) -> None:
+        """Stops starting commands. Those that are running continue."""
+        for task in self._loops:
+            task.cancel()
+
+    async def finish(self) -> None:
+        """Waits for the running commands or kills them, and then runs the final commands."""
+        ending = self._selection.ending
+        if self._running and not (ending and ending.kind == "eventually"):
+            await asyncio.wait(self._running, timeout=self._timeout_s)
+        for task in self._running:
+            task.cancel()
+        if self._running:
+            await asyncio.wait(self._running)
+        if ending and ending.kind == "finally" and self._launcher.was_killed:
+            ending = self._selection.fallback
+        with suppress(TimeoutError):
+            async with asyncio.timeout(self._timeout_s):
+                for one in [*([ending] if ending else []), *self._selection.checks]:
+                    await self._start(one)
+
+    async def _repeat(self, commands: Commands, at_once: int) -> None:
+        """Starts random commands until cancelled. A serial command runs while none of the others does."""
+        own: list[asyncio.Task[None]] = []
+        while True:
+            one = self._random.choice(commands)
+            while len(own := [task for task in own if not task.done()]) >= (1 if one.kind == "serial" else at_once):
+                await asyncio.wait(own, return_when=asyncio.FIRST_COMPLETED)
+            own.append(self._start(one))
+            await asyncio.sleep(self._random.uniform(0, 2 / self._rate))
+            if one.kind == "serial":
+                await asyncio.wait(own)
+
+    def _start(self, one: SuiteCommand) -> asyncio.Task[None]:
+        left_s = max(0, round(self._load_end_s - asyncio.get_running_loop().time()))
+        task = self._spawn(self._launcher.run(one, self._random.choice(one.nodes), {LOAD_S: str(left_s)}))
+        self._running[task] = None
+        task.add_done_callback(self._running.pop)
+        return task

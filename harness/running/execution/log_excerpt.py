@@ -1,0 +1,29 @@
+"""Reduces the output of a program that failed to the lines that are worth recording as evidence."""
+
+from __future__ import annotations
+
+import re
+
+LINES = 20
+LINE_CHARS = 400
+
+_CAUSE = re.compile(
+    r'^panic: |^fatal error: |panicked at |^Exception in thread |^[\w.]+(?:Error|Exception)\b|\bFATAL\b|"level":"(?:fa'
+    r'tal|panic)"|\b[Aa]ssertion\b.{0,200}\bfail'
+)
+"""Matches the line in which a common runtime or logger states why a program ends."""
+
+
+def excerpt(output: str) -> tuple[list[str], str]:
+    """Returns the last lines of the output, and the line that most likely states the cause of the failure.
+
+    A stack dump can push the cause out of the last lines. The lines then begin with the cause.
+    """
+    text = output.encode("utf-8", "replace").decode()
+    lines = [line[:LINE_CHARS].rstrip() for line in text.splitlines() if line.strip()]
+    if not lines:
+        return [], ""
+    at = next((at for at in reversed(range(len(lines))) if _CAUSE.search(lines[at])), len(lines) - 1)
+    half = LINES // 2
+    shown = lines[-LINES:] if len(lines) - at <= LINES else [*lines[at : at + half], "...", *lines[-half:]]
+    return shown, lines[at].strip()

@@ -1,0 +1,145 @@
+"""Connects a run to the checks that a system brings along: its exits, its assertions and its test commands."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+
+from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
+from splitbrain.harness.contracts.command_suite import WORKLOAD, CommandSuite, HasCommandSuite, ReadsSdkOutput
+from splitbrain.harness.contracts.errors import NodeError, Unsupported
+from splitbrain.harness.contracts.generators import Generator, concat, nemesis, sleep, synchronize, time_limit
+from splitbrain.harness.contracts.observations import COMMANDS
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.running.execution.after_load import AfterLoad
+from splitbrain.harness.running.execution.background import Spawn
+from splitbrain.harness.running.execution.commands.generators import Suspendable, Until
+from splitbrain.harness.running.execution.commands.launcher import Launcher
+from splitbrain.harness.running.execution.commands.runner import Runner
+from splitbrain.harness.running.execution.commands.selection import select
+from splitbrain.harness.running.execution.exits import ExitObserver
+from splitbrain.harness.running.execution.injector import FaultInjector, healing
+from splitbrain.harness.running.execution.journal import Journal
+from splitbrain.harness.running.execution.sdk_messages import POLL_S, SdkObserver
+from splitbrain.harness.running.execution.watchdog import LOOK_S, WATCHDOG
+from splitbrain.harness.running.planning.experiment import Experiment
+
+FINAL_COMMANDS = "final-commands"
+"""The function of the harness's operation that starts the final commands."""
+
+_FOREVER_S = 1e9
+
+
+class SelfChecks:
+    """The observers and test commands of one run. `epoch_ns` is the cluster's time at which the history begins.
+
+    Raises `Unsupported` if the target has test commands that the cluster cannot run.
+    """
+
+    def __init__(self, experiment: Experiment, cluster: Cluster, journal: Journal, spawn: Spawn, epoch_ns: int) -> None:
+        self._plan = plan = experiment.plan
+        self._journal = journal
+        self._spawn = spawn
+        target = experiment.target
+        self._suite = target.command_suite(plan.node_names) if isinstance(target, HasCommandSuite) else CommandSuite()
+        self._is_workload = plan.workload.name == WORKLOAD
+        self._awaits_setup = self._is_workload and self._suite.awaits_setup
+        self.exits = ExitObserver(cluster, experiment.system, journal, epoch_ns, self._awaits_setup)
+        self._sdk: SdkObserver | None = None
+        if isinstance(cluster, ReadsSdkOutput):
+            self._sdk = SdkObserver(cluster, journal, expects_messages=self._is_workload)
+        random = experiment.load_streams.stream("commands")
+        self._selection = select(self._suite.commands, random, is_workload=self._is_workload)
+        self._runner: Runner | None = None
+        self._finishing: asyncio.Task[None] | None = None
+        if self._is_workload or self._selection.checks:
+            if not isinstance(cluster, RunsCommands) or (self._awaits_setup and self._sdk is None):
+                raise Unsupported(f"cluster {cluster.name} cannot run the test commands of {target.name}")
+            self._runner = Runner(
+                self._selection,
+                Launcher(cluster, journal, as_clients=self._is_workload),
+                spawn,
+                random,
+                rate=getattr(experiment.workload, "rate", 1.0),
+                concurrency=plan.concurrency,
+                timeout_s=self._suite.timeout_s,
+            )
+
+    async def begin(self) -> None:
+        """Starts observing, waits for the setup and runs the first command. Raises `NodeError` if the setup fails."""
+        self._spawn(self._watch_exits())
+        if self._sdk is not None:
+            self._spawn(_watch_sdk(self._sdk))
+        if self._runner is None:
+            return
+        awaited = "no program reported that the setup is complete (`setup_complete` of the Antithesis SDKs)"
+        try:
+            async with asyncio.timeout(self._suite.timeout_s):
+                await self._wait_for_setup()
+                self._record_selection()
+                awaited = "the first command of the test template did not end"
+                await self._runner.first()
+        except TimeoutError:
+            raise NodeError(f"{awaited} within {self._suite.timeout_s:g} s") from None
+
+    def load(self, load: Generator, injectors: Sequence[FaultInjector]) -> Generator:
+        """Returns the generator of the load phase, under the control of the test commands if they are the workload."""
+        runner = self._runner
+        if runner is None or not self._is_workload:
+            return load
+        heal = concat(AfterLoad(injectors, [WATCHDOG], healing(injectors)), synchronize(None))
+        faults = Suspendable(load, heal, self._sdk.quiet_requests if self._sdk else ())
+        return time_limit(self._plan.time + self._plan.extend, Until(lambda: runner.is_exhausted, faults))
+
+    def final(self, thread: str) -> list[Generator]:
+        """Returns the phases that run the final commands. Pass the operation on the nemesis `thread` to `finish`."""
+        if self._runner is None:
+            return []
+        finished = Until(lambda: self._finishing is not None and self._finishing.done(), sleep(_FOREVER_S))
+        return [nemesis(thread, Operation(FINAL_COMMANDS)), finished]
+
+    def finish(self) -> None:
+        """Starts the final commands."""
+        assert self._runner is not None, "only scheduled for a run with commands"
+        self._finishing = self._spawn(self._runner.finish())
+
+    async def phase(self, name: str) -> None:
+        """Handles the start of a phase of the run."""
+        if name == "load" and self._runner is not None:
+            self._runner.start_load(self._plan.time)
+        elif name == "heal" and self._runner is not None:
+            self._runner.end_load()
+        elif name == "end":
+            await self.exits.look()
+            if self._sdk is not None:
+                await self._sdk.look(last=True)
+
+    async def _wait_for_setup(self) -> None:
+        if not self._awaits_setup or self._sdk is None:
+            return
+        while not self._sdk.is_set_up:
+            if self.exits.early:
+                raise NodeError(self.exits.early)
+            await asyncio.sleep(POLL_S)
+        self.exits.ready()
+
+    def _record_selection(self) -> None:
+        selection = self._selection
+        groups = {
+            "all": self._suite.commands if self._is_workload else selection.checks,
+            "load": selection.load,
+            "final": [*([selection.ending] if selection.ending else []), *selection.checks],
+        }
+        value = {group: [one.name for one in commands] for group, commands in groups.items()}
+        self._journal.mark(COMMANDS, value | ({"fallback": selection.fallback.name} if selection.fallback else {}))
+
+    async def _watch_exits(self) -> None:
+        while True:
+            await asyncio.sleep(LOOK_S)
+            await self.exits.look()
+
+
+async def _watch_sdk(observer: SdkObserver) -> None:
+    while True:
+        await observer.look()
+        await asyncio.sleep(observer.poll_s)

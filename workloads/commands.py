@@ -1,0 +1,31 @@
+"""The target's own test commands: executables that generate the load and check the results."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import ClassVar
+
+from splitbrain.harness.contracts.command_suite import WORKLOAD
+from splitbrain.harness.contracts.observations import DEFAULT_CLAIMS, EXIT_CODES
+from splitbrain.harness.contracts.options import number
+from splitbrain.workloads.idle import Idle
+
+
+class Commands(Idle):
+    """The target's own test commands: executables that generate the load and check the results.
+
+    A command has no request timeout and runs on a node, so the harness schedules the commands itself instead of through
+    clients. Each execution is an operation `command`, whose key is the command's name.
+
+    Args:
+        rate: starts of repeated commands per second, on average; from 0.001 to 1,000.
+        concurrency: number of commands that may run in parallel, which the plan sets.
+    """
+
+    name: ClassVar[str] = WORKLOAD
+    model: ClassVar[str] = WORKLOAD
+    expectations: ClassVar[Sequence[str]] = tuple(dict.fromkeys((EXIT_CODES, *DEFAULT_CLAIMS)))
+
+    def __init__(self, *, rate: float = 5, concurrency: int = 10) -> None:
+        super().__init__(concurrency=concurrency)
+        self.rate = number(self.name, "rate", rate, min=0.001, max=1000)
