@@ -17,7 +17,7 @@ from markupsafe import Markup
 
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.judging.witness import invocations_of
+from splitbrain.harness.judging.witness import invocations_of, quoted_log
 from splitbrain.reports.cycles import Cycle, cycle
 from splitbrain.reports.data import FaultRecord
 from splitbrain.reports.intervals import Span, intervals
@@ -73,7 +73,14 @@ class Counterexample:
 
     @property
     def other_details(self) -> dict[str, Any]:
-        return {name: value for name, value in self.anomaly.details.items() if name != "cycle"}
+        """The anomaly's details, without those that are shown in their own form."""
+        shown = ("cycle" if self.cycle else None, "log" if self.log else None)
+        return {name: value for name, value in self.anomaly.details.items() if name not in shown}
+
+    @property
+    def log(self) -> str:
+        """The end of a log that the anomaly quotes, if any."""
+        return "\n".join(quoted_log(self.anomaly))
 
 
 def counterexample(history: History, anomaly: Anomaly, faults: Sequence[FaultRecord] | None, id: str) -> Counterexample:

@@ -22,6 +22,7 @@ from splitbrain.reports.affected_nodes import whom
 from splitbrain.reports.backdrop import OUTCOME_LOOKS, Backdrop
 from splitbrain.reports.clocks import clock_offsets
 from splitbrain.reports.data import ClaimRecord, FaultRecord, RunData
+from splitbrain.reports.observed import observed
 from splitbrain.reports.operations import OPS_MAX, Violation, operations
 from splitbrain.reports.page import REPORT, render, write
 from splitbrain.reports.series import Series, series
@@ -53,6 +54,8 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX) -> str:
     counted = series(run.history, run.faults, answers=answers)
     back = Backdrop.of(counted, run.faults)
     charts = [figures.throughput(counted, back), figures.latency(counted, back), lanes.service(counted, back)]
+    if reported := observed(run.history, back):
+        charts.insert(0, reported)
     if run.faults:
         charts.insert(0, lanes.fault_lanes(back))
     if clocks := clock_offsets(back):
@@ -67,9 +70,12 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX) -> str:
         for position, (claim, anomaly) in enumerate(anomalies[:ANOMALIES_DRAWN_MAX], 1)
     ]
     sentences = {_identity(one): sentence(run.history, one) for _, one in anomalies[:SENTENCES_MAX]}
-    marks = [Violation(one.id, one.anomaly.type, one.anomaly.key, one.sentence, one.events) for _, one in shown]
+    marks = [
+        Violation(one.id, one.anomaly.type, one.anomaly.key, one.sentence, one.events, _time_ns(one.anomaly))
+        for _, one in shown
+    ]
     marks += [
-        Violation(None, one.type, one.key, sentences.get(_identity(one), one.message), one.ops)
+        Violation(None, one.type, one.key, sentences.get(_identity(one), one.message), one.ops, _time_ns(one))
         for _, one in anomalies[len(shown) :]
     ]
     return render(
@@ -102,6 +108,12 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX) -> str:
         stats=flatten(run.stats),
         flatten=flatten,
     )
+
+
+def _time_ns(anomaly: Anomaly) -> int | None:
+    """Returns the time of an anomaly that is not about client operations, such as a crash."""
+    time_s = anomaly.details.get("time_s")
+    return round(time_s * 1e9) if isinstance(time_s, int | float) else None
 
 
 def _identity(anomaly: Anomaly) -> tuple[str, str | None, tuple[int, ...]]:

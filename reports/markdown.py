@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from splitbrain.harness.contracts.foreign_text import printable
+from splitbrain.harness.contracts.observations import Property
 from splitbrain.reports.sentences import worded
 from splitbrain.reports.text import clean
 
@@ -43,6 +44,8 @@ def markdown(answer: Mapping[str, Any]) -> str:
             lines += _counterexample(case)
     stale = [entry for entry in answer["baseline"] if entry["state"] != "shown"]
     lines += ["### Baseline", "", *map(_entry, stale), ""] if stale else []
+    if missed := [str(Property(one["kind"], one["message"], one["location"])) for one in answer.get("never_hit", ())]:
+        lines += ["### Never hit", "", *fenced(missed), ""]
     return bounded(printable("\n".join(lines), keep="\n\t"), SUMMARY_BYTES_MAX)
 
 
@@ -75,11 +78,11 @@ def _counterexample(case: Mapping[str, Any]) -> list[str]:
     return [
         f"<details><summary>{_html(case['name'])}: {_html(shown['anomaly'])}</summary>",
         "",
-        *_fenced([f"{case['file']}:{case['line']}", shown["message"], *shown["witness"]]),
+        *fenced([f"{case['file']}:{case['line']}", shown["message"], *shown["witness"]]),
         "",
         "Replay with:",
         "",
-        *_fenced([shown["command"]], "sh"),
+        *fenced([shown["command"]], "sh"),
         "",
         "</details>",
         "",
@@ -91,7 +94,7 @@ def _entry(entry: Mapping[str, Any]) -> str:
     return f"- {_code(where)} {_code(entry['claim'])}, {_code(entry['anomaly'])}: {_cell(entry['why'])}"
 
 
-def _fenced(lines: list[str], language: str = "") -> list[str]:
+def fenced(lines: list[str], language: str = "") -> list[str]:
     """Returns a code block whose fence is longer than any run of backticks in the lines."""
     texts = [clean(line).replace("\n", " ") for line in lines]
     longest = max((len(run) for text in texts for run in re.findall("`+", text)), default=0)

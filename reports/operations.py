@@ -44,13 +44,17 @@ OUTCOMES = ("ok", "refused", "fail", "info", "open")
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """An anomaly marked on the timeline. `anchor` is the HTML id of the report section about the anomaly, if any."""
+    """An anomaly marked on the timeline. `anchor` is the HTML id of the report section about the anomaly, if any.
+
+    `time_ns` places an anomaly none of whose `events` is a client operation.
+    """
 
     anchor: str | None
     type: str
     key: str | None
     message: str
     events: Sequence[int]
+    time_ns: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +89,7 @@ def operations(
         "span": int(back.time.high),
         "gaps": gaps,
         "faults": _faults(back),
-        "violations": [_violation(one, rows) for one, rows in marks if rows],
+        "violations": [_violation(one, rows) for one, rows in marks if rows or one.time_ns is not None],
         "values": _values(history, shown, sorted({row for _, rows in marks for row in rows})),
     }
     return Operations(pack(head, columns), len(shown), len(answers))
@@ -218,7 +222,7 @@ def _violation(one: Violation, rows: Sequence[int]) -> dict[str, Any]:
         "key": None if one.key is None else show(one.key, NAME_CHARS_MAX),
         "message": show(one.message, 400),
         "rows": rows,
-    }
+    } | ({} if rows else {"time": one.time_ns})
 
 
 def _values(history: History, answers: Answers, proofs: Sequence[int]) -> dict[str, Any]:

@@ -30,6 +30,7 @@ def show_answer(found: dict[str, Any]) -> None:
     for entry in found["baseline"]:
         where, what = f"{entry['file']}:{entry['line']}", f"{entry['claim']}, {entry['anomaly']}"
         out.print(f"{show.plain(where)}: {show.plain(what)}: {show.plain(entry['why'])}")
+    show.never_hit(out, found.get("never_hit", ()))
     counts = {name.value: sum(case["verdict"] == name.value for case in found["cases"]) for name in reversed(Verdict)}
     verdicts = ", ".join(f"{number} {name}" for name, number in counts.items() if number)
     out.print(f"{show.verdict(found['verdict'])}  {verdicts}; {found['runs']} runs in {found['seconds']:.1f} s")

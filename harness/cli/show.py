@@ -6,6 +6,7 @@ Colour is used only on a terminal, and Rich honours NO_COLOR.
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from rich.console import Console
@@ -14,7 +15,9 @@ from rich.table import Table
 
 from splitbrain.harness.cli.output import saving
 from splitbrain.harness.contracts.foreign_text import printable
+from splitbrain.harness.contracts.observations import NO_CRASH, Property
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.witness import quoted_log
 from splitbrain.harness.running.advice import faults_to_try
 from splitbrain.harness.running.execution.watchdog import crashes
 
@@ -32,6 +35,8 @@ LINE_MAX = 160
 
 TAIL = 300
 """The number of characters kept from the end of a truncated text. These characters count towards `SHOWN_MAX`."""
+
+NEVER_HIT_MAX = 30
 
 _MARKS = {"pass": "✓", "fail": "✗", "inconclusive": "?", "error": "!"}
 
@@ -83,13 +88,16 @@ def _outcome(result: Outcome) -> None:
         for anomaly in shown[:3]:
             where = f" (key {plain(anomaly.key)})" if anomaly.key is not None else ""
             out.print(f"      {plain(anomaly.type)}{where}: {plain(anomaly.message)}")
+            for line in quoted_log(anomaly) if anomaly is shown[0] else ():
+                out.print(f"        | {plain(line)}", style="dim")
         if len(shown) > 3:
             out.print(f"      and {len(shown) - 3} more in the report")
     if result.faults:
         out.print(f"  faults: {faults(result.faults)}")
     elif not plan.nemeses and result.verdict is not Verdict.FAIL:
         out.print(f"  faults: none injected; add --nemesis {faults_to_try(result.experiment)} to test under faults")
-    for crash in crashes(result.history) if result.history else ():
+    is_judged = any(claim.id == NO_CRASH for claim in result.claims)
+    for crash in crashes(result.history) if result.history and not is_judged else ():
         out.print(f"  [bold yellow]crash:[/] {plain(crash)}")
     stats = result.stats
     if "ops" in stats:
@@ -97,6 +105,14 @@ def _outcome(result: Outcome) -> None:
     for note in result.notes:
         out.print(f"  [bold yellow]note:[/] {plain(note)}")
     out.print(f"  {plain(result.folder.report if result.folder.report.exists() else result.folder.path)}", style="dim")
+
+
+def never_hit(out: Console, missed: Sequence[Mapping[str, str]]) -> None:
+    """Prints the assertions and test commands that no run of a gate or campaign hit (see `Property.to_json`)."""
+    for one in missed[:NEVER_HIT_MAX]:
+        out.print(f"never hit: {plain(Property(one['kind'], one['message'], one['location']))}")
+    if len(missed) > NEVER_HIT_MAX:
+        out.print(f"never hit: {len(missed) - NEVER_HIT_MAX:,} more, which --json lists")
 
 
 def moment(kept: Moment) -> None:

@@ -8,6 +8,7 @@
                 fingerprint; null if there is none
       known[]   violations that the baseline accepts: as `shown`, plus reason, issue, expires, baseline (file:line)
     baseline[]  claim, anomaly, state (shown, absent, expired, unknown, untried), why, file, line
+    never_hit[] target, kind, message, location: assertions and test commands that no run hit; absent if there are none
 
 A fingerprint uses only values that are equal across runs, so that alerting tools can deduplicate a violation.
 """
@@ -23,6 +24,7 @@ from typing import Any
 from splitbrain.harness.batch.gate.baseline import Accepted
 from splitbrain.harness.batch.gate.case_status import CaseStatus, Counterexample
 from splitbrain.harness.batch.gate.confidence import bound, percent
+from splitbrain.harness.contracts.observations import Properties
 from splitbrain.harness.contracts.verdict import Verdict
 
 
@@ -39,7 +41,15 @@ def document(
         "runs": sum(standing.tried for standing in standings),
         "cases": [_case(standing) for standing in standings],
         "baseline": [_entry(entry, standings, today) for entry in accepted],
-    }
+    } | _never_hit(standings)
+
+
+def _never_hit(standings: Sequence[CaseStatus]) -> dict[str, Any]:
+    targets: dict[str, Properties] = {}
+    for standing in standings:
+        targets.setdefault(standing.case.plan.target.name, Properties()).add(*standing.properties)
+    missed = [{"target": name, **one.to_json()} for name, known in targets.items() for one in known.missed]
+    return {"never_hit": missed} if missed else {}
 
 
 def fingerprint(target: str, claim: str, anomaly: str, workload: str, families: Iterable[str]) -> str:

@@ -7,6 +7,9 @@ accept fails the case immediately.
 
 A known limit (`{not: X}`) passes at the first run that violates X. If no run violates X, the case is inconclusive and
 reports an upper bound on the fraction of violating runs.
+
+A case that expects `assertions` is inconclusive if none of its runs hit some assertion that must be hit. The same holds
+for `exit-codes` and a test command that never exited with 0.
 """
 
 from __future__ import annotations
@@ -19,6 +22,7 @@ from splitbrain.harness.batch.gate.baseline import Accepted
 from splitbrain.harness.batch.gate.claims_file import Case
 from splitbrain.harness.batch.gate.confidence import bound, percent, sentence
 from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.contracts.observations import ASSERTIONS, COMMAND, EXIT_CODES, Properties, Property
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning import command_line
 
@@ -52,6 +56,7 @@ class CaseStatus:
     shown: Counterexample | None = None
     known: dict[Accepted, Counterexample] = field(default_factory=dict)
     given_up: str = ""
+    properties: Properties = field(default_factory=Properties)
 
     @property
     def wants(self) -> int:
@@ -60,13 +65,22 @@ class CaseStatus:
             return 0
         if self.case.expect.negated:
             return max(0, self.case.wanted - self.tried)
-        return min(self.case.wanted - self.clean, 2 * self.case.wanted - self.tried)
+        return min(max(self.case.wanted - self.clean, bool(self.missed)), 2 * self.case.wanted - self.tried)
+
+    @property
+    def missed(self) -> list[Property]:
+        """The properties that this case requires to be hit, and that no run has hit so far."""
+        expect = self.case.expect
+        if expect.name not in (ASSERTIONS, EXIT_CODES) or not expect.options.get("require_hits", True):
+            return []
+        return [one for one in self.properties.missed if (one.kind == COMMAND) == (expect.name == EXIT_CODES)]
 
     def note(self, trial: JudgedRun, judged: Judged | None) -> None:
         """Adds a run. `judged` is the run's result for this case, or None if the run could not be checked."""
         self.tried += 1
         self.ops += trial.ops
         self.wall_s += trial.wall_s
+        self.properties.add(*trial.properties)
         if judged and judged.verdict is Verdict.FAIL:
             self._note_failure(trial, judged)
         elif judged is None or judged.verdict is Verdict.ERROR or trial.problem:
@@ -120,7 +134,7 @@ class CaseStatus:
             return Verdict.FAIL
         if self.errors:
             return Verdict.ERROR
-        return Verdict.PASS if self.clean >= self.case.wanted else Verdict.INCONCLUSIVE
+        return Verdict.PASS if self.clean >= self.case.wanted and not self.missed else Verdict.INCONCLUSIVE
 
     @property
     def why(self) -> str:
@@ -135,6 +149,8 @@ class CaseStatus:
         if self.known:
             known = ", ".join(sorted({entry.anomaly for entry in self.known}))
             sure = f"only known violations ({known}) in {_runs(self.clean)}"
+        if self.clean >= self.case.wanted and (missed := self.missed):
+            return f"never hit: {missed[0]}" + (f" and {len(missed) - 1} more" if missed[1:] else "") + f"; {sure}"
         if self.clean >= self.case.wanted:
             return sure + (
                 f" ({_runs(len(self.unsure))} inconclusive, repeated with other seeds)" if self.unsure else ""

@@ -13,6 +13,7 @@ from typing import Any, Protocol
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.observations import Property, properties
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.witness import witness
@@ -78,7 +79,7 @@ class JudgedRun:
 
     `judged` has one entry per expectation. If the harness failed, `judged` is empty and `problem` gives the reason.
     `folder` is the run directory, or empty if the run was not saved. `applied` lists the families with at least one
-    applied fault. `seen` is the observer's result.
+    applied fault. `seen` is the observer's result. `properties` holds the run's assertions and test commands.
     """
 
     seed: int
@@ -90,6 +91,7 @@ class JudgedRun:
     wall_s: float
     applied: tuple[str, ...] = ()
     seen: Any = None
+    properties: tuple[Property, ...] = ()
 
 
 class Observer(Protocol):
@@ -132,7 +134,7 @@ def run_and_judge(
         observer = observe(experiment) if observe else None
         outcome = attempt(observer.experiment if observer else experiment, folder)
         seen = observer.seen(outcome) if observer else None
-        judged = tuple(_judged(claim, negated[claim.id], outcome) for claim in outcome.claims)
+        judged = tuple(_judged(claim, negated.get(claim.id, False), outcome) for claim in outcome.claims)
         kept = keeping.wants(outcome, judged)
         if kept:
             outcome = keep(outcome)
@@ -153,6 +155,7 @@ def run_and_judge(
         wall_s=time.monotonic() - began,
         applied=tuple(sorted({span["family"] for span in outcome.faults if span["status"] == Status.APPLIED.value})),
         seen=seen,
+        properties=tuple(properties(outcome.history)) if outcome.history else (),
     )
 
 

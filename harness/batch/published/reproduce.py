@@ -146,7 +146,7 @@ def _run(bug: PublishedBug, release: Release, seed: int, runs: Path) -> SeedResu
     plan = bug.plan_of(release, seed)
     expected = {claim.id: claim.expect.name for claim in resolve(plan).claims}
     run = run_and_judge(plan, plan.expect, runs, Keep.FAILURES)
-    shown = next(filter(None, (_shown(bug, expected[one.claim], one) for one in run.judged)), None)
+    shown = next(filter(None, (_shown(bug, expected.get(one.claim, one.claim), one) for one in run.judged)), None)
     verdict = Verdict.worst([*(one.verdict for one in run.judged), *([Verdict.ERROR] if run.problem else [])])
     return SeedResult(seed, verdict, shown, run.problem or _why_undecided(run), run.folder, run.wall_s)
 

@@ -74,7 +74,8 @@ function summary(scene) {
   const { ops, view } = scene;
   const across = view[1] - view[0];
   const within = ops.faults.filter((fault) => fault.from < view[1] && fault.to > view[0]).map((fault) => fault.name);
-  const broken = ops.violations.filter((one) => one.rows.some((row) => ops.start[row] <= view[1] && ops.end[row] >= view[0])).length;
+  const inView = (from, to) => from <= view[1] && to >= view[0];
+  const broken = ops.violations.filter((one) => inView(one.time, one.time) || one.rows.some((row) => inView(ops.start[row], ops.end[row]))).length;
   const faults = within.length > 4 ? `${within.length} faults` : within.join(", ");
   return [
     `${many(scene.seen, "operation")} from ${seconds(view[0], across)} to ${seconds(view[1], across)}`,

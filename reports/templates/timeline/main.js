@@ -182,14 +182,16 @@ class Timeline {
     const { ops, scene } = this;
     const number = ops.order[place];
     if (number === undefined) return;
-    const { rows } = ops.violations[number];
+    const { rows, time } = ops.violations[number];
     if (!rows.every((row) => shown(scene, row))) this.filter("");
     Object.assign(scene, { violation: number, pinned: -1 });
-    const [from, to] = [ops.start[rows[0]], Math.max(...rows.map((row) => ops.until(row)))];
+    const [from, to] = rows.length
+      ? [ops.start[rows[0]], Math.max(...rows.map((row) => ops.until(row)))]
+      : [time - 5e8, time + 5e8];
     const margin = Math.max(to - from, ops.least) * 0.35;
     this.choose(chosenViolation(ops, place, (row) => this.pin(row, true)));
     this.show(from - margin, to + margin, true);
-    this.reach(rows[0]);
+    if (rows.length) this.reach(rows[0]);
   }
 
   // Selects the next or previous operation that matches the filter, or the first visible one if none is selected.

@@ -65,8 +65,8 @@ class Operations {
   // Returns the last row invoked at or before this history event, or -1 if there is none.
   ofEvent(event) { return firstNotBelow(this.event, event + 1) - 1; }
 
-  // Returns the invocation time of a violation's last operation.
-  moment(number) { return this.start[this.violations[number].rows.at(-1)]; }
+  // Returns the invocation time of a violation's last operation, or the time of a violation without operations.
+  moment(number) { return this.violations[number].time ?? this.start[this.violations[number].rows.at(-1)]; }
 
   // Returns an operation's completion time, or its invocation time if it never completed.
   until(row) { return this.open(row) ? this.start[row] : this.end[row]; }
