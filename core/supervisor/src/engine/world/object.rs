@@ -31,6 +31,13 @@ pub enum Kind {
         mask: u64,
     },
     Files(FileWatch),
+    /// A pidfd. `process` is an index in `Engine::processes`.
+    #[allow(dead_code)]
+    Process {
+        process: usize,
+        kernel: std::os::fd::OwnedFd,
+        has_exited: bool,
+    },
     /// The supervisor's end of a control connection. `client` is the client's socket, and `text` is the incomplete line
     /// received so far.
     Control {
@@ -109,6 +116,7 @@ impl World {
                 when(pending & mask != 0, IN)
             }
             Kind::Files(watch) => when(watch.is_ready(), IN),
+            Kind::Process { has_exited, .. } => when(*has_exited, IN),
             Kind::Control { .. } | Kind::MaelstromOutput { .. } => OUT,
         }
     }

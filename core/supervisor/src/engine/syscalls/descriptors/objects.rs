@@ -71,6 +71,7 @@ fn placeholder(kind: &Kind) -> std::io::Result<OwnedFd> {
         // Programs do read from this placeholder, so that each reader dequeues its own signals.
         Kind::Signals { mask, .. } => sys::signalfd(*mask),
         Kind::Files(watch) => watch.kernel.try_clone().map(OwnedFd::from),
+        Kind::Process { kernel, .. } => kernel.try_clone(),
         _ => sys::eventfd(),
     }
 }
