@@ -450,5 +450,9 @@ def supervise(configuration: str, /) -> str:
     handler also ends the simulation.
     """
 
+def supervisor_support() -> tuple[bool, list[str]]:
+    """Runs a tiny simulation. Returns whether nodes can have their own namespaces, and the ways in which this machine
+    can influence a history. Raises `RuntimeError` with the reason if simulations cannot run."""
+
 def probe_supervisor() -> str | None:
     """Returns why this machine cannot run unmodified programs on virtual time, or None if it can."""

@@ -6,6 +6,7 @@ use splitbrain_supervisor::Error;
 /// Adds the supervisor's functions to `module`.
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(supervise, module)?)?;
+    module.add_function(wrap_pyfunction!(supervisor_support, module)?)?;
     module.add_function(wrap_pyfunction!(probe_supervisor, module)?)
 }
 
@@ -30,4 +31,10 @@ fn supervise(py: Python<'_>, configuration: &str) -> PyResult<String> {
 #[pyfunction]
 fn probe_supervisor(py: Python<'_>) -> Option<String> {
     py.detach(splitbrain_supervisor::probe)
+}
+
+#[pyfunction]
+fn supervisor_support(py: Python<'_>) -> PyResult<(bool, Vec<String>)> {
+    let support = py.detach(splitbrain_supervisor::support).map_err(PyRuntimeError::new_err)?;
+    Ok((support.is_isolated, support.leaks))
 }

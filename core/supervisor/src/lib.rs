@@ -93,7 +93,7 @@ mod engine;
 pub mod config;
 mod probe;
 
-pub use probe::probe;
+pub use probe::{probe, support, Support};
 
 /// Runs a simulation under the calling process, and returns the report as JSON. `configuration` is the JSON description
 /// of the simulation.

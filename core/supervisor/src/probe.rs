@@ -1,83 +1,99 @@
-//! Detection of the kernel features that the supervisor requires.
+//! A test of whether this machine can run simulations. The test runs a tiny simulation in a child process.
+
+/// What a simulation can do on this machine.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Support {
+    /// Whether each node can have its own namespaces.
+    pub is_isolated: bool,
+    /// The ways in which this machine can influence a history.
+    pub leaks: Vec<String>,
+}
 
 /// Returns the reason why this machine cannot run simulations, or `None` if simulations are supported.
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 pub fn probe() -> Option<String> {
-    use std::io::Error;
+    support().err()
+}
+
+/// Returns what simulations can do on this machine, or the reason why they cannot run.
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
+pub fn support() -> Result<Support, String> {
+    Err(format!("Linux on x86-64 is required, but this is {} on {}", std::env::consts::OS, std::env::consts::ARCH))
+}
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+pub use linux::support;
+
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod linux {
+    use super::Support;
+    use crate::{config::Config, engine};
+    use serde_json::{json, Value};
+    use std::io::{Error, Read, Write};
+    use std::os::unix::net::UnixStream;
 
     const KERNEL_MIN: (u32, u32) = (5, 19);
-    let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
-    let mut numbers = release.split(|letter: char| !letter.is_ascii_digit()).filter_map(|word| word.parse().ok());
-    let kernel = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
-    if kernel < KERNEL_MIN {
-        return Some(format!("Linux 5.19 or newer is required, but this is {}", release.trim()));
-    }
-    let mut status = 0;
-    // SAFETY: the child makes only system calls and then exits. `status` is valid for writes.
-    unsafe {
-        match libc::fork() {
-            0 => libc::_exit(try_features()),
-            -1 => return Some(format!("cannot start a process: {}", Error::last_os_error())),
-            child => {
-                while libc::waitpid(child, &mut status, 0) < 0 {
-                    if Error::last_os_error().raw_os_error() != Some(libc::EINTR) {
-                        return Some(format!("cannot wait for a child process: {}", Error::last_os_error()));
-                    }
-                }
-            }
+    const STATUS: i32 = 7;
+    const SIMULATION: &str = r#"{"seed": 0, "directory": "/", "until": "probe", "limit_ms": 60000,
+        "nodes": [{"name": "n1", "address": "10.0.0.1"}],
+        "programs": [{"name": "probe", "node": "n1", "argv": ["/bin/sh", "-c", "exit 7"], "log": "/dev/null"}]}"#;
+
+    /// Returns what simulations can do on this machine, or the reason why they cannot run.
+    pub fn support() -> Result<Support, String> {
+        let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
+        let mut numbers = release.split(|letter: char| !letter.is_ascii_digit()).filter_map(|word| word.parse().ok());
+        if (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0)) < KERNEL_MIN {
+            return Err(format!("Linux 5.19 or newer is required, but this is {}", release.trim()));
         }
+        let report = simulate_in_child().map_err(|error| format!("a test simulation failed: {error}"))?;
+        if let Some(error) = report["error"].as_str() {
+            return Err(explain(error));
+        }
+        if report["status"] != STATUS {
+            return Err(explain(&format!("it ended with {}, {}", report["ended"], report["unsupported"])));
+        }
+        let leaks: Vec<String> = report["chance"].as_object().into_iter().flat_map(|all| all.keys()).cloned().collect();
+        Ok(Support { is_isolated: !leaks.iter().any(|leak| leak == engine::NO_NAMESPACES), leaks })
     }
-    let (step, errno) = (libc::WEXITSTATUS(status) & 3, libc::WEXITSTATUS(status) >> 2);
-    let why = Error::from_raw_os_error(errno);
-    match (step, errno) {
-        (0, _) => None,
+
+    /// Returns the report of the simulation, or an object with an `error`. A simulation takes over its process.
+    fn simulate_in_child() -> std::io::Result<Value> {
+        let (mut ours, mut theirs) = UnixStream::pair()?;
+        // SAFETY: the child only runs the simulation and exits. It takes no lock except the allocator's, which the C
+        // library resets after a fork.
+        let child = unsafe { libc::fork() };
+        if child == 0 {
+            // SAFETY: the call takes no pointers.
+            unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL, 0, 0, 0) };
+            let simulate = || Config::parse(SIMULATION).and_then(|config| engine::supervise(config, &mut || false));
+            let report = std::panic::catch_unwind(simulate).unwrap_or_else(|_| Err("the supervisor panicked".into()));
+            let _ = theirs.write_all(report.unwrap_or_else(|error| json!({"error": error})).to_string().as_bytes());
+            let _ = theirs.shutdown(std::net::Shutdown::Write);
+            // SAFETY: the child must not return into the caller's code.
+            unsafe { libc::_exit(0) }
+        } else if child < 0 {
+            return Err(Error::last_os_error());
+        }
+        drop(theirs);
+        let mut text = String::new();
+        let read = ours.set_read_timeout(Some(std::time::Duration::from_secs(120))).and(ours.read_to_string(&mut text));
+        // SAFETY: `child` has not been reaped, and the status may be null.
+        unsafe {
+            libc::kill(child, libc::SIGKILL);
+            while libc::waitpid(child, std::ptr::null_mut(), 0) < 0 && *libc::__errno_location() == libc::EINTR {}
+        }
+        read.and_then(|_| Ok(serde_json::from_str(&text)?))
+    }
+
+    fn explain(error: &str) -> String {
         // WSL2 installs a listener of its own in mirrored networking mode.
-        (1, libc::EBUSY) => Some(
-            "a seccomp listener is already installed, and Linux allows only one (under WSL2, switch from mirrored to \
-             NAT networking: set networkingMode=nat in .wslconfig and run `wsl --shutdown`)"
-                .into(),
-        ),
-        (1, _) => Some(format!("seccomp notifications are not allowed (check the container's profile): {why}")),
-        _ => Some(format!("ptrace is not allowed (check the container's profile): {why}")),
+        if error.contains("seccomp") && error.contains(&format!("os error {}", libc::EBUSY)) {
+            return "a seccomp listener is already installed, and Linux allows only one (under WSL2, switch from \
+                    mirrored to NAT networking: set networkingMode=nat in .wslconfig and run `wsl --shutdown`)"
+                .into();
+        }
+        format!(
+            "a test simulation failed: {error} (in a container, add `--cap-add SYS_PTRACE --security-opt \
+             seccomp=unconfined`)"
+        )
     }
-}
-
-/// Tests whether ptrace and seccomp notifications work. Returns 0 if both work, and a nonzero exit code otherwise. The
-/// two lowest bits of the code identify the failed step, and the remaining bits hold the errno.
-///
-/// # Safety
-///
-/// Must be called in a forked child that exits afterwards, because a seccomp filter cannot be removed.
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-unsafe fn try_features() -> i32 {
-    let failed = |step: i32| step | (*libc::__errno_location()).min(63) << 2;
-    let child = libc::fork();
-    if child < 0 {
-        return failed(2);
-    }
-    if child == 0 {
-        libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL, 0, 0, 0);
-        libc::sleep(60);
-        libc::_exit(0);
-    }
-    if libc::ptrace(libc::PTRACE_SEIZE, child, 0, libc::PTRACE_O_EXITKILL) != 0 {
-        let code = failed(2);
-        libc::kill(child, libc::SIGKILL);
-        return code;
-    }
-    libc::kill(child, libc::SIGKILL);
-    libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
-    let mut allow = libc::sock_filter { code: 6, jt: 0, jf: 0, k: 0x7fff_0000 };
-    let filter = libc::sock_fprog { len: 1, filter: &mut allow };
-    // The flags are SECCOMP_FILTER_FLAG_NEW_LISTENER and SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV.
-    match libc::syscall(libc::SYS_seccomp, 1, 1u64 << 3 | 1 << 5, &filter) {
-        -1 => failed(1),
-        _ => 0,
-    }
-}
-
-/// Returns the reason why this platform cannot run simulations.
-#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
-pub fn probe() -> Option<String> {
-    Some(format!("Linux on x86-64 is required, but this is {} on {}", std::env::consts::OS, std::env::consts::ARCH))
 }

@@ -73,7 +73,7 @@ def configuration(
                 | ({"disk": str(node.data)} if disks else {})
                 for node in nodes
             ),
-            {"name": HARNESS, "address": HARNESS_ADDRESS},
+            {"name": HARNESS, "address": HARNESS_ADDRESS, "harness": True},
         ],
         "control": ":".join(map(str, ADDRESS)),
         "programs": [

@@ -2,11 +2,8 @@
 use super::kernel::procfs::Status;
 use super::random::Random;
 use super::threads::{Process, State, Thread, WaitFor};
-use super::{zygote, Engine};
+use super::{launch::Launch, syscalls::Identity, Engine};
 use std::collections::BTreeMap;
-
-/// The ID of the first random number stream for processes. Each process adds its index to this ID.
-const PROCESS_STREAMS: u64 = 1 << 32;
 
 impl Engine {
     /// Registers the new threads that the tracer has reported. A new thread stays stopped until the scheduler selects
@@ -45,15 +42,22 @@ impl Engine {
                 (parent.node, parent.program.clone(), parent.descriptors.clone())
             }
         };
-        if let Some(user) = launched.as_ref().and_then(|name| self.programs.get(name)?.user) {
-            zygote::map_user(pid, user, user);
-        }
+        let identity = match &launched {
+            Some(name) => {
+                self.launch = Launch::Preparing(number);
+                self.programs[name].ids.map(Identity::new)
+            }
+            None => self.processes[parent].identity.clone(),
+        };
+        let previous = self.processes.iter().rfind(|process| process.node == node);
+        let serial = previous.map_or((node as u64) << 32, |process| process.serial + 1);
         for descriptor in descriptors.values() {
             self.world.object(descriptor.object).references += 1;
         }
-        let random = Random::stream(self.config.seed, PROCESS_STREAMS + number as u64);
+        let random = Random::stream(self.config.seed, serial);
         let mut process = Process::new(pid, inner_id, parent, node, &program, random);
         (process.descriptors, process.is_main, process.threads_made) = (descriptors, launched.is_some(), 0);
+        (process.serial, process.identity) = (serial, identity);
         self.processes.push(process);
         self.pids.insert(pid, number);
         number
@@ -82,14 +86,6 @@ impl Engine {
         self.wake();
         self.finish_launch(process);
         self.end_vfork(process);
-    }
-
-    /// Ends the launch of a program, so that the zygote can start the next program. Does nothing unless a launch is in
-    /// progress and `process` is a program's main process.
-    pub(super) fn finish_launch(&mut self, process: usize) {
-        if self.processes[process].is_main && std::mem::take(&mut self.is_launching) {
-            self.retry_call(self.zygote.pid);
-        }
     }
 
     /// Wakes the thread that created the process `child` with `vfork`.

@@ -188,7 +188,7 @@ impl Engine {
         self.world.nodes[node].is_off = true;
         self.world.nodes[node].paused = false;
         self.kill_all(&self.processes_of(node));
-        self.shared_files.retain(|(other, _), _| *other != node);
+        self.clear_memory_files(node);
         let disk = self.disks.get_mut(&node).ok_or("this node has no simulated disk")?;
         let loss = disk.lose_power();
         Ok(json!({"bytes": loss.bytes, "names": loss.names}))

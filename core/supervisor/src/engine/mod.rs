@@ -14,10 +14,13 @@ mod clock;
 mod clock_jumps;
 mod clone;
 mod control;
+mod cost;
 mod cpu_affinity;
 mod disk;
 mod exit;
+mod isolation;
 mod kernel;
+mod launch;
 mod random;
 mod record;
 mod run;
@@ -34,6 +37,8 @@ mod tracer;
 mod waits;
 mod world;
 mod zygote;
+
+pub use isolation::NO_NAMESPACES;
 
 use crate::config::Config;
 use clock::Clock;
@@ -71,16 +76,23 @@ pub struct Engine {
     schedule: Schedule,
     futexes: BTreeMap<FutexKey, VecDeque<i32>>,
     world: World,
-    root: Rc<Root>,
+    /// Whether the nodes have their own namespaces.
+    is_isolated: bool,
+    /// The root directory of each node.
+    roots: Vec<Rc<Root>>,
+    files: syscalls::Files,
+    /// The System V semaphores of all nodes.
+    semaphores: syscalls::Semaphores,
     disks: BTreeMap<usize, Disk>,
-    /// The files in `/dev/shm`, by node and name.
+    /// The files in `/dev/shm` of the nodes that have no mount namespace, by node and name.
     shared_files: BTreeMap<(usize, String), Rc<File>>,
     /// Every program that has been started, by name.
     programs: BTreeMap<String, Program>,
     /// The names of the programs that the zygote has yet to start.
     to_launch: VecDeque<String>,
-    /// Whether the zygote's latest child has yet to call `execve`.
-    is_launching: bool,
+    launch: launch::Launch,
+    /// The number of system calls that the harness can still make without taking virtual time.
+    free_calls: u64,
     /// The signalfd objects that are about to become readable. They are notified after the kernel has posted the
     /// signals that the running thread sent.
     signal_objects: Vec<usize>,

@@ -19,13 +19,16 @@ pub struct Record {
     pub unsupported: BTreeMap<String, u64>,
     /// Counts of events that may make the run nondeterministic.
     pub nondeterminism: BTreeMap<String, u64>,
+    /// Whether calls and received data currently stay out of the hash.
+    pub is_muted: bool,
     trace: Option<BufWriter<File>>,
 }
 
 /// A system call to record, with its virtual time and calling thread.
 pub struct Entry<'a> {
     pub time: u64,
-    pub process: usize,
+    /// The serial number of the process.
+    pub process: u64,
     pub thread: usize,
     pub program: &'a str,
     pub number: i32,
@@ -39,9 +42,9 @@ impl Record {
     }
     pub fn call(&mut self, entry: &Entry, result: Option<i64>) {
         let value = result.unwrap_or(BY_KERNEL);
-        let who = (entry.process as u64) << 40 | (entry.thread as u64) << 20 | entry.number as u64;
+        let who = mix(entry.process) ^ (entry.thread as u64) << 20 ^ entry.number as u64;
         self.calls += 1;
-        self.hash = mix(self.hash ^ mix(entry.time) ^ who ^ mix(value as u64));
+        self.add(mix(entry.time) ^ who ^ mix(value as u64));
         if self.trace.is_some() {
             let [a, b, c, d, ..] = entry.args;
             let name = table::name(i64::from(entry.number));
@@ -55,11 +58,16 @@ impl Record {
         for chunk in bytes.chunks(8) {
             let mut word = [0; 8];
             word[..chunk.len()].copy_from_slice(chunk);
-            self.hash = mix(self.hash ^ u64::from_le_bytes(word));
+            self.add(u64::from_le_bytes(word));
         }
         if self.trace.is_some() {
             let text = String::from_utf8_lossy(&bytes[..bytes.len().min(400)]);
             self.trace_line(&format!("  received {:?}", text));
+        }
+    }
+    fn add(&mut self, word: u64) {
+        if !self.is_muted {
+            self.hash = mix(self.hash ^ word);
         }
     }
     pub fn trace_line(&mut self, line: &str) {

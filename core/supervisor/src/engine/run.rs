@@ -101,7 +101,8 @@ impl Engine {
         };
         thread.called(call);
         // Whether the kernel restarts a call is nondeterministic, so a restart must not advance the clock.
-        let cost = if thread.is_repeated { 0 } else { self.config.call_ns };
+        let (process, is_repeated) = (thread.process, thread.is_repeated);
+        let cost = if is_repeated { 0 } else { self.call_cost(process) };
         self.schedule.called(call.tid);
         self.clock.advance_to(self.clock.now() + cost);
     }
@@ -187,6 +188,7 @@ impl Engine {
             self.schedule.pause(why, tid);
             return false;
         }
+        self.set_costs(process);
         let outcome = match state {
             State::Held => {
                 self.mark_running(tid);
@@ -212,7 +214,7 @@ impl Engine {
             Err(error) => Some(-i64::from(*error)),
         };
         if !self.threads.get(&tid).is_some_and(|thread| thread.is_repeated) {
-            let program = &self.processes[process].program;
+            let (program, process) = (&self.processes[process].program, self.processes[process].serial);
             let entry = Entry { time, process, thread: order, program, number: call.number, args: call.args };
             self.record.call(&entry, result);
         }

@@ -34,7 +34,8 @@ impl Engine {
     pub(super) fn allow_shortcuts(&mut self) {
         let next = self.world.events.next_time().unwrap_or(u64::MAX);
         let end = next.min(self.schedule.slice_end()).min(self.clock.now() + SHORTCUT_WINDOW);
-        self.clock.allow_shortcuts_until(end, self.config.call_ns);
+        // A skipped call always takes virtual time, so the harness skips none.
+        self.clock.allow_shortcuts_until(if self.record.is_muted { 0 } else { end }, self.config.call_ns);
     }
 
     /// Sets a hint if `object` has no more data or events. The hint lets the calling thread skip its next read or poll

@@ -1,21 +1,19 @@
-//! Setup and teardown of a simulation, launching of programs, and the final report.
+//! Setup and teardown of a simulation, and the final report.
 use super::clock::shortcuts::PROCESSES_MAX;
 use super::clock::{Clock, START};
 use super::cpu_affinity::CpuClaim;
 use super::disk::Disk;
-use super::kernel::{filter, procfs, root::Root};
+use super::kernel::{procfs, sys};
 use super::random::Random;
 use super::record::Record;
-use super::syscalls::table::{self, Treatment};
 use super::threads::{Process, State, Thread};
 use super::tracer::channel::{Channel, WakingSignal};
 use super::tracer::{watchdog, Tracer};
 use super::world::event_queue::Event;
 use super::world::links::{Latency, Links};
 use super::world::{Node, World};
-use super::zygote::{self, Program, Zygote};
-use super::{Ending, Engine};
-use crate::config::{self, Config};
+use super::{isolation, Ending, Engine};
+use crate::config::Config;
 use serde_json::{json, Value};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
@@ -32,6 +30,7 @@ const DISKS_STREAM: u64 = 3;
 impl Engine {
     pub(super) fn start(config: Config) -> Result<Engine, String> {
         let text = |what: &'static str| move |error: std::io::Error| format!("{what}: {error}");
+        sys::raise_descriptor_limit();
         let cpu = CpuClaim::claim();
         let channel = Arc::new(Channel::new());
         let signal = WakingSignal::install(channel.clone());
@@ -48,8 +47,9 @@ impl Engine {
         std::fs::create_dir_all(&config.directory).map_err(text("cannot create the simulation directory"))?;
         let record = Record::new(config.trace.as_deref()).map_err(text("cannot create the trace file"))?;
 
-        let program = filter::program(|number| table::treatment(number) == Treatment::Kernel);
-        let zygote = Zygote::start(program, config.namespaces).map_err(text("cannot start the first process"))?;
+        let (zygote, is_isolated) = isolation::start_zygote(&config)?;
+        let roots = (0..nodes.len()).map(|node| zygote.root(node).map(Rc::new)).collect::<Result<_, _>>();
+        let roots = roots.map_err(text("cannot open the root directory of a node"))?;
         let (sender, seized) = mpsc::channel();
         let (tracer, pid) = (Tracer::new(channel.clone(), clock, config.seed), zygote.pid);
         let trace = move || tracer.run(pid, move |result| drop(sender.send(result)));
@@ -70,11 +70,15 @@ impl Engine {
         };
         let links = Links::new(latency, Random::stream(config.seed, LINKS_STREAM));
         let disks = config.nodes.iter().enumerate();
-        let disks = disks.filter_map(|(i, node)| Some((i + 1, Disk::new(node.disk.clone()?))));
+        let disks =
+            disks.filter(|(_, node)| !node.disk.is_empty()).map(|(i, node)| (i + 1, Disk::of(node.disk.clone())));
         let began = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs() as i64);
         let mut engine = Engine {
             world: World::new(clock, nodes, links, config.control),
-            root: Rc::new(Root::of(zygote.pid).map_err(text("cannot open the root directory"))?),
+            is_isolated,
+            roots,
+            files: Default::default(),
+            semaphores: Default::default(),
             disks: disks.collect(),
             shared_files: BTreeMap::new(),
             clock,
@@ -88,7 +92,8 @@ impl Engine {
             futexes: BTreeMap::new(),
             programs: BTreeMap::new(),
             to_launch: VecDeque::new(),
-            is_launching: false,
+            launch: Default::default(),
+            free_calls: 0,
             signal_objects: vec![],
             free_hint_pages: if config.shortcuts { (1..PROCESSES_MAX).rev().collect() } else { vec![] },
             record,
@@ -115,18 +120,8 @@ impl Engine {
         self.processes.push(Process::new(pid, 1, 0, 0, "zygote", Random::stream(self.config.seed, 0)));
         self.pids.insert(pid, 0);
         self.threads.insert(pid, Thread { state: State::Running, ..Thread::new(pid, 1, 0, 1) });
-        if self.cpu.is_none() {
-            Record::count(
-                &mut self.record.nondeterminism,
-                "not pinned to a CPU, so signals may reach different threads",
-            );
-        }
-        if !self.zygote.has_namespaces {
-            Record::count(
-                &mut self.record.nondeterminism,
-                "namespaces are unavailable, so process IDs come from the host",
-            );
-        }
+        self.record_leaks();
+        self.renew_allowance(0);
         for (i, node) in self.config.nodes.iter().enumerate() {
             if node.stalls && self.config.stall_reads > 0 {
                 self.clock.allow_stalls(i + 1);
@@ -139,37 +134,6 @@ impl Engine {
                 Err(error) => debug_assert!(false, "the configuration was already validated: {error}"),
             }
         }
-    }
-
-    /// Returns the root directory of a node.
-    pub(super) fn root(&self, _node: usize) -> Rc<Root> {
-        self.root.clone()
-    }
-
-    /// Converts a configured program into the form that the zygote needs.
-    pub(super) fn program(&self, described: config::Program) -> Result<Program, String> {
-        let node = self.world.nodes.iter().skip(1).position(|node| node.name == described.node);
-        Ok(Program {
-            node: node.ok_or_else(|| format!("unknown node {:?}", described.node))? + 1,
-            name: described.name,
-            arguments: described.argv,
-            environment: described.env,
-            directory: described.directory,
-            log: described.log,
-            user: described.user.filter(|_| zygote::is_root()),
-            is_maelstrom: described.is_maelstrom,
-        })
-    }
-
-    /// Queues a program for launch. The zygote starts the program the next time that the zygote runs.
-    pub(super) fn launch(&mut self, program: Program) {
-        self.world.nodes[program.node].is_off = false;
-        if program.is_maelstrom {
-            self.world.add_maelstrom_stdio(program.node);
-        }
-        self.to_launch.push_back(program.name.clone());
-        self.programs.insert(program.name.clone(), program);
-        self.retry_call(self.zygote.pid);
     }
 
     pub(super) fn report(&mut self, ending: &Ending, real: Duration) -> Value {
@@ -220,6 +184,7 @@ impl Engine {
                 "node": self.world.nodes[main.node].name,
                 "pid": main.inner_id,
                 "alive": lives,
+                "refused": self.refused_to(&main.program),
                 "status": (!lives).then(|| exit_status(main.status)),
                 "cpu_s": with_cpu_time.then(|| family.map(seconds).sum::<f64>()),
             })

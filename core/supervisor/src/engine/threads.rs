@@ -147,6 +147,11 @@ pub struct AlarmClock {
 pub struct Process {
     pub pid: i32,
     pub inner_id: i32,
+    /// The process's node and its position among that node's processes. Unlike an index into `Engine::processes`, it
+    /// does not depend on the harness.
+    pub serial: u64,
+    /// The simulated user and group IDs, or `None` if the process sees its real IDs.
+    pub identity: Option<super::syscalls::Identity>,
     pub parent: usize,
     pub node: usize,
     /// The name of the configured program to which this process belongs. Child processes inherit the name.
@@ -179,6 +184,8 @@ impl Process {
         Process {
             pid,
             inner_id,
+            serial: 0,
+            identity: None,
             parent,
             node,
             program: program.into(),

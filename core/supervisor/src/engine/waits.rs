@@ -6,6 +6,9 @@ use super::Engine;
 impl Engine {
     /// Blocks a thread until the condition `wait` holds or the deadline passes.
     pub(super) fn park(&mut self, tid: i32, wait: WaitFor, deadline: Option<u64>) {
+        if let Some(thread) = self.threads.get(&tid) {
+            self.renew_allowance(thread.process);
+        }
         let Some(thread) = self.threads.get_mut(&tid) else { return };
         thread.state = State::Waiting;
         thread.waits += 1;

@@ -25,7 +25,7 @@ pub fn shortcut(compares: bool) -> u64 {
 }
 
 /// The private system call that asks the supervisor to suspend the calling thread briefly, as a loaded machine might.
-pub const STALL: i64 = 4097;
+pub const STALL: i64 = libc::SYS_set_thread_area;
 
 global_asm!(
     ".pushsection .rodata",
@@ -59,6 +59,14 @@ global_asm!(
     "syscall",
     "71:",
     "mov rax, [r9]",
+    // A read is free if the running thread may use the allowance, and some of it is left.
+    "cmp qword ptr [r9 + {may_be_free}], 0",
+    "je 74f",
+    "cmp qword ptr [r9 + {free_reads}], 0",
+    "je 74f",
+    "dec qword ptr [r9 + {free_reads}]",
+    "ret",
+    "74:",
     "add rax, [r9 + 8]",
     "mov [r9], rax",
     "inc qword ptr [r9 + 16]",
@@ -239,7 +247,7 @@ global_asm!(
     "mov rcx, rdx",
     "73:",
     "mov al, [rsi + rcx - 1]",
-    "mov [r11 + rcx + 63], al",
+    "mov [r11 + rcx + {output} - 1], al",
     "dec rcx",
     "jnz 73b",
     "mov r11d, {time}",
@@ -258,6 +266,9 @@ global_asm!(
     no_events = const super::shortcuts::NO_EVENTS,
     buffered = const super::shortcuts::BUFFERED,
     output_max = const super::shortcuts::OUTPUT_MAX,
+    output = const 8 * (super::OUTPUT - super::NOW),
+    may_be_free = const 8 * (super::MAY_BE_FREE - super::NOW),
+    free_reads = const 8 * (super::FREE_READS - super::NOW),
     stall = const STALL,
     wall_clocks = const 1 << libc::CLOCK_REALTIME | 1 << libc::CLOCK_REALTIME_COARSE | 1 << libc::CLOCK_TAI,
     monotonic_clocks = const 1 << libc::CLOCK_MONOTONIC | 1 << libc::CLOCK_MONOTONIC_RAW

@@ -33,7 +33,9 @@ const SHORTCUTS_END: usize = NOW + 4;
 const CALL_COST: usize = NOW + 5;
 const SHORTCUTS: usize = NOW + 6;
 const OUTPUT_LENGTH: usize = NOW + 7;
-const OUTPUT: usize = NOW + 8;
+const MAY_BE_FREE: usize = NOW + 8;
+const FREE_READS: usize = NOW + 9;
+const OUTPUT: usize = NOW + 10;
 // Offsets of the words in a node's page.
 const OFFSET: usize = 0;
 const DRIFT: usize = 1;
@@ -97,6 +99,20 @@ impl Clock {
     pub fn advance_to(&self, time: u64) {
         if time > self.now() {
             self.set(NOW, time);
+        }
+    }
+    /// Selects whether the thread that runs next may use the free reads.
+    pub fn allow_free_reads(&self, is_allowed: bool) {
+        self.set(MAY_BE_FREE, is_allowed.into());
+    }
+    pub fn set_free_reads(&self, reads: u64) {
+        self.set(FREE_READS, reads);
+    }
+    /// Advances the clock by the cost of a read that the running thread made in another way, unless the read is free.
+    pub fn charge(&self, cost: u64) {
+        match self.word(FREE_READS) {
+            left @ 1.. if self.word(MAY_BE_FREE) != 0 => self.set(FREE_READS, left - 1),
+            _ => self.advance_to(self.now() + cost),
         }
     }
     /// Returns the number of times that programs have read the clock.

@@ -28,18 +28,32 @@ pub fn program(is_free: impl Fn(i64) -> bool) -> Vec<sock_filter> {
         step(at_least, 0, 1, NUMBERS_MAX),
         step(answer, 0, 0, NO_SUCH_CALL),
     ];
-    // Only shared, writable file mappings go to the supervisor. They are rare, so most mmap calls stay fast.
-    let (protection, flags) = (argument(2), argument(3));
+    // Some frequent calls matter only with certain arguments, and the kernel executes them directly otherwise. These
+    // are `mmap` of a shared file, `mprotect` that allows writing, and `lseek` to an absolute position.
+    let verdicts = [step(answer, 0, 0, USER_NOTIF), step(answer, 0, 0, ALLOW)];
     program.extend([
-        step(equals, 0, 7, libc::SYS_mmap as u32),
-        step(load, 0, 0, flags),
-        step(has_bit, 4, 0, libc::MAP_ANONYMOUS as u32),
-        step(has_bit, 0, 3, libc::MAP_SHARED as u32),
-        step(load, 0, 0, protection),
-        step(has_bit, 0, 1, libc::PROT_WRITE as u32),
-        step(answer, 0, 0, USER_NOTIF),
-        step(answer, 0, 0, ALLOW),
+        step(equals, 0, 5, libc::SYS_mmap as u32),
+        step(load, 0, 0, argument(3)),
+        step(has_bit, 2, 0, libc::MAP_ANONYMOUS as u32),
+        step(has_bit, 0, 1, libc::MAP_SHARED as u32),
     ]);
+    program.extend(verdicts);
+    if !is_free(libc::SYS_mprotect) {
+        program.extend([
+            step(equals, 0, 4, libc::SYS_mprotect as u32),
+            step(load, 0, 0, argument(2)),
+            step(has_bit, 0, 1, libc::PROT_WRITE as u32),
+        ]);
+        program.extend(verdicts);
+    }
+    if !is_free(libc::SYS_lseek) {
+        program.extend([
+            step(equals, 0, 4, libc::SYS_lseek as u32),
+            step(load, 0, 0, argument(2)),
+            step(equals, 0, 1, libc::SEEK_SET as u32),
+        ]);
+        program.extend(verdicts);
+    }
     // Emit one comparison per run of consecutive numbers with the same verdict, from the highest number down.
     let verdict = |number| if is_free(number) { ALLOW } else { USER_NOTIF };
     for number in (1..CALLS_MAX).rev().filter(|number| is_free(*number) != is_free(number - 1)) {

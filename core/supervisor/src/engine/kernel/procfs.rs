@@ -44,6 +44,12 @@ pub fn descriptor(tid: i32, number: i32) -> (u64, i32) {
     (field("pos:", 10).unwrap_or(0), field("flags:", 8).unwrap_or(0) as i32)
 }
 
+/// Returns the ID of the process that the supervisor's descriptor `pidfd` refers to.
+pub fn pid_of(pidfd: i32) -> std::io::Result<i32> {
+    let status = Status(fs::read_to_string(format!("/proc/self/fdinfo/{pidfd}"))?);
+    status.last_word("Pid:").and_then(|id| id.parse().ok()).ok_or_else(|| std::io::Error::other("not a pidfd"))
+}
+
 /// Returns the user and system CPU time of a process in seconds. `process` is a PID or `self`.
 pub fn cpu_seconds(process: &str) -> f64 {
     let text = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();

@@ -96,6 +96,15 @@ pub fn process_group(pid: i32) -> i32 {
     // SAFETY: the call takes no pointers.
     unsafe { libc::getpgid(pid) }
 }
+/// Raises the supervisor's limit on open descriptors as far as possible.
+pub fn raise_descriptor_limit() {
+    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: `limit` is valid for reads and writes.
+    unsafe {
+        libc::getrlimit(libc::RLIMIT_NOFILE, &mut limit);
+        libc::setrlimit(libc::RLIMIT_NOFILE, &libc::rlimit { rlim_cur: limit.rlim_max, ..limit });
+    }
+}
 /// Returns the effective user and group IDs of the supervisor.
 pub fn effective_ids() -> (u32, u32) {
     // SAFETY: neither call has preconditions.

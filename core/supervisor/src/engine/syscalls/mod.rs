@@ -8,6 +8,10 @@ mod host;
 mod processes;
 mod refusals;
 
+pub use files::Files;
+pub use host::{Identity, SYS_FILES};
+pub use processes::semaphores::Semaphores;
+
 use super::clock::code::STALL;
 use super::threads::WaitFor;
 use super::zygote::{ATTACH_STDIO, NEXT_PROGRAM};
@@ -65,6 +69,7 @@ impl Engine {
             NEXT_PROGRAM => return self.next_program(),
             STALL => return self.stall(),
             ATTACH_STDIO => return self.attach_stdio(c),
+            _ if self.is_preparation(c) => return Ok(Kernel),
             _ => {}
         }
         match table::handler(c.number) {

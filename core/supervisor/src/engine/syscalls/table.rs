@@ -34,8 +34,7 @@ const FORBIDDEN: Treatment = Refused(libc::EPERM);
 static NOT_EMULATED: &[(i64, &str, Treatment)] = calls! {
     // Memory, IDs, privileges and resource limits
     Kernel => SYS_mmap SYS_mprotect SYS_munmap SYS_brk SYS_mremap SYS_mincore SYS_madvise SYS_mlock SYS_munlock
-        SYS_mlockall SYS_munlockall SYS_mlock2 SYS_memfd_create SYS_membarrier SYS_pkey_mprotect SYS_pkey_alloc
-        SYS_pkey_free SYS_shmget SYS_shmat SYS_shmctl SYS_shmdt SYS_arch_prctl SYS_prctl SYS_personality SYS_modify_ldt
+        SYS_mlockall SYS_munlockall SYS_mlock2 SYS_memfd_create SYS_membarrier SYS_shmget SYS_shmat SYS_shmctl SYS_shmdt SYS_arch_prctl SYS_prctl SYS_personality SYS_modify_ldt
         SYS_getpid SYS_getppid SYS_gettid SYS_getuid SYS_getgid SYS_geteuid SYS_getegid SYS_setuid SYS_setgid
         SYS_setreuid SYS_setregid SYS_getgroups SYS_setgroups SYS_setresuid SYS_getresuid SYS_setresgid SYS_getresgid
         SYS_setfsuid SYS_setfsgid SYS_capget SYS_capset SYS_setpgid SYS_getpgrp SYS_setsid SYS_getpgid SYS_getsid
@@ -55,7 +54,8 @@ static NOT_EMULATED: &[(i64, &str, Treatment)] = calls! {
         SYS_fremovexattr SYS_inotify_add_watch SYS_inotify_rm_watch;
 
     // Calls that many kernels lack, so programs have fallbacks
-    ABSENT => SYS_rseq SYS_io_uring_setup SYS_io_uring_enter SYS_io_uring_register SYS_io_setup SYS_io_destroy
+    ABSENT => SYS_pkey_mprotect SYS_pkey_alloc SYS_pkey_free
+        SYS_rseq SYS_io_uring_setup SYS_io_uring_enter SYS_io_uring_register SYS_io_setup SYS_io_destroy
         SYS_io_getevents SYS_io_submit SYS_io_cancel SYS_fanotify_init SYS_fanotify_mark SYS_pidfd_open SYS_pidfd_getfd
         SYS_pidfd_send_signal SYS_openat2 SYS_copy_file_range SYS_preadv2 SYS_pwritev2 SYS_futex_waitv SYS_execveat
         SYS_tee SYS_vmsplice SYS_userfaultfd SYS_process_madvise SYS_memfd_secret SYS_landlock_create_ruleset
@@ -72,7 +72,8 @@ static NOT_EMULATED: &[(i64, &str, Treatment)] = calls! {
         SYS_iopl SYS_ioperm SYS_vhangup SYS_open_tree SYS_move_mount SYS_fsopen SYS_fsconfig SYS_fsmount SYS_fspick;
 };
 
-/// The supervisor's private system calls, whose numbers no kernel uses.
+/// The supervisor's private system calls. Their numbers belong to calls that Linux does not implement on x86-64 but
+/// that containers allow. A container's filter would refuse an unknown number before the supervisor saw it.
 const OWN: [(i64, &str); 4] = [
     (zygote::NEXT_PROGRAM, "next program"),
     (zygote::ATTACH_STDIO, "attach stdio"),

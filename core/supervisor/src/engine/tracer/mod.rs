@@ -138,8 +138,8 @@ impl Tracer {
             [0x0f, 0x01, 0xf9] => 3,
             _ => return false,
         };
-        let time = self.clock.now() + 20;
-        self.clock.advance_to(time);
+        self.clock.charge(20);
+        let time = self.clock.now();
         registers.rax = time & 0xffff_ffff;
         registers.rdx = time >> 32;
         registers.rcx = if length == 3 { 0 } else { registers.rcx };

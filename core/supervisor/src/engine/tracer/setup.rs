@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering::SeqCst;
 
 /// The private system call with which a new program obtains a descriptor for the clock's memory. An inherited
 /// descriptor would not work, because some programs close all inherited descriptors.
-pub const GET_CLOCK: i64 = 4098;
+pub const GET_CLOCK: i64 = SYS_get_thread_area;
 
 const BREAKPOINT: u8 = 0xcc;
 const SYSCALL: [u8; 2] = [0x0f, 0x05];

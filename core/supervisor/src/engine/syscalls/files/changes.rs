@@ -13,9 +13,6 @@ use std::rc::Rc;
 /// The path prefix of the JVM's performance counter files. The supervisor hides these files, because a JVM would
 /// otherwise read the files that a killed JVM left behind. The JVM works without the files.
 const JAVA_COUNTERS: &str = "/tmp/hsperfdata_";
-/// The paths of control group (cgroup) files. The supervisor hides these files, as on a kernel without cgroups. Their
-/// contents reflect other host processes, and would make a program behave differently in each run.
-const CONTROL_GROUPS: [&str; 4] = ["/proc/cgroups", "/proc/self/cgroup", "/proc/1/cgroup", "/sys/fs/cgroup"];
 
 impl Engine {
     /// Applies the disk's active fault to an access. Returns the extra delay, or `Err` with the call's result if the
@@ -40,14 +37,8 @@ impl Engine {
         };
         let name = memory::read_text(c.tid, address);
         self.record.trace_line(&format!("  opens {name}"));
-        if name.starts_with(JAVA_COUNTERS) || CONTROL_GROUPS.iter().any(|path| name.starts_with(path)) {
-            return Err(ENOENT);
-        }
-        if let Some(contents) = self.simulated_file(c, &name) {
-            return self.answer_with_file(c, &name, &contents, flags & O_CLOEXEC != 0);
-        }
-        if let Some(answer) = self.open_shared(c, &name, flags, mode) {
-            return answer;
+        if let Some(file) = self.host_file(c, directory as i32, &name, flags, mode as u32) {
+            return self.answer_with_open_file(c, &file?, flags & O_CLOEXEC != 0);
         }
         if !self.disks.contains_key(&c.node) {
             return Ok(Kernel);

@@ -11,7 +11,7 @@ impl Engine {
     pub(crate) fn reachable(&self, c: Caller, directory: i32, name: &str) -> String {
         match (name, directory) {
             ("", number) => format!("/proc/{}/fd/{number}", c.tid),
-            (path, _) if path.starts_with('/') => path.to_string(),
+            (path, _) if path.starts_with('/') => format!("/proc/{}/root{path}", c.tid),
             (name, AT_FDCWD) => format!("/proc/{}/cwd/{name}", c.tid),
             (name, number) => format!("/proc/{}/fd/{number}/{name}", c.tid),
         }

@@ -1,4 +1,5 @@
 //! System calls that describe the hardware. Every node appears as a small machine with one CPU.
+use super::system_files::{KERNEL_RELEASE, KERNEL_VERSION};
 use crate::engine::clock::SECOND;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
@@ -39,15 +40,13 @@ impl Engine {
         bytes[80..82].copy_from_slice(&100u16.to_le_bytes());
         self.put(c, c.args[0], &bytes, 0)
     }
-    /// Reports the host's `uname`, with the node's name as the host name.
     pub(crate) fn uname(&mut self, c: Caller) -> Answer {
-        // `struct utsname` consists of six null-terminated strings of 65 bytes. The second is the host name.
+        // `struct utsname` consists of six null-terminated strings of 65 bytes.
         let mut names = [[0u8; 65]; 6];
-        // SAFETY: `names` has the size and alignment of `struct utsname`.
-        unsafe { uname(names.as_mut_ptr().cast()) };
-        names[1] = [0; 65];
-        for (to, from) in names[1][..64].iter_mut().zip(self.world.nodes[c.node].name.bytes()) {
-            *to = from;
+        let texts = ["Linux", self.hostname(c.node), KERNEL_RELEASE, KERNEL_VERSION, "x86_64", "(none)"];
+        for (name, text) in names.iter_mut().zip(texts) {
+            let length = text.len().min(64);
+            name[..length].copy_from_slice(&text.as_bytes()[..length]);
         }
         self.put(c, c.args[0], names.as_flattened(), 0)
     }

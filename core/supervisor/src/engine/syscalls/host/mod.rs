@@ -1,8 +1,14 @@
 //! System calls and files that would reveal details of the host.
+mod identity;
+mod lookup;
 mod machine;
-mod procfs;
+mod process_files;
 mod random;
 mod shm;
+mod system_files;
+
+pub use identity::Identity;
+pub use system_files::SYS_FILES;
 
 use super::table::{calls, Emulation};
 use super::Outcome;
@@ -12,6 +18,13 @@ use crate::engine::Engine;
 pub(super) static CALLS: &[Emulation] = calls! {
     Engine::sched_getaffinity => SYS_sched_getaffinity;
     |_, _| Ok(Outcome::Return(0)) => SYS_sched_setaffinity;
+    Engine::get_ids => SYS_getuid SYS_geteuid SYS_getresuid SYS_setfsuid SYS_getgid SYS_getegid SYS_getresgid
+        SYS_setfsgid;
+    Engine::set_ids => SYS_setuid SYS_setreuid SYS_setresuid SYS_setgid SYS_setregid SYS_setresgid;
+    Engine::getgroups => SYS_getgroups;
+    Engine::setgroups => SYS_setgroups;
+    Engine::chown => SYS_chown SYS_fchown SYS_lchown SYS_fchownat;
+    Engine::access => SYS_access SYS_faccessat SYS_faccessat2;
     Engine::getcpu => SYS_getcpu;
     Engine::sysinfo => SYS_sysinfo;
     Engine::uname => SYS_uname;

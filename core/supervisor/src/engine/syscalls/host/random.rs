@@ -9,10 +9,6 @@ use libc::EFAULT;
 /// supports the system calls that the supervisor does not emulate.
 pub(crate) const RANDOM_FILE: usize = 1 << 16;
 
-pub(crate) fn is_random_device(path: &str) -> bool {
-    matches!(path, "/dev/urandom" | "/dev/random")
-}
-
 impl Engine {
     pub(crate) fn getrandom(&mut self, c: Caller) -> Answer {
         let bytes = self.processes[c.process].random.bytes((c.args[1] as usize).min(TRANSFER_MAX));

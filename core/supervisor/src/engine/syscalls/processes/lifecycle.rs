@@ -1,6 +1,5 @@
 //! System calls that create processes, load programs, wait for children and send signals.
 use crate::engine::kernel::{memory, sys};
-use crate::engine::record::Record;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::Engine;
@@ -8,26 +7,6 @@ use libc::*;
 use std::sync::atomic::Ordering::SeqCst;
 
 impl Engine {
-    /// Handles the zygote's `NEXT_PROGRAM` call, which blocks until there is a program to start.
-    pub(crate) fn next_program(&mut self) -> Answer {
-        while let Some(name) = self.to_launch.front().filter(|_| !self.is_launching) {
-            match self.programs.get(name).map(|program| self.zygote.prepare(program)) {
-                Some(Ok(())) => {
-                    self.is_launching = true;
-                    return Ok(Return(0));
-                }
-                _ => {
-                    Record::count(
-                        &mut self.record.unsupported,
-                        format!("the arguments and environment of {name} are too long"),
-                    );
-                    self.to_launch.pop_front();
-                }
-            }
-        }
-        Ok(Wait(WaitFor::Objects(vec![]), None))
-    }
-
     pub(crate) fn clone(&mut self, c: Caller) -> Answer {
         let (flags, child_tid) = match c.number {
             SYS_clone => (c.args[0], c.args[3]),
@@ -37,11 +16,7 @@ impl Engine {
             }
             _ => (0, 0),
         };
-        let is_zygote = c.process == 0;
-        if is_zygote && flags & CLONE_NEWUSER as u64 == 0 {
-            self.fall_back_to_root();
-        }
-        if !is_zygote && flags & (CLONE_NEWPID | CLONE_NEWUSER | CLONE_NEWNET | CLONE_NEWNS) as u64 != 0 {
+        if flags & (CLONE_NEWPID | CLONE_NEWUSER | CLONE_NEWNET | CLONE_NEWNS) as u64 != 0 {
             return Err(EPERM);
         }
         if let Some(thread) = self.threads.get_mut(&c.tid) {
@@ -54,14 +29,6 @@ impl Engine {
             self.disable_hints(c.process);
         }
         Ok(Kernel)
-    }
-    /// Makes the next program run as root instead of as its configured user. This fallback is needed when the kernel
-    /// refuses to create a user namespace. The simulation's report lists the fallback under `refused`.
-    fn fall_back_to_root(&mut self) {
-        let Some(program) = self.to_launch.front().and_then(|name| self.programs.get_mut(name)) else { return };
-        if program.user.take().is_some() {
-            Record::count(&mut self.record.refused, format!("user namespace for {}, which runs as root", program.name));
-        }
     }
     pub(crate) fn execve(&mut self, c: Caller) -> Answer {
         self.channel.loading_node.store(c.node, SeqCst);
@@ -142,14 +109,23 @@ impl Engine {
             return Ok(Kernel); // the kernel also delivers the signal's payload
         }
         if is_thread && signal != SIGKILL {
-            let thread = self.threads.values().find(|thread| thread.inner_id == target);
+            let thread = self
+                .threads
+                .values()
+                .find(|thread| thread.inner_id == target && self.processes[thread.process].node == c.node);
             if let Some((process, tid)) = thread.map(|thread| (thread.process, thread.tid)) {
                 self.signalled(process, signal, Some(tid));
             }
             return Ok(Kernel);
         }
         let targets = match is_thread {
-            true => self.threads.values().find(|t| t.inner_id == target).map(|t| t.process).into_iter().collect(),
+            true => self
+                .threads
+                .values()
+                .find(|t| t.inner_id == target && self.processes[t.process].node == c.node)
+                .map(|t| t.process)
+                .into_iter()
+                .collect(),
             false => self.targets(c, target),
         };
         match signal {
@@ -190,7 +166,8 @@ impl Engine {
     /// Returns the live processes that the `pid` argument of `kill` selects: one process, a process group, or all.
     fn targets(&self, c: Caller, target: i32) -> Vec<usize> {
         let group_of = |process: usize| sys::process_group(self.processes[process].pid);
-        let is_leader = |leader: i32| self.processes.iter().find(|p| p.inner_id == leader).map(|p| p.pid);
+        let is_leader =
+            |leader: i32| self.processes.iter().rfind(|p| p.inner_id == leader && p.node == c.node).map(|p| p.pid);
         let group = match target {
             0 => Some(group_of(c.process)),
             ..=-2 => is_leader(-target),
@@ -201,6 +178,10 @@ impl Engine {
             -1 => process != c.process,
             _ => Some(group_of(process)) == group,
         };
-        self.pids.values().copied().filter(|process| *process != 0 && is_selected(*process)).collect()
+        self.pids
+            .values()
+            .copied()
+            .filter(|process| self.processes[*process].node == c.node && is_selected(*process))
+            .collect()
     }
 }

@@ -1,4 +1,7 @@
 //! Parsing and validation of the JSON configuration. The crate documentation describes its fields.
+mod mounts;
+
+pub use mounts::{Image, Mount, MountSource};
 use serde_json::Value;
 use std::net::Ipv4Addr;
 
@@ -47,8 +50,15 @@ pub struct Snapshot {
 pub struct Node {
     pub name: String,
     pub address: u32,
-    pub disk: Option<String>,
+    pub hostname: String,
+    pub aliases: Vec<String>,
+    /// The directories that make up the node's disk, as the node sees them. Empty if the disk is not simulated.
+    pub disk: Vec<String>,
     pub stalls: bool,
+    /// Whether the node runs the harness and its clients. Such a node sees the host's files, and takes no virtual time.
+    pub is_harness: bool,
+    pub image: Option<Image>,
+    pub mounts: Vec<Mount>,
 }
 
 /// A program and its start time.
@@ -68,8 +78,9 @@ pub struct Program {
     pub directory: String,
     /// The path of the log file. If empty, output goes to the supervisor's own output.
     pub log: String,
-    /// The user ID that the program sees. Applies only if the supervisor runs as root.
+    /// The user ID that the program sees.
     pub user: Option<u32>,
+    pub group: Option<u32>,
     /// Whether standard input and output carry Maelstrom messages. If so, only standard error is logged.
     pub is_maelstrom: bool,
 }
@@ -162,11 +173,25 @@ impl Node {
         if address.is_loopback() || address.is_unspecified() {
             return Err(format!("node {name}: {address} cannot be a node's address"));
         }
-        let disk = value["disk"].as_str().map(|path| path.trim_end_matches('/').to_string());
-        if disk.as_ref().is_some_and(|path| !path.starts_with('/')) {
+        let disk = match value["disk"].as_str() {
+            Some(path) => vec![path.to_string()],
+            None => texts(value, "disk")?,
+        };
+        if disk.iter().any(|path| !path.starts_with('/')) {
             return Err(format!("node {name}: disk must be an absolute path"));
         }
-        Ok(Node { name, address: address.into(), disk, stalls: value["stalls"] == true })
+        let mounts = if value["mounts"].is_null() { &[] } else { list(value, "mounts")? };
+        Ok(Node {
+            address: address.into(),
+            hostname: value["hostname"].as_str().unwrap_or(&name).into(),
+            aliases: texts(value, "aliases")?,
+            disk,
+            stalls: value["stalls"] == true,
+            is_harness: value["harness"] == true,
+            image: Image::read(&value["image"])?,
+            mounts: mounts.iter().map(Mount::read).collect::<Result<_, _>>()?,
+            name,
+        })
     }
 }
 
@@ -177,9 +202,9 @@ impl Program {
         let name = required_text(value, "name")?;
         let word = |value: &Value| value.as_str().filter(|text| !text.contains('\0')).map(String::from);
         let argv: Option<Vec<String>> = list(value, "argv")?.iter().map(word).collect();
-        let argv = argv.filter(|argv| argv.first().is_some_and(|program| program.starts_with('/')));
+        let argv = argv.filter(|argv| !argv.is_empty());
         let Some(argv) = argv else {
-            return Err(format!("program {name}: argv must be an array of strings that starts with an absolute path"));
+            return Err(format!("program {name}: argv must be a non-empty array of strings"));
         };
         let env = match &value["env"] {
             Value::Null => vec![],
@@ -195,30 +220,34 @@ impl Program {
             None => format!("{directory}/{name}.log"),
         };
         let directory = value["directory"].as_str().unwrap_or(directory).to_string();
-        let user = match &value["user"] {
-            Value::Null => None,
-            number => Some(
-                integer(number)
-                    .and_then(|number| number.try_into().ok())
-                    .ok_or_else(|| format!("program {name}: user must be a numeric user ID"))?,
-            ),
+        let id = |field: &str| match &value[field] {
+            Value::Null => Ok(None),
+            number => match integer(number).and_then(|number| number.try_into().ok()) {
+                None => Err(format!("program {name}: {field} must be a numeric ID")),
+                id => Ok(id),
+            },
         };
+        let (user, group) = (id("user")?, id("group")?);
         let is_maelstrom = value["talks"] == true;
-        Ok(Program { node: required_text(value, "node")?, name, argv, env, directory, log, user, is_maelstrom })
+        Ok(Program { node: required_text(value, "node")?, name, argv, env, directory, log, user, group, is_maelstrom })
     }
 }
 
 /// Returns `value` as a non-negative integer.
-///
-/// Integers above 2^53 are rounded to the nearest `f64`. The rounding must not change, because stored runs with such
-/// large seeds would no longer replay.
 fn integer(value: &Value) -> Option<u64> {
-    value.as_f64().filter(|n| *n >= 0.0 && n.fract() == 0.0 && *n < 2f64.powi(63)).map(|n| n as u64)
+    value.as_u64().or_else(|| value.as_f64().filter(|n| *n >= 0.0 && n.fract() == 0.0).map(|n| n as u64))
 }
 
 fn required_text(value: &Value, name: &str) -> Result<String, String> {
     let text = value[name].as_str().filter(|text| !text.is_empty() && !text.contains('\0'));
     text.map(String::from).ok_or_else(|| format!("{name}: expected a non-empty string"))
+}
+
+/// Reads an optional array of strings.
+fn texts(value: &Value, name: &str) -> Result<Vec<String>, String> {
+    let items = if value[name].is_null() { &[] } else { list(value, name)? };
+    let texts: Option<Vec<String>> = items.iter().map(|item| item.as_str().map(String::from)).collect();
+    texts.ok_or_else(|| format!("{name}: expected an array of strings"))
 }
 
 fn list<'a>(value: &'a Value, name: &str) -> Result<&'a [Value], String> {
@@ -272,7 +301,7 @@ mod tests {
             ("\"seed\": 1", "\"seed\": -1", "seed"),
             ("10.0.0.1", "127.0.0.1", "cannot be"),
             ("10.0.0.1", "10.0.0.254", "supervisor's"),
-            ("/bin/true", "true", "absolute"),
+            ("\"/bin/true\"", "", "non-empty"),
             ("\"name\": \"p\"", "\"name\": \"p\", \"user\": \"root\"", "user"),
             ("\"node\": \"n1\"", "\"node\": \"n2\"", "unknown node"),
             ("\"seed\": 1,", "\"seed\": 1", "at line 1 column 12"),

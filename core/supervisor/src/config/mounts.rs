@@ -1,0 +1,58 @@
+//! The parts of the configuration that describe a node's file system.
+use super::{required_text, texts};
+use serde_json::Value;
+
+/// A root file system that consists of read-only layers and a writable layer. All paths are on the host.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Image {
+    /// The read-only layers, from the bottom up.
+    pub layers: Vec<String>,
+    pub upper: String,
+    /// An empty directory on the same file system as `upper`, for the kernel's use.
+    pub work: String,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct Mount {
+    /// The path that the node sees.
+    pub at: String,
+    pub source: MountSource,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub enum MountSource {
+    /// An empty directory in memory.
+    Temporary,
+    /// A file or directory of the host.
+    Host { path: String, is_read_only: bool },
+    /// A directory of the host whose files are added, read-only, to those at the mount point.
+    Merged(String),
+    /// A symbolic link with this target.
+    Link(String),
+}
+
+impl Image {
+    pub(super) fn read(value: &Value) -> Result<Option<Image>, String> {
+        if value.is_null() {
+            return Ok(None);
+        }
+        let (upper, work) = (required_text(value, "upper")?, required_text(value, "work")?);
+        Ok(Some(Image { layers: texts(value, "layers")?, upper, work }))
+    }
+}
+
+impl Mount {
+    pub(super) fn read(value: &Value) -> Result<Mount, String> {
+        let at = required_text(value, "at")?;
+        if !at.starts_with('/') || at.split('/').any(|part| part == "..") {
+            return Err(format!("mount point {at:?}: expected an absolute path without `..`"));
+        }
+        let source = match (value["from"].as_str(), value["link"].as_str()) {
+            (Some(path), _) if value["merge"] == true => MountSource::Merged(path.into()),
+            (Some(path), _) => MountSource::Host { path: path.into(), is_read_only: value["read_only"] == true },
+            (None, Some(target)) => MountSource::Link(target.into()),
+            (None, None) => MountSource::Temporary,
+        };
+        Ok(Mount { at, source })
+    }
+}

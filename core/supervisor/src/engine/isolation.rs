@@ -1,0 +1,69 @@
+//! The separation of nodes from the host and from each other, and what the report says where that is impossible.
+use super::kernel::{filter, root::Root};
+use super::record::Record;
+use super::syscalls::table::{self, Treatment};
+use super::zygote::{self, view::View, Zygote};
+use super::Engine;
+use crate::config::Config;
+use std::fs;
+use std::os::fd::AsRawFd;
+use std::rc::Rc;
+
+/// The entry in the report's `chance` field for a simulation without namespaces.
+pub const NO_NAMESPACES: &str =
+    "namespaces are unavailable, so nodes see the host's process IDs and paths, and share its /tmp";
+
+/// Starts the zygote, with namespaces if possible. Also returns whether it has them.
+pub fn start_zygote(config: &Config) -> Result<(Zygote, bool), String> {
+    let mut filter = filter::program(|number| table::treatment(number) == Treatment::Kernel);
+    let needs_namespaces = config.nodes.iter().any(|node| node.image.is_some() || !node.mounts.is_empty());
+    if config.namespaces || needs_namespaces {
+        let views = config.nodes.iter().map(|node| (!node.is_harness).then(|| View::of(node)).transpose());
+        let views = [Ok(None)].into_iter().chain(views).collect::<Result<Vec<_>, _>>();
+        match views.and_then(|mut views| Zygote::start_isolated(&mut filter, &mut views)) {
+            Ok(zygote) => return Ok((zygote, true)),
+            Err(error) if needs_namespaces => return Err(format!("cannot create the nodes' file systems: {error}")),
+            Err(_) => {}
+        }
+    }
+    let zygote = Zygote::start_shared(&mut filter);
+    zygote.map(|zygote| (zygote, false)).map_err(|error| format!("cannot start the first process: {error}"))
+}
+
+impl Engine {
+    /// Returns the root directory of a node.
+    pub(super) fn root(&self, node: usize) -> Rc<Root> {
+        self.roots[node].clone()
+    }
+
+    /// Returns whether a node has its own PID, mount and IPC namespaces.
+    pub(super) fn has_namespaces(&self, node: usize) -> bool {
+        self.is_isolated && !self.is_outside(node)
+    }
+
+    /// Records the ways in which this machine can influence the simulation.
+    pub(super) fn record_leaks(&mut self) {
+        let leaks = [
+            (self.cpu.is_none(), "not pinned to a CPU, so signals may reach different threads"),
+            (!self.is_isolated, NO_NAMESPACES),
+            (!self.zygote.has_fixed_addresses(), "address space randomization cannot be disabled"),
+        ];
+        let limits = zygote::unmet_limits().map(|name| format!("the limit on {name} is lower than usual"));
+        for leak in leaks.into_iter().filter(|leak| leak.0).map(|leak| leak.1.to_string()).chain(limits) {
+            Record::count(&mut self.record.nondeterminism, leak);
+        }
+    }
+
+    /// Deletes the files that a node keeps in memory, as a power loss does.
+    pub(super) fn clear_memory_files(&mut self, node: usize) {
+        self.shared_files.retain(|(other, _), _| *other != node);
+        if !self.has_namespaces(node) {
+            return;
+        }
+        let Ok(directory) = self.root(node).open("/dev/shm", libc::O_PATH) else { return };
+        for entry in fs::read_dir(format!("/proc/self/fd/{}", directory.as_raw_fd())).into_iter().flatten().flatten() {
+            // Subdirectories stay, because they may lead to the host's files.
+            let _ = fs::remove_file(entry.path());
+        }
+    }
+}

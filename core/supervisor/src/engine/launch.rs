@@ -1,0 +1,96 @@
+//! Launching of programs through the zygote.
+use super::kernel::root::Root;
+use super::record::Record;
+use super::syscalls::{Answer, Caller, Outcome::*};
+use super::threads::WaitFor;
+use super::zygote::Program;
+use super::Engine;
+use crate::config;
+use std::os::unix::fs::MetadataExt;
+
+/// The user and group ID that programs see by default.
+pub const DEFAULT_ID: u32 = 1000;
+
+/// The progress of the program that the zygote is starting. The zygote starts one program at a time.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub enum Launch {
+    #[default]
+    None,
+    /// The zygote has yet to fork.
+    Forking,
+    /// The process with this index has yet to call `execve`.
+    Preparing(usize),
+}
+
+impl Engine {
+    /// Converts a configured program into the form that the zygote needs.
+    pub(super) fn program(&self, described: config::Program) -> Result<Program, String> {
+        let node = self.world.nodes.iter().skip(1).position(|node| node.name == described.node);
+        let node = node.ok_or_else(|| format!("unknown node {:?}", described.node))? + 1;
+        let user = described.user.unwrap_or(DEFAULT_ID);
+        Ok(Program {
+            node,
+            name: described.name,
+            arguments: described.argv,
+            environment: described.env,
+            directory: described.directory,
+            log: described.log,
+            ids: (!self.is_outside(node)).then_some((user, described.group.unwrap_or(user))),
+            is_maelstrom: described.is_maelstrom,
+        })
+    }
+
+    /// Queues a program for launch. The zygote starts the program the next time that the zygote runs.
+    pub(super) fn launch(&mut self, program: Program) {
+        self.world.nodes[program.node].is_off = false;
+        if program.is_maelstrom {
+            self.world.add_maelstrom_stdio(program.node);
+        }
+        self.to_launch.push_back(program.name.clone());
+        self.programs.insert(program.name.clone(), program);
+        self.retry_call(self.zygote.pid);
+    }
+
+    /// Handles the zygote's `NEXT_PROGRAM` call, which blocks until there is a program to start.
+    pub(super) fn next_program(&mut self) -> Answer {
+        while let Some(name) = self.to_launch.front().filter(|_| self.launch == Launch::None) {
+            let program = &self.programs[name];
+            match self.zygote.prepare(program, &executable(program, &self.root(program.node))) {
+                Ok(()) => {
+                    self.launch = Launch::Forking;
+                    return Ok(Return(0));
+                }
+                Err(why) => Record::count(&mut self.record.unsupported, format!("cannot start {name}: {why}")),
+            }
+            self.to_launch.pop_front();
+        }
+        Ok(Wait(WaitFor::Objects(vec![]), None))
+    }
+
+    /// Returns whether a call is one with which the zygote or its child prepares a program. Such a call refers to the
+    /// host, and is not emulated.
+    pub(super) fn is_preparation(&self, c: Caller) -> bool {
+        let is_launcher = c.process == 0 || self.launch == Launch::Preparing(c.process);
+        is_launcher && !matches!(c.number, libc::SYS_clone | libc::SYS_execve | libc::SYS_exit_group)
+    }
+
+    /// Lets the zygote start the next program, if `process` was being prepared.
+    pub(super) fn finish_launch(&mut self, process: usize) {
+        if self.launch == Launch::Preparing(process) {
+            self.launch = Launch::None;
+            self.retry_call(self.zygote.pid);
+        }
+    }
+}
+
+/// Returns the path of a program's file. A name without a slash is looked up in the program's `PATH`.
+fn executable(program: &Program, root: &Root) -> String {
+    let name = &program.arguments[0];
+    let search = program.environment.iter().find(|(variable, _)| variable == "PATH" && !name.contains('/'));
+    let is_executable = |path: &String| {
+        let found = root.open(path, libc::O_PATH).and_then(|file| file.metadata());
+        found.is_ok_and(|found| found.is_file() && found.mode() & 0o111 != 0)
+    };
+    let mut candidates = search.into_iter().flat_map(|(_, path)| path.split(':')).map(|at| format!("{at}/{name}"));
+    candidates.find(is_executable).unwrap_or_else(|| name.clone())
+}

@@ -1,0 +1,140 @@
+//! The decision whether a path names a simulated file.
+//!
+//! In `/proc` and `/sys`, everything that is not simulated or known to be harmless is hidden.
+use super::process_files;
+use super::random::RANDOM_FILE;
+use super::system_files::SYS_FILES;
+use crate::engine::kernel::{listener::Place, memory, sys};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
+use crate::engine::Engine;
+use libc::*;
+use std::ffi::{CStr, CString};
+use std::fs::File;
+use std::io::Write;
+use std::os::fd::AsRawFd;
+
+enum Found {
+    Real,
+    Missing,
+    /// A directory that exists but cannot be listed.
+    Directory,
+    Text(String),
+}
+
+impl Engine {
+    /// Opens the stand-in for a simulated file. Returns `None` if `name` refers to a real file. With `O_PATH`, the
+    /// result serves only for reading metadata.
+    pub(crate) fn host_file(
+        &mut self,
+        c: Caller,
+        directory: i32,
+        name: &str,
+        flags: i32,
+        mode: u32,
+    ) -> Option<Result<File, i32>> {
+        let path = normalize(c, directory, name)?;
+        let is_read = flags & O_PATH == 0;
+        if is_read && matches!(path.as_str(), "/dev/urandom" | "/dev/random") {
+            let bytes = self.processes[c.process].random.bytes(RANDOM_FILE);
+            self.record.received(&bytes);
+            return Some(in_memory(c"random", &bytes, flags));
+        }
+        if let Some(result) = self.open_shared(c, &path, flags, mode) {
+            return Some(result);
+        }
+        Some(match self.find(c, &path) {
+            Found::Real => return None,
+            Found::Missing => Err(ENOENT),
+            Found::Directory if is_read => Err(EACCES),
+            Found::Directory => sys::open(c"/", O_PATH).map_err(sys::errno),
+            Found::Text(_) if flags & O_DIRECTORY != 0 => Err(ENOTDIR),
+            Found::Text(_) if flags & O_ACCMODE != O_RDONLY => Err(EACCES),
+            Found::Text(text) => {
+                self.record.received(text.as_bytes());
+                in_memory(c"file", text.as_bytes(), flags)
+            }
+        })
+    }
+
+    fn find(&mut self, c: Caller, path: &str) -> Found {
+        let text = |text: Option<String>| text.map_or(Found::Missing, Found::Text);
+        if let Some(name) = path.strip_prefix("/etc/") {
+            return self.configuration_file(c, name).map_or(Found::Real, Found::Text);
+        }
+        if path.starts_with("/sys/") && !self.has_namespaces(c.node) {
+            return text(SYS_FILES.iter().find(|file| file.0 == path).map(|file| file.1.into()));
+        }
+        // A JVM would read the performance counters that a killed JVM left in the host's /tmp. It works without them.
+        if path.starts_with("/tmp/hsperfdata_") {
+            return Found::Missing;
+        }
+        let Some(name) = path.strip_prefix("/proc/") else { return Found::Real };
+        let (first, mut rest) = name.split_once('/').unwrap_or((name, ""));
+        let process = self.process_named(c, first);
+        if process.is_none() && first.parse::<u32>().is_err() {
+            return if Self::is_kernel_directory(name) { Found::Directory } else { text(self.kernel_file(c, name)) };
+        }
+        if let Some(below) = rest.strip_prefix("task/") {
+            rest = below.split_once('/').map_or("", |(_, name)| name);
+        }
+        match process {
+            Some(_) if process_files::is_real(rest) => Found::Real,
+            Some(process) => text(self.process_file(c, process, rest)),
+            // The node's init process and zombies have only a directory.
+            None if rest.is_empty() && self.has_namespaces(c.node) => Found::Real,
+            None => Found::Missing,
+        }
+    }
+
+    /// Handles the `access` family, which must agree with `open` about simulated files.
+    pub(crate) fn access(&mut self, c: Caller) -> Answer {
+        let (directory, name, rights) = match c.number {
+            SYS_access => (AT_FDCWD, c.args[0], c.args[1]),
+            _ => (c.args[0] as i32, c.args[1], c.args[2]),
+        };
+        match self.host_file(c, directory, &memory::read_text(c.tid, name), O_PATH, 0) {
+            None => Ok(Kernel),
+            Some(Ok(_)) if rights as i32 & W_OK != 0 => Err(EACCES),
+            Some(result) => result.map(|_| Return(0)),
+        }
+    }
+
+    /// Completes a call by returning a new descriptor for `file`.
+    pub(crate) fn answer_with_open_file(&mut self, c: Caller, file: &File, close_on_exec: bool) -> Answer {
+        self.allow_shortcuts();
+        let place = Place { close_on_exec, is_answer: true, number: None };
+        self.listener.add_descriptor(c.id, file.as_raw_fd(), place).map(|number| Answered(i64::from(number)))
+    }
+}
+
+/// Returns `name` as an absolute path without `.`, `..` or repeated slashes. Symbolic links are not followed.
+fn normalize(c: Caller, directory: i32, name: &str) -> Option<String> {
+    let base = match directory {
+        _ if name.is_empty() => return None,
+        _ if name.starts_with('/') => Default::default(),
+        AT_FDCWD => std::fs::read_link(format!("/proc/{}/cwd", c.tid)).ok()?,
+        number => std::fs::read_link(format!("/proc/{}/fd/{number}", c.tid)).ok()?,
+    };
+    let mut path = String::new();
+    for part in base.to_str()?.split('/').chain(name.split('/')) {
+        match part {
+            "" | "." => {}
+            ".." => path.truncate(path.rfind('/').unwrap_or(0)),
+            _ => path.extend(["/", part]),
+        }
+    }
+    Some(path)
+}
+
+/// Creates a file in memory that holds `contents`, and opens it with the access mode in `flags`.
+fn in_memory(name: &CStr, contents: &[u8], flags: i32) -> Result<File, i32> {
+    let mut file = sys::memfd(name).map_err(sys::errno)?;
+    file.write_all(contents).map_err(sys::errno)?;
+    reopen(&file, flags & O_ACCMODE)
+}
+
+/// Opens `file` again, so that the result has its own offset and flags.
+pub(super) fn reopen(file: &File, flags: i32) -> Result<File, i32> {
+    let link = CString::new(format!("/proc/self/fd/{}", file.as_raw_fd())).map_err(|_| EINVAL)?;
+    sys::open(&link, flags).map_err(sys::errno)
+}

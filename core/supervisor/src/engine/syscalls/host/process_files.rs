@@ -1,0 +1,96 @@
+//! The files in `/proc/PID`. Most of the real files hold counters or the host's IDs, so they are replaced or hidden.
+use crate::engine::kernel::procfs::Status;
+use crate::engine::syscalls::Caller;
+use crate::engine::Engine;
+
+/// The entries that the kernel provides, because they depend only on the process itself.
+const REAL: [&str; 12] =
+    ["", "cmdline", "comm", "environ", "exe", "cwd", "root", "fd", "task", "auxv", "mem", "limits"];
+
+/// Returns whether the kernel provides `/proc/PID/NAME`.
+pub(super) fn is_real(name: &str) -> bool {
+    REAL.contains(&name.split('/').next().unwrap_or_default())
+}
+
+impl Engine {
+    /// Returns the live process on the caller's node that the directory `/proc/NAME` describes.
+    pub(super) fn process_named(&self, c: Caller, name: &str) -> Option<usize> {
+        if matches!(name, "self" | "thread-self") {
+            return Some(c.process);
+        }
+        let id: i32 = name.parse().ok()?;
+        let mut threads = self.threads.values().filter(|thread| self.processes[thread.process].node == c.node);
+        threads.find(|thread| thread.inner_id == id).map(|thread| thread.process)
+    }
+
+    /// Returns the contents of `/proc/PID/NAME`, or `None` if the simulated kernel has no such file.
+    pub(super) fn process_file(&mut self, c: Caller, process: usize, name: &str) -> Option<String> {
+        let real = |name: &str| std::fs::read_to_string(format!("/proc/{}/{name}", self.processes[process].pid)).ok();
+        Some(match name {
+            "stat" => self.stat_line(process, real("comm")?.trim_end()),
+            "status" => self.status_text(process, real("comm")?.trim_end()),
+            "maps" => without_inodes(&real("maps")?),
+            "statm" => "25600 4096 1024 256 0 4096 0\n".into(),
+            "smaps" | "smaps_rollup" => String::new(),
+            "schedstat" => "0 0 0\n".into(),
+            "io" => "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\ncancelled_write_bytes: 0\n"
+                .into(),
+            "oom_score" | "oom_score_adj" | "oom_adj" => "0\n".into(),
+            "cgroup" => "0::/\n".into(),
+            "mountinfo" => "1 1 8:1 / / rw - ext4 /dev/sda1 rw\n2 1 0:1 / /proc rw - proc proc rw\n".into(),
+            _ if name == "mounts" || name.starts_with("net/") => self.kernel_file(c, name)?,
+            _ => return None,
+        })
+    }
+
+    /// Returns the ID of a process's parent. The zygote is outside the node, and the node's init adopts orphans.
+    fn parent_id(&self, process: usize) -> i32 {
+        match &self.processes[process] {
+            process if process.parent != 0 => self.processes[process.parent].inner_id,
+            _ if !self.is_isolated => self.zygote.pid,
+            process => i32::from(!process.is_main || self.is_outside(process.node)),
+        }
+    }
+
+    fn thread_count(&self, process: usize) -> usize {
+        self.threads.values().filter(|thread| thread.process == process).count()
+    }
+
+    fn stat_line(&self, process: usize, name: &str) -> String {
+        let (pid, parent) = (self.processes[process].inner_id, self.parent_id(process));
+        let state = if self.processes[process].is_stopped { 'T' } else { 'S' };
+        format!(
+            "{pid} ({name}) {state} {parent} {pid} {pid} 0 -1 4194304 0 0 0 0 0 0 0 0 20 0 {} 0 100 104857600 4096 \
+             18446744073709551615 0 0 0 0 0 0 0 0 0 0 0 0 17 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n",
+            self.thread_count(process)
+        )
+    }
+
+    fn status_text(&self, process: usize, name: &str) -> String {
+        let (pid, real) = (self.processes[process].inner_id, Status::of(self.processes[process].pid));
+        let state = if self.processes[process].is_stopped { "T (stopped)" } else { "S (sleeping)" };
+        let (user, group) = self.credentials_of(process);
+        let signals = ["SigBlk:", "SigIgn:", "SigCgt:"].map(|set| format!("{set}\t{:016x}\n", real.signals(set)));
+        format!(
+            "Name:\t{name}\nUmask:\t{:04o}\nState:\t{state}\nTgid:\t{pid}\nPid:\t{pid}\nPPid:\t{}\nTracerPid:\t0\n\
+             Uid:\t{user}\t{user}\t{user}\t{user}\nGid:\t{group}\t{group}\t{group}\t{group}\nGroups:\t\n\
+             VmPeak:\t  102400 kB\nVmSize:\t  102400 kB\nVmLck:\t       0 kB\nVmHWM:\t   16384 kB\nVmRSS:\t   16384 kB\n\
+             VmData:\t   16384 kB\nVmSwap:\t       0 kB\nThreads:\t{}\n{}Cpus_allowed:\t1\nCpus_allowed_list:\t0\n\
+             Mems_allowed:\t1\nMems_allowed_list:\t0\nvoluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0\n",
+            real.umask(),
+            self.parent_id(process),
+            self.thread_count(process),
+            signals.concat(),
+        )
+    }
+}
+
+/// Removes the host's device and inode numbers from `/proc/PID/maps`, and the mappings that vary between kernels.
+fn without_inodes(maps: &str) -> String {
+    let rewrite = |line: &str| {
+        let [range, rights, offset, _, inode, path] = line.splitn(6, ' ').collect::<Vec<_>>()[..] else { return None };
+        let (file, path) = (if inode == "0" { "00:00 0" } else { "08:01 1" }, path.trim_start());
+        (!path.starts_with("[v")).then(|| format!("{range} {rights} {offset} {file} {path}\n"))
+    };
+    maps.lines().filter_map(rewrite).collect()
+}

@@ -1,0 +1,129 @@
+//! Creation of a node's PID, mount and IPC namespaces.
+//!
+//! An init process keeps the namespaces alive while the node is down. It mounts the node's files and then only sleeps,
+//! so it is neither traced nor scheduled.
+use super::view::{Entry, Source, View};
+use libc::*;
+use std::ffi::CStr;
+
+/// A directory that exists on every host. File systems are mounted there briefly, within the new namespace.
+const STAGING: &CStr = c"/dev";
+/// The entry index of a failure that no entry caused.
+const NO_ENTRY: i32 = -1;
+
+/// The index of the entry that could not be created, and the errno.
+type Failure = (i32, c_int);
+
+/// Starts a node's init process, and returns a pidfd for it once the node's files are mounted.
+///
+/// # Safety
+///
+/// Must be called in the zygote.
+pub(super) unsafe fn create(view: &mut View) -> Result<c_int, Failure> {
+    let (mut pipe, mut init) = ([0; 2], 0);
+    check(pipe2(pipe.as_mut_ptr(), O_CLOEXEC)).map_err(|errno| (NO_ENTRY, errno))?;
+    let flags = CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWIPC | CLONE_PIDFD | SIGCHLD;
+    let child = check(syscall(SYS_clone, flags, 0, &mut init, 0, 0));
+    if child == Ok(0) {
+        let (entry, errno) = mount_all(view).err().unwrap_or((NO_ENTRY, 0));
+        write(pipe[1], [entry, errno].as_ptr().cast(), 8);
+        syscall(SYS_close_range, 0, u32::MAX, 0);
+        loop {
+            pause();
+        }
+    }
+    let mut result = [NO_ENTRY, child.err().unwrap_or(ECHILD)];
+    close(pipe[1]);
+    read(pipe[0], result.as_mut_ptr().cast(), 8);
+    close(pipe[0]);
+    match result {
+        [_, 0] => Ok(init),
+        [entry, errno] => Err((entry, errno)),
+    }
+}
+
+/// Opens every source on the host, makes the first one the root, and attaches the others. Mount points are created only
+/// after the host's root is gone, so a symbolic link in an image cannot lead to the host.
+unsafe fn mount_all(view: &mut View) -> Result<(), Failure> {
+    let null = std::ptr::null();
+    check(mount(null, c"/".as_ptr(), null, MS_REC | MS_PRIVATE, null.cast())).map_err(|errno| (NO_ENTRY, errno))?;
+    for (i, entry) in view.entries.iter_mut().enumerate() {
+        entry.tree = match open_source(&entry.source) {
+            Err(errno) if !entry.is_optional => return Err((i as i32, errno)),
+            result => result.unwrap_or(-1),
+        };
+    }
+    let Some((root, others)) = view.entries.split_first() else { return Ok(()) };
+    enter_root(root.tree).map_err(|errno| (0, errno))?;
+    for (i, entry) in others.iter().enumerate() {
+        match place(entry) {
+            Err(errno) if !entry.is_optional => return Err((i as i32 + 1, errno)),
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Returns a detached mount of the source, or -1 if the source is not a mount.
+unsafe fn open_source(source: &Source) -> Result<c_int, c_int> {
+    let detach =
+        |path: &CStr| check(syscall(SYS_open_tree, AT_FDCWD, path.as_ptr(), OPEN_TREE_CLONE | AT_RECURSIVE as c_uint));
+    match source {
+        Source::Host { path, is_read_only, .. } => {
+            let tree = detach(path)?;
+            if *is_read_only {
+                // The first field of `struct mount_attr` holds the attributes to set.
+                let (attributes, flags) = ([MOUNT_ATTR_RDONLY, 0, 0, 0], AT_EMPTY_PATH | AT_RECURSIVE);
+                check(syscall(SYS_mount_setattr, tree, c"".as_ptr(), flags, &attributes, 32))?;
+            }
+            Ok(tree)
+        }
+        Source::New { kind, options } => {
+            let flags = if *kind == c"proc" { MS_NOSUID | MS_NODEV | MS_NOEXEC } else { MS_NOSUID };
+            check(mount(kind.as_ptr(), STAGING.as_ptr(), kind.as_ptr(), flags, options.as_ptr().cast()))?;
+            let tree = detach(STAGING);
+            check(umount2(STAGING.as_ptr(), MNT_DETACH))?;
+            tree
+        }
+        Source::Link(_) | Source::File(_) => Ok(-1),
+    }
+}
+
+unsafe fn enter_root(tree: c_int) -> Result<c_int, c_int> {
+    attach(tree, STAGING)?;
+    check(fchdir(tree))?;
+    check(syscall(SYS_pivot_root, c".".as_ptr(), c".".as_ptr()))?;
+    check(umount2(c".".as_ptr(), MNT_DETACH))?;
+    check(chdir(c"/".as_ptr()))
+}
+
+unsafe fn place(entry: &Entry) -> Result<c_int, c_int> {
+    // Most of these paths exist already. If one cannot be created, the last step reports the error.
+    for parent in &entry.parents {
+        mkdir(parent.as_ptr(), 0o755);
+    }
+    let at = entry.at.as_ptr();
+    match &entry.source {
+        Source::Link(target) => return check(symlink(target.as_ptr(), at)),
+        Source::File(text) => {
+            let file = check(open(at, O_WRONLY | O_CREAT, 0o444))?;
+            write(file, text.as_ptr().cast(), text.len());
+            return check(close(file));
+        }
+        Source::Host { is_directory: false, .. } => mknod(at, S_IFREG | 0o644, 0),
+        _ => mkdir(at, 0o755),
+    };
+    attach(entry.tree, &entry.at)
+}
+
+unsafe fn attach(tree: c_int, at: &CStr) -> Result<c_int, c_int> {
+    let flags = MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_SYMLINKS;
+    check(syscall(SYS_move_mount, tree, c"".as_ptr(), AT_FDCWD, at.as_ptr(), flags))
+}
+
+unsafe fn check(result: impl Into<i64>) -> Result<c_int, c_int> {
+    match result.into() {
+        ..0 => Err(*__errno_location()),
+        value => Ok(value as c_int),
+    }
+}

@@ -1,0 +1,150 @@
+//! The list of mounts that make up a node's file system.
+//!
+//! The root is either an image with a writable layer, or an empty file system that holds the host's top-level
+//! directories. In both cases the node has its own `/proc`, `/sys` and `/dev`.
+use crate::config::{Mount, MountSource, Node};
+use crate::engine::syscalls::SYS_FILES;
+use std::ffi::{CStr, CString};
+use std::io::{Error, Result};
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+const DEVICES: [&str; 6] = ["/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", "/dev/tty"];
+const LINKS: [(&str, &str); 5] = [
+    ("/dev/fd", "/proc/self/fd"),
+    ("/dev/stdin", "/proc/self/fd/0"),
+    ("/dev/stdout", "/proc/self/fd/1"),
+    ("/dev/stderr", "/proc/self/fd/2"),
+    ("/dev/ptmx", "pts/ptmx"),
+];
+const READ_ONLY: &str = "mode=555";
+const TEMPORARY: &str = "mode=1777,size=2g";
+
+pub enum Source {
+    Host { path: CString, is_directory: bool, is_read_only: bool },
+    New { kind: &'static CStr, options: CString },
+    Link(CString),
+    File(&'static str),
+}
+
+pub struct Entry {
+    pub at: CString,
+    /// The directories above `at`, from the top down.
+    pub parents: Vec<CString>,
+    pub source: Source,
+    /// Whether the node can start without this entry.
+    pub is_optional: bool,
+    /// The descriptor of the detached mount, which the node's init process fills in.
+    pub tree: i32,
+}
+
+pub struct View {
+    /// The root comes first. The other entries are created in order.
+    pub entries: Vec<Entry>,
+}
+
+impl View {
+    pub fn of(node: &Node) -> Result<View> {
+        let mut view = View { entries: vec![] };
+        // The directories of the host in which no mount point may be created.
+        let mut shared = vec![];
+        match &node.image {
+            Some(image) => {
+                let (lower, upper, work) = (layers(&image.layers), escape(&image.upper), escape(&image.work));
+                view.add(
+                    "/",
+                    new(c"overlay", &format!("lowerdir={lower},upperdir={upper},workdir={work},userxattr"))?,
+                )?;
+            }
+            None => shared = view.add_host_root(&node.mounts)?,
+        }
+        view.add_kernel_files()?;
+        for mount in &node.mounts {
+            let at = Path::new(&mount.at);
+            let is_on_host = shared.iter().rfind(|(top, _)| at.starts_with(top)).is_some_and(|(_, is_host)| *is_host);
+            if is_on_host && !at.exists() {
+                return Err(Error::other(format!("the mount point {} does not exist on the host", mount.at)));
+            }
+            shared.push((at.into(), false));
+            view.add(at, source(mount, is_on_host)?)?;
+        }
+        Ok(view)
+    }
+
+    /// Adds a root that holds the host's top-level files, except those that the node replaces. Returns the added paths.
+    fn add_host_root(&mut self, mounts: &[Mount]) -> Result<Vec<(PathBuf, bool)>> {
+        self.add("/", new(c"tmpfs", READ_ONLY)?)?;
+        let replaced = mounts.iter().filter(|mount| !matches!(mount.source, MountSource::Merged(_)));
+        let own: Vec<&str> = ["/proc", "/sys", "/dev"].into_iter().chain(replaced.map(|mount| &*mount.at)).collect();
+        let mut paths: Vec<PathBuf> = std::fs::read_dir("/")?.flatten().map(|entry| entry.path()).collect();
+        paths.retain(|path| !own.iter().any(|own| path == Path::new(own)));
+        paths.sort();
+        for path in &paths {
+            let source = match std::fs::read_link(path) {
+                Ok(target) => Source::Link(c_path(&target)?),
+                Err(_) => host(path, false)?,
+            };
+            self.add(path, source)?.is_optional = true;
+        }
+        Ok(paths.into_iter().map(|path| (path, true)).collect())
+    }
+
+    fn add_kernel_files(&mut self) -> Result<()> {
+        self.add("/proc", new(c"proc", "subset=pid")?)?;
+        self.add("/sys", new(c"tmpfs", READ_ONLY)?)?;
+        for (path, text) in SYS_FILES {
+            self.add(path, Source::File(text))?;
+        }
+        self.add("/dev", new(c"tmpfs", "mode=755")?)?;
+        for device in DEVICES {
+            self.add(device, host(Path::new(device), false)?)?.is_optional = true;
+        }
+        self.add("/dev/shm", new(c"tmpfs", TEMPORARY)?)?;
+        self.add("/dev/pts", new(c"devpts", "ptmxmode=666")?)?.is_optional = true;
+        for (path, target) in LINKS {
+            self.add(path, Source::Link(CString::new(target)?))?;
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, at: impl AsRef<Path>, source: Source) -> Result<&mut Entry> {
+        let mut parents = at.as_ref().ancestors().skip(1).map(c_path).collect::<Result<Vec<_>>>()?;
+        parents.reverse();
+        let last = self.entries.len();
+        self.entries.push(Entry { at: c_path(at.as_ref())?, parents, source, is_optional: false, tree: -1 });
+        Ok(&mut self.entries[last])
+    }
+}
+
+fn source(mount: &Mount, is_on_host: bool) -> Result<Source> {
+    match &mount.source {
+        MountSource::Temporary => new(c"tmpfs", TEMPORARY),
+        MountSource::Host { path, is_read_only } => host(Path::new(path), *is_read_only),
+        MountSource::Merged(path) if is_on_host => {
+            new(c"overlay", &format!("lowerdir={},userxattr", layers(&[mount.at.clone(), path.clone()])))
+        }
+        MountSource::Merged(path) => host(Path::new(path), true),
+        MountSource::Link(target) => Ok(Source::Link(CString::new(target.as_str())?)),
+    }
+}
+
+fn host(path: &Path, is_read_only: bool) -> Result<Source> {
+    Ok(Source::Host { path: c_path(path)?, is_directory: path.is_dir(), is_read_only })
+}
+
+fn new(kind: &'static CStr, options: &str) -> Result<Source> {
+    Ok(Source::New { kind, options: CString::new(options)? })
+}
+
+fn c_path(path: &Path) -> Result<CString> {
+    Ok(CString::new(path.as_os_str().as_bytes())?)
+}
+
+/// Formats directories, given from the bottom up, as the `lowerdir` option of an overlay.
+fn layers(directories: &[String]) -> String {
+    directories.iter().rev().map(|directory| escape(directory)).collect::<Vec<_>>().join(":")
+}
+
+fn escape(path: &str) -> String {
+    path.replace('\\', r"\\").replace(',', r"\,").replace(':', r"\:")
+}
