@@ -174,6 +174,12 @@ Names are resolved from left to right, so a key begins with the current name of 
 """
 
 RENAMED: dict[str, dict[str, str]] = {
+    "harness.batch.campaign.random_plan": {
+        "RECOVERIES": "harness.batch.campaign.schedules:RECOVERIES",
+        "STANDARD_FAULTS": "released:STANDARD_FAULTS",
+        "STANDARD_SHARE": "released:STANDARD_SHARE",
+        "TIMES_S": "harness.batch.campaign.scheduled_plan:TIMES_S",
+    },
     "checkers.counter_bounds": {"INT64_MAX": "released:INT64_MAX", "whole": "released:whole"},
     "checkers.linearizable": {
         "ANOMALIES_MAX": "checkers.core_results:ANOMALIES_MAX",
