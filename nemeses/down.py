@@ -16,24 +16,29 @@ from splitbrain.harness.contracts.faults import Evidence, Status, family_of
 _wanted: WeakKeyDictionary[Cluster, dict[str, list[str]]] = WeakKeyDictionary()
 
 
+def _record(cluster: Cluster) -> dict[str, list[str]]:
+    """Returns the nodes that each fault keeps down. Nemeses that see different parts of a cluster share one record."""
+    return _wanted.setdefault(getattr(cluster, "whole", cluster), {})
+
+
 def want(cluster: Cluster, fault: str, nodes: Sequence[str]) -> None:
     """Records the nodes that a fault is about to take down.
 
     Healing can then restart those nodes even if the injection fails partway.
     """
-    _wanted.setdefault(cluster, {})[fault] = list(nodes)
+    _record(cluster)[fault] = list(nodes)
 
 
 def settle(cluster: Cluster, fault: str, evidence: Mapping[str, Evidence]) -> None:
     """Removes from a fault's record the nodes that the injection skipped."""
-    wanted = _wanted.setdefault(cluster, {})
+    wanted = _record(cluster)
     nodes = wanted.get(fault, [])
     wanted[fault] = [node for node in nodes if node not in evidence or evidence[node].status is not Status.SKIPPED]
 
 
 def held(cluster: Cluster, *, but: str = "") -> set[str]:
     """Returns the nodes that are kept down by any fault other than `but`."""
-    return {node for fault, nodes in _wanted.get(cluster, {}).items() if fault != but for node in nodes}
+    return {node for fault, nodes in _record(cluster).items() if fault != but for node in nodes}
 
 
 async def release(cluster: Cluster, fault: str) -> dict[str, Evidence]:
@@ -41,17 +46,17 @@ async def release(cluster: Cluster, fault: str) -> dict[str, Evidence]:
 
     Does nothing if `fault` is unknown.
     """
-    mine = _wanted.get(cluster, {}).get(fault, [])
+    mine = _record(cluster).get(fault, [])
     others = held(cluster, but=fault)
     evidence = dict(await processes(cluster).start([node for node in mine if node not in others]))
-    _wanted.get(cluster, {}).pop(fault, None)  # only now, so that a failed start is retried
+    _record(cluster).pop(fault, None)  # only now, so that a failed start is retried
     why = "another fault still holds this node down"
     return evidence | {node: Evidence(Status.SKIPPED, why=why) for node in mine if node in others}
 
 
 async def release_all(cluster: Cluster, family: str) -> None:
     """Forgets all faults of one family, such as `kill`, and restarts every node that no other fault keeps down."""
-    wanted = _wanted.get(cluster, {})
+    wanted = _record(cluster)
     for fault in [fault for fault in wanted if family_of(fault) == family]:
         del wanted[fault]
     await start_unheld(cluster, cluster.nodes)

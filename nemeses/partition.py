@@ -13,6 +13,7 @@ from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.running.execution.schedule import HANDOVER, PRIMARIES
 from splitbrain.nemeses import fault_timing, grudges
+from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import SEED_BITS, Victims, require_nodes, resolve
 
 DEFAULT = tuple(name for name in grudges.NAMES if name != "random")
@@ -65,6 +66,14 @@ class Partition:
         self.manners = options.choices(self.family, "manner", manner, MANNERS)
         self.when = fault_timing.part_of_draw(self.family, when, (*fault_timing.MOMENTS, HANDOVER))
         self.needs = frozenset(MANNERS[one] for one in self.manners)
+        self._others: Sequence[str] = ()
+
+    def isolate_from(self, others: Sequence[str]) -> None:
+        """See `harness.contracts.nemesis.CutsLinks`. A partition shape would cut only links within the roles that are
+        aimed at, so the default is then to isolate nodes."""
+        self._others = others
+        if others and self._by_default and self.victims is None:
+            self.victims, self.grudges = Victims.of(self.family, None, Targeted.usual_targets), ()
 
     def draw(self, random: _random.Random) -> Mapping[str, Any]:
         """Returns the random parameters of one partition.
@@ -81,7 +90,7 @@ class Partition:
         return {**draw, **({} if manner == "drop" else {"manner": manner}), **self.when}
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        return FaultImpact(drops=_drops(nodes, draw))
+        return FaultImpact(drops=_drops(nodes, draw, self._others))
 
     def check_nodes(self, nodes: Sequence[str]) -> None:
         """Raises `UsageError` if the requested partitions are impossible on these nodes.
@@ -89,12 +98,13 @@ class Partition:
         The check fails if there are fewer than two nodes, if a requested grudge does not fit the cluster, or if
         `targets` would cut no link.
         """
-        require_nodes(self.family, 2, nodes)
+        require_nodes(self.family, 2, [*nodes, *self._others])
         for grudge in () if self._by_default else self.grudges:
             _drops(nodes, {"grudge": grudge, "seed": 0})
         if self.victims:
             self.victims.check(nodes)
-            if not self.grudges and not any(_drops(nodes, {"targets": spec, "seed": 0}) for spec in self.victims.specs):
+            cuts = (_drops(nodes, {"targets": spec, "seed": 0}, self._others) for spec in self.victims.specs)
+            if not self.grudges and not any(cuts):
                 raise UsageError(f"partition: targets selects all {len(nodes)} nodes, so no link would be cut")
 
     async def setup(self, cluster: Cluster) -> None:
@@ -104,7 +114,7 @@ class Partition:
             self.grudges = tuple(grudge for grudge in self.grudges if _fits(grudge, cluster.nodes))
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
-        drops = _drops(cluster.nodes, fault.draw)
+        drops = _drops(cluster.nodes, fault.draw, self._others)
         network = _network(cluster)
         cut = network.reject if fault.draw.get("manner") == "reject" else network.cut
         nodes = await cut(fault.id, drops) if drops else {}
@@ -144,10 +154,10 @@ def _fits(grudge: Any, nodes: Sequence[str]) -> bool:
     return True
 
 
-def _drops(nodes: Sequence[str], draw: Mapping[str, Any]) -> dict[str, list[str]]:
+def _drops(nodes: Sequence[str], draw: Mapping[str, Any], others: Sequence[str] = ()) -> dict[str, list[str]]:
     if "targets" in draw:
         cut_off = resolve(draw, nodes)
-        return grudges.split(nodes, [[node] for node in cut_off] if draw["targets"] == "all" else [cut_off])
+        return grudges.split([*nodes, *others], [[node] for node in cut_off] if draw["targets"] == "all" else [cut_off])
     grudge = draw["grudge"]
     if isinstance(grudge, str):
         return grudges.draw(grudge, nodes, _random.Random(draw["seed"]), draw.get("primaries", ()))

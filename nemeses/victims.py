@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.nemesis import TooFewNodes
+from splitbrain.harness.contracts.nemesis import ROLES, TooFewNodes
 
 _SIZES: Mapping[str, Callable[[int], int]] = {
     "one": lambda count: 1,
@@ -94,10 +94,21 @@ def resolve(draw: Mapping[str, Any], nodes: Sequence[str]) -> list[str]:
         others = [node for node in nodes if node not in led]
         picked = led if spec == "primaries" or not others else others
     elif isinstance(spec, str):
-        picked = _random.Random(draw["seed"]).sample(list(nodes), _SIZES[spec](len(nodes)))
+        picked = _sample(spec, nodes, draw.get(ROLES, ()), _random.Random(draw["seed"]))
     else:
         picked = spec
     return [node for node in nodes if node in picked]
+
+
+def _sample(spec: str, nodes: Sequence[str], roles: Sequence[Sequence[str]], random: _random.Random) -> list[str]:
+    """Returns random nodes. If there are roles, a minority or majority is one of a single role, which is chosen in
+    proportion to its size."""
+    counted = nodes
+    if roles and spec not in ("one", "all"):
+        member = random.choice(nodes)
+        counted = next(role for role in roles if member in role)
+    allowed = [node for node in nodes if node in counted]
+    return random.sample(allowed, min(len(allowed), _SIZES[spec](len(counted))))
 
 
 def _nodes(item: Any) -> tuple[str, ...] | None:

@@ -349,7 +349,7 @@ class RunsCommands(Protocol):
     async def execute(self, node: str, command: Command) -> Finished:
         """Runs a command on a node and waits until it exits. Any number of commands may run in parallel.
 
-        A command sees the node's files, network and clock, and is paused and killed with the node. On a timeout, or if
+        A command sees the node's files and network, and is paused and killed with the node. On a timeout, or if
         the call is cancelled, the command and its descendants are killed. Raises `NodeError` if the node is stopped.
         """
         ...

@@ -19,6 +19,9 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.cluster import Cluster
     from splitbrain.harness.contracts.target import Target
 
+ROLES = "roles"
+"""The key under which a fault's parameters list the nodes of each role, if the target has roles or spares nodes."""
+
 
 @dataclass(frozen=True, slots=True)
 class FaultImpact:
@@ -122,4 +125,13 @@ class MeetsTarget(Protocol):
     def meet(self, target: Target) -> None:
         """Receives the target once, before the run starts. Raises `Unsupported` if the target lacks a required
         feature."""
+        ...
+
+
+@runtime_checkable
+class CutsLinks(Protocol):
+    """A nemesis that can isolate the nodes that it aims at from the nodes of other roles."""
+
+    def isolate_from(self, others: Sequence[str]) -> None:
+        """Receives the nodes that are neither aimed at nor spared, before the run starts."""
         ...

@@ -19,6 +19,9 @@ ALL_FAULTS = "all"
 READY_S = 120.0
 """The default time within which a system must be ready."""
 
+NOT_FOUND, KILLED = 127, 137
+"""The exit statuses of a program that does not exist, and of a program that SIGKILL ended."""
+
 Condition = Literal["started", "healthy", "completed"]
 """The state of a node that another node waits for.
 
@@ -77,8 +80,9 @@ class Finished:
 class Exit:
     """The exit of a node's program that splitbrain did not cause.
 
-    `status` is as in `Finished`, or None if it is unknown. `log` holds the last lines of the program's log. `at_ns` is
-    the time on the cluster's clock at which the exit was noticed. `SystemNode.expects` tells whether it is a crash.
+    `status` is as in `Finished`, or None if it is unknown. `log` holds up to 32 KiB from the end of the program's
+    log. `at_ns` is the time on the cluster's clock at which the exit was noticed. `SystemNode.expects` tells whether
+    the exit is a crash.
     """
 
     node: str
@@ -92,8 +96,9 @@ class Exit:
 class HealthCheck:
     """A command that exits with 0 once a node is healthy.
 
-    The command is repeated every `interval_s`. The start fails after `retries` failures, not counting those within
-    `start_period_s` of the node's start. If `retries` is None, only `System.ready_timeout_s` limits the attempts.
+    The command runs `interval_s` after the node's start and after each failure. The start fails after `retries`
+    failures, not counting those within `start_period_s` of the node's start. If `retries` is None, only
+    `System.ready_timeout_s` limits the attempts.
     """
 
     command: PlacedCommand
@@ -133,7 +138,8 @@ class Mount:
 
 @dataclass(frozen=True, slots=True)
 class Container:
-    """The root file system of a node, and the settings of a container engine. `image` is the image's ID.
+    """The root file system of a node, and the settings of a container engine. `image` is the image's ID,
+    `source` is the reference by which the image was fetched, and `groups` holds supplementary group IDs.
 
     The programs of such a node get exactly the environment that their `Daemon` lists, and are searched for in the
     image. The node stops when one of its programs exits.
@@ -144,9 +150,8 @@ class Container:
     init: bool = False
     privileged: bool = False
     capabilities: tuple[str, ...] = ()
-    read_only: bool = False
-    sysctls: Mapping[str, str] = field(default_factory=dict)
-    ulimits: Mapping[str, tuple[int, int]] = field(default_factory=dict)
+    groups: tuple[int, ...] = ()
+    source: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,6 +164,7 @@ class SystemNode:
     - `address`: a static IPv4 address. By default, the cluster chooses the address.
     - `container`: the node's image and mounts. By default, the node sees the files of the machine.
     - `after`: the nodes that must reach a condition before this node first starts.
+    - `start_timeout_s`: the time within which the programs must accept connections. The cluster has a default.
     - `one_shot`: whether the programs run once, and must exit with 0 before the system is ready. No fault affects such
       a node.
     - `may_finish`: whether the programs may exit with 0 at any time. The node then stays stopped.
@@ -175,6 +181,7 @@ class SystemNode:
     after: Mapping[str, Condition] = field(default_factory=dict)
     health: HealthCheck | None = None
     restart: Restart = Restart()
+    start_timeout_s: float | None = None
     one_shot: bool = False
     may_finish: bool = False
     spared: frozenset[str] = frozenset()

@@ -130,8 +130,9 @@ def optional(target: Target, member: str) -> Any:
     """Returns an optional member of a target, or an empty tuple if the target lacks it.
 
     The optional members are `trials`, `bugs`, `membership`, `nodes_needed` (a fixed node count), `node_names` (fixed
-    names, one for each of `nodes_needed`) and `recovery_s` (the approximate recovery time after a fault). If
-    `recovery_s` is set, campaigns also kill all nodes at once.
+    names, one for each of `nodes_needed`) and `recovery_s` (the approximate recovery time after a fault).
+    Campaigns scale their faults to `recovery_s`, and also run the target with each mapping of options in the optional
+    `variants`.
     """
     return getattr(target, member, ())
 

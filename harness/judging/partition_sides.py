@@ -5,6 +5,8 @@ directions. A running node is on the majority side if the node and its neighbors
 direct links count, not paths through other nodes. In a ring or bridge partition, every node is on the majority side.
 Stopped nodes count toward the total, so if three of five nodes are down, the two survivors are a minority.
 
+In a system with roles, a node is on the majority side if it reaches a majority of the nodes of every role.
+
 For this purpose, a fault lasts from the start of its injection until the heal is confirmed. A node that is being killed
 or restarted therefore counts as down, and uncertain cases count as the minority side.
 """
@@ -17,6 +19,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from splitbrain.harness.contracts.faults import CUTS, STOPS, FaultSpan, Status
+from splitbrain.harness.contracts.nemesis import ROLES
 
 
 class Side(StrEnum):
@@ -81,20 +84,25 @@ def _sides(active: Sequence[FaultSpan], nodes: Sequence[str]) -> dict[str, Side]
         for receiver, senders in span.resolved.get("drops", {}).items():
             if receiver not in spared:
                 cut |= {(receiver, sender) for sender in senders}
-    return sides(nodes, down, cut)
+    return sides(nodes, down, cut, next((span.resolved[ROLES] for span in active if ROLES in span.resolved), ()))
 
 
-def sides(nodes: Sequence[str], down: Collection[str], cut: Collection[tuple[str, str]]) -> dict[str, Side]:
+def sides(
+    nodes: Sequence[str], down: Collection[str], cut: Collection[tuple[str, str]], roles: Sequence[Sequence[str]] = ()
+) -> dict[str, Side]:
     """Returns the side of each node. `down` holds the stopped nodes, and `cut` holds the cut links as (receiver,
-    sender) pairs. A link that is cut in one direction counts as cut in both."""
-    return {node: _side(node, nodes, down, cut) for node in nodes}
+    sender) pairs. A link that is cut in one direction counts as cut in both. `roles` holds the nodes of each role."""
 
+    def reaches_majority(node: str, group: Sequence[str]) -> bool:
+        reached = sum(other not in down and (node, other) not in cut and (other, node) not in cut for other in group)
+        return 2 * reached > len(group)
 
-def _side(node: str, nodes: Sequence[str], down: Collection[str], cut: Collection[tuple[str, str]]) -> Side:
-    if node in down:
-        return Side.DOWN
-    reached = sum(other not in down and (node, other) not in cut and (other, node) not in cut for other in nodes)
-    return Side.MAJORITY if 2 * reached > len(nodes) else Side.MINORITY
+    def side(node: str) -> Side:
+        if node in down:
+            return Side.DOWN
+        return Side.MAJORITY if all(reaches_majority(node, group) for group in roles or [nodes]) else Side.MINORITY
+
+    return {node: side(node) for node in nodes}
 
 
 def cluster_nodes(bound: Sequence[str], spans: Sequence[FaultSpan]) -> list[str]:

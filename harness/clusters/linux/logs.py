@@ -16,6 +16,11 @@ wrong."""
 FILES_MAX = 200
 NAME_CHARS_MAX = 100
 
+TAIL_BYTES = 32768
+
+SDK = "sdk"
+"""The subdirectory of a node's logs in which its programs report assertions (see `sdk_output`)."""
+
 
 def is_harmless(name: str) -> bool:
     """Returns whether a name is safe to use for a file on the controller."""
@@ -48,6 +53,28 @@ def copy(source: Path, directory: Path) -> None:
         (directory / name).write_bytes(content)
 
 
+def tail(path: Path, lines: int = TAIL_BYTES) -> str:
+    """Returns the last lines of a log, within `TAIL_BYTES`, or an empty string if the log cannot be read."""
+    try:
+        return "\n".join(_end(path, TAIL_BYTES).decode("utf-8", "replace").splitlines()[-lines:])
+    except OSError:
+        return ""
+
+
+def take_output(path: Path, log: str | None) -> str:
+    """Deletes the file with a command's output, and returns the end of the output. If `log` is set, first appends the
+    output to `<log>.log` in the same directory."""
+    try:
+        output = _end(path, FILE_BYTES_MAX if log else TAIL_BYTES)
+        path.unlink()
+        if log and is_harmless(log):
+            with path.with_name(f"{log}.log").open("ab") as file:
+                file.write(output)
+    except OSError:  # the command never started
+        return ""
+    return output[-TAIL_BYTES:].decode("utf-8", "replace")
+
+
 def note_missing(directory: Path, problem: Exception) -> None:
     """Writes a `node.log` that explains why a node's logs could not be collected. Raises OSError."""
     directory.mkdir(parents=True, exist_ok=True)
@@ -61,10 +88,11 @@ def _is_regular(path: Path) -> bool:
         return False
 
 
-def _end(path: Path) -> bytes:
+def _end(path: Path, size: int | None = None) -> bytes:
+    size = size or FILE_BYTES_MAX
     with opened(path) as log:
-        log.seek(max(0, os.fstat(log.fileno()).st_size - FILE_BYTES_MAX))
-        return log.read(FILE_BYTES_MAX)  # bounded even if the log is still growing
+        log.seek(max(0, os.fstat(log.fileno()).st_size - size))
+        return log.read(size)  # bounded even if the log is still growing
 
 
 def _carefully(path: str, flags: int) -> int:

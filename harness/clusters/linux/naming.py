@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from splitbrain.harness.clusters.linux import addresses
 from splitbrain.harness.contracts.errors import UsageError
 
-_NODE_NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?")
+_NODE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 
 
 def new_run() -> str:
@@ -23,6 +23,9 @@ def check_nodes(nodes: Sequence[str], cluster: str) -> None:
     name."""
     for name in nodes:
         if not _NODE_NAME.fullmatch(name):
-            raise UsageError(f"invalid {cluster} node name {name!r}: use at most 32 characters from a-z, 0-9 and '-'")
+            raise UsageError(
+                f"invalid {cluster} node name {name!r}: use at most 63 letters, digits, '.', '_' and '-', beginning "
+                "with a letter or a digit"
+            )
     if len(nodes) > addresses.MAX_NODES or len(set(nodes)) != len(nodes):
         raise UsageError(f"a {cluster} cluster has at most {addresses.MAX_NODES} nodes, each with a unique name")

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol
+from typing import Protocol, runtime_checkable
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +26,7 @@ class Done:
 
 class ServiceNode(Protocol):
     """A node whose processes are visible on this machine. Methods block. Any thread may call the methods, but calls for
-    the same node must not overlap."""
+    the same node must not overlap. `port` is 0 if no program of the node has a port."""
 
     name: str
     address: str
@@ -67,4 +67,19 @@ class ServiceNode(Protocol):
     def enter(self, argv: Sequence[str], stdin: bytes = b"", timeout_s: float = 10.0) -> Done:
         """Runs a host program in the node's network namespace. Raises `ClusterError` if the program cannot start or
         times out."""
+        ...
+
+
+@runtime_checkable
+class TracksPrograms(Protocol):
+    """A node that tells its programs from commands, and their own exits from kills. Methods block."""
+
+    start_timeout_s: float | None
+
+    def program_pids(self) -> list[int]:
+        """Returns those of `ServiceNode.pids` that do not belong to a command."""
+        ...
+
+    def before_kill(self) -> None:
+        """Records the exits so far. The programs that exit from now on were killed."""
         ...

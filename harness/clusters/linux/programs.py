@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import PurePosixPath
 
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
-from splitbrain.harness.contracts.target import CommandService, Daemon, LineService, NodeService, Service
+from splitbrain.harness.contracts.system import Command, System
+from splitbrain.harness.contracts.target import NOBODY, CommandService, Daemon, LineService, NodeService, Service
 
 PORT = 7000
 """The port on which the nodes of a bundled store listen."""
@@ -29,6 +31,44 @@ def programs(service: Service, node: str, addresses: Mapping[str, str], *, data:
         for file in daemon.files:
             check_path(file)
     return daemons
+
+
+def as_program(command: Command, first: Daemon) -> Daemon:
+    """Returns the program that executes `command` on a node whose first program is `first`."""
+    return replace(
+        first,
+        name=command.log or "command",
+        argv=tuple(command.argv),
+        port=None,
+        env={**first.env, **command.env},
+        files={},
+        user=command.user or first.user,
+        directory=command.directory or first.directory,
+    )
+
+
+def user_of(daemon: Daemon) -> tuple[int, int] | None:
+    """Returns the user and group IDs that a program must see, or None if it runs as the cluster's user."""
+    if daemon.user is None:
+        return (NOBODY, NOBODY) if daemon.unprivileged else None
+    user, _, group = daemon.user.partition(":")
+    return int(user), int(group or user)
+
+
+def check_on_host(system: System, cluster: str) -> None:
+    """Raises `Unsupported` if a node needs an image or a static address, which the named cluster cannot provide."""
+    for node in system.nodes:
+        if node.container or node.address:
+            needed = "an image" if node.container else "a static address"
+            raise Unsupported(
+                f"{node.name} has {needed}, which the {cluster} cluster lacks: use --cluster sim or docker"
+            )
+
+
+def hosts_file(addresses: Mapping[str, str], names: Mapping[str, Sequence[str]]) -> str:
+    """Returns the contents of /etc/hosts. `names` holds the host names of those nodes that have more than their own."""
+    lines = (f"{address} {' '.join(names.get(node, [node]))}\n" for node, address in addresses.items())
+    return "127.0.0.1 localhost\n" + "".join(lines)
 
 
 def on_network(service: Service) -> NodeService | CommandService:

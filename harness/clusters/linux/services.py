@@ -13,7 +13,7 @@ from typing import Any, Protocol
 from splitbrain.harness.clusters.linux import processes
 from splitbrain.harness.clusters.linux.clocks import PatchedClocks
 from splitbrain.harness.clusters.linux.limits import CgroupLimits
-from splitbrain.harness.clusters.linux.node import ServiceNode
+from splitbrain.harness.clusters.linux.node import ServiceNode, TracksPrograms
 from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.contracts.errors import ClusterError, NodeError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
@@ -102,7 +102,7 @@ class Services:
         for name, node in self._nodes.items():
             seen = self._seen.get(name)
             if seen is None or not _still_alive(seen):
-                self._seen[name] = next((one for pid in node.pids() if (one := _process(pid))), None)
+                self._seen[name] = next((one for pid in _program_pids(node) if (one := _process(pid))), None)
         return {name: self._seen[name] is not None for name in self._nodes}
 
     async def _on_each(self, nodes: Sequence[str], act: Callable[[ServiceNode], Evidence]) -> Mapping[str, Evidence]:
@@ -125,6 +125,8 @@ class Services:
     def end(self, node: ServiceNode) -> Evidence:
         """Kills one node's service. Blocks. The caller holds the node's lock."""
         self._paused_at.pop(node.name, None)
+        if isinstance(node, TracksPrograms):
+            node.before_kill()
         try:
             hit = self._signal_all(node, signal.SIGKILL, processes.wait_gone)
         except ClusterError as resisted:
@@ -175,8 +177,7 @@ class Services:
             raise
 
     def _start(self, node: ServiceNode) -> Evidence:
-        pids = node.pids()
-        if pids:
+        if _program_pids(node):
             return Evidence(Status.SKIPPED, why="the node was running")
         began = time.monotonic()
         launched = node.launch()
@@ -184,7 +185,7 @@ class Services:
         if self._clocks.in_use(node.name):
             # Patch as early as possible, and again below, because the service may fork, or lose the patch through exec.
             self._clocks.apply(node.name)
-        self._wait_until_it_answers(node, launched, began + START_TIMEOUT_S)
+        self._wait_until_it_answers(node, launched, began)
         self._place(node)
         measured: dict[str, Any] = {
             "pids": list(launched),
@@ -204,17 +205,18 @@ class Services:
         if self._limits is not None:
             self._limits.place(node.name)
 
-    def _wait_until_it_answers(self, node: ServiceNode, launched: Sequence[int], deadline: float) -> None:
-        while True:
+    def _wait_until_it_answers(self, node: ServiceNode, launched: Sequence[int], began: float) -> None:
+        limit_s = (node.start_timeout_s if isinstance(node, TracksPrograms) else None) or START_TIMEOUT_S
+        while node.port:
             if self._closing():
                 raise NodeError(f"{node.name}: startup was abandoned because the cluster is being removed")
             if not all(map(processes.alive, launched)):
                 raise NodeError(_with_log(f"{node.name} crashed at start", node))
             if node.answers():
                 return
-            if time.monotonic() >= deadline:
+            if time.monotonic() >= began + limit_s:
                 raise NodeError(
-                    _with_log(f"{node.name} does not respond on port {node.port} after {START_TIMEOUT_S:g} s", node)
+                    _with_log(f"{node.name} does not respond on port {node.port} after {limit_s:g} s", node)
                 )
             time.sleep(POLL_S)
 
@@ -235,6 +237,10 @@ class Services:
                 )
             hit += [pid for pid in new if pid not in hit]
         raise ClusterError(f"{node.name}: new processes kept appearing during {ROUNDS} rounds of {number.name}")
+
+
+def _program_pids(node: ServiceNode) -> list[int]:
+    return node.program_pids() if isinstance(node, TracksPrograms) else node.pids()
 
 
 def _process(pid: int) -> processes.Process | None:

@@ -33,6 +33,7 @@ from splitbrain.harness.clusters.linux.dialing import dial
 from splitbrain.harness.clusters.linux.disks.capability import OF_A_VOLUME
 from splitbrain.harness.clusters.linux.host_network import HostNetwork
 from splitbrain.harness.clusters.linux.network import BridgeNetwork
+from splitbrain.harness.clusters.linux.node_commands import NodeCommands
 from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.clusters.process import topology
 from splitbrain.harness.clusters.process.node import RoomNode
@@ -115,7 +116,14 @@ def _first_message(control: socket.socket) -> dict[str, Any]:
 
 def _plan(order: Mapping[str, Any]) -> topology.Plan:
     daemons = {node: [Daemon(**raw) for raw in given] for node, given in order["nodes"].items()}
-    return topology.Plan(daemons, Path(order["directory"]), order["environment"], order["speaks"])
+    return topology.Plan(
+        daemons,
+        Path(order["directory"]),
+        order["environment"],
+        order["speaks"],
+        order["names"],
+        order["start_timeouts"],
+    )
 
 
 async def _serve(
@@ -138,7 +146,7 @@ async def _serve(
         made.disks.close()
 
 
-class Nodes:
+class Nodes(NodeCommands):
     """The handlers of the `nodes.*` requests, which prepare the nodes, open connections and run client programs."""
 
     def __init__(
@@ -149,7 +157,7 @@ class Nodes:
         needs: frozenset[str],
         environment: Mapping[str, str],
     ) -> None:
-        self._nodes = nodes
+        super().__init__(nodes)
         self._capabilities = capabilities
         self._directory = directory
         self._needs = needs

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from splitbrain.harness.clusters.linux import address_guard, barrier, cgroups, ledger, logs, naming
+from splitbrain.harness.clusters.linux.agent.commands import AgentCluster
 from splitbrain.harness.clusters.linux.agent.protocol import UnixChannel
 from splitbrain.harness.clusters.linux.agent.proxies import (
     RemoteClocks,
@@ -28,16 +29,16 @@ from splitbrain.harness.clusters.linux.agent.proxies import (
 )
 from splitbrain.harness.clusters.linux.agent.remote import Agent
 from splitbrain.harness.clusters.linux.client_programs import FOLDER as CLIENTS
-from splitbrain.harness.clusters.linux.cluster import RealCluster
 from splitbrain.harness.clusters.linux.disks import volume
 from splitbrain.harness.clusters.linux.identity import Identity
-from splitbrain.harness.clusters.linux.programs import programs
+from splitbrain.harness.clusters.linux.programs import check_on_host, programs
 from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.clusters.process import topology
 from splitbrain.harness.clusters.process.launch import AgentProcess, end_orphan, environment
 from splitbrain.harness.contracts.cluster import CAPABILITIES, Cluster
 from splitbrain.harness.contracts.errors import HarnessError, Unsupported
-from splitbrain.harness.contracts.service import CommandService, NodeService, Service
+from splitbrain.harness.contracts.service import CommandService, NodeService, Service, has_system, system_of
+from splitbrain.harness.contracts.system import Place, System
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.randomness import Streams
@@ -46,7 +47,7 @@ if TYPE_CHECKING:
 NAME = "process"
 
 
-class NamespaceCluster(RealCluster, Cluster):
+class NamespaceCluster(AgentCluster, Cluster):
     """Local processes, with separate namespaces for each node.
 
     Each node has its own network, mounts, pids and host name, and runs the programs installed on this machine.
@@ -108,14 +109,21 @@ class NamespaceCluster(RealCluster, Cluster):
 
     async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
         service = self._service(target)
+        system = system_of(target, self.nodes)
+        check_on_host(system, NAME)
         _check_programs(target.name, service)
         with address_guard.configuring():
             nodes = {node: self._programs(service, node) for node in self.nodes}
-        build = partial(self._build, nodes, speaks=isinstance(service, NodeService), needs=needs)
+        build = partial(self._build, nodes, speaks=isinstance(service, NodeService), needs=needs, system=system)
         await to_its_end(build, hurry=self._stop.set)
         self._agent.attach(UnixChannel(self._process.control()))
         await self._agent.call("nodes.prepare")
-        await self.processes.start(self.nodes)
+        if not has_system(target):
+            await self.processes.start(self.nodes)
+
+    def place(self, node: str) -> Place:
+        """See `harness.contracts.cluster.RunsCommands`."""
+        return Place(node, topology.by_name(list(self.nodes)), str(topology.home(self._record.scratch, node)))
 
     async def dial(self, node: str, port: int) -> socket.socket:
         """Returns a socket that is connected to a node. The agent opens the connection from inside the agent's network
@@ -148,10 +156,12 @@ class NamespaceCluster(RealCluster, Cluster):
         self._agent.close()
         await to_its_end(self._remove)
 
+    def _agents(self) -> Mapping[str, Agent]:
+        return dict.fromkeys(self.nodes, self._agent)
+
     def _programs(self, service: Service, node: str) -> list[dict[str, Any]]:
-        data = str(topology.home(self._record.scratch, node))
-        by_name = topology.by_name(list(self.nodes))
-        return [asdict(one) for one in programs(service, node, by_name, data=data, python=sys.executable)]
+        place = self.place(node)
+        return [asdict(one) for one in programs(service, node, place.addresses, data=place.data, python=sys.executable)]
 
     def _build(
         self,
@@ -160,8 +170,10 @@ class NamespaceCluster(RealCluster, Cluster):
         speaks: bool,
         needs: frozenset[str] = frozenset(),
         probe: bool = False,
+        system: System | None = None,
     ) -> dict[str, Any]:
         """Starts the agent, which creates the nodes' namespaces. Blocks for a few tenths of a second."""
+        system = system or System.of_equals(nodes)
         with self._working:
             self._check_not_stopped()
             ledger.write(self._record)
@@ -179,6 +191,8 @@ class NamespaceCluster(RealCluster, Cluster):
                     "nodes": nodes,
                     "environment": environment(),
                     "speaks": speaks,
+                    "names": system.host_names(),
+                    "start_timeouts": {node.name: node.start_timeout_s for node in system.nodes},
                     "needs": sorted(needs),
                     "probe": probe,
                 }

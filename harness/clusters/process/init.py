@@ -1,4 +1,4 @@
-"""A node's init process, which starts the node's programs and reaps their processes.
+"""A node's init process, which starts the node's programs, reaps their processes and reports their exit statuses.
 
 The init is forked from the agent and creates the node's namespaces. All of the node's processes descend from the init,
 and the kernel kills them when the init exits.
@@ -24,6 +24,10 @@ REQUEST_BYTES_MAX = 1 << 20
 OOM_SCORE_ADJ = 500
 """The OOM score adjustment of node processes (see proc(5)). When memory runs out, this value makes the kernel kill a
 node's process rather than the controller."""
+
+STATUSES_MAX = 4096
+_statuses: dict[int, int] = {}
+"""The exit statuses of the children that this init reaped most recently, by pid."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,8 +98,12 @@ def _serve(setting: Setting, requests: socket.socket) -> None:
         raw, descriptors, _, _ = socket.recv_fds(requests, REQUEST_BYTES_MAX, 1)
         if not raw:
             return
-        answer = _spawn(json.loads(raw), descriptors[0])
-        os.close(descriptors[0])
+        request = json.loads(raw)
+        if "status" in request:
+            answer = {"status": _statuses.get(request["status"])}
+        else:
+            answer = _spawn(request, descriptors[0])
+            os.close(descriptors[0])
         requests.send(json.dumps(answer).encode())
 
 
@@ -132,15 +140,18 @@ def _spawn(request: Mapping[str, Any], log: int) -> dict[str, Any]:
             start_new_session=True,
         )
     except OSError as problem:
-        return {"error": f"{request['argv'][0]}: {problem.strerror}"}
+        return {"failure": f"{problem.filename or request['argv'][0]}: {problem.strerror}"}
     child.returncode = 0  # `_reap` waits for the child
     return {"pid": child.pid}
 
 
 def _reap(number: int, frame: object) -> None:
     with suppress(ChildProcessError):
-        while os.waitpid(-1, os.WNOHANG)[0]:
-            pass
+        while (ended := os.waitpid(-1, os.WNOHANG))[0]:
+            code = os.waitstatus_to_exitcode(ended[1])
+            _statuses[ended[0]] = code if code >= 0 else 128 - code
+            if len(_statuses) > STATUSES_MAX:
+                del _statuses[next(iter(_statuses))]
 
 
 def _exit_after(act: Any, *arguments: Any) -> None:

@@ -9,23 +9,30 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from splitbrain.harness.clusters.linux import commands, processes, status
+from splitbrain.harness.clusters.linux import commands, logs, processes, sdk_output, status
+from splitbrain.harness.clusters.linux.logs import TAIL_BYTES as TAIL_BYTES
 from splitbrain.harness.clusters.linux.node import Done
+from splitbrain.harness.clusters.linux.programs import user_of
+from splitbrain.harness.clusters.linux.tracked_node import CannotExecute, TrackedNode
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.target import NOBODY, Daemon
 
 TAIL_LINES = 10
-TAIL_BYTES = 16384
 ANSWER_BYTES_MAX = 65536
 SPAWN_TIMEOUT_S = 10.0
 
-UNPRIVILEGED = ("unshare", "--user", f"--map-user={NOBODY}", f"--map-group={NOBODY}", "--")
+
+def _as_user(user: int, group: int) -> tuple[str, ...]:
+    return ("unshare", "--user", f"--map-user={user}", f"--map-group={group}", "--")
+
+
+UNPRIVILEGED = _as_user(NOBODY, NOBODY)
 """The command prefix that runs a program as an unprivileged user. The user id is mapped so that the program still owns
 the node's files."""
 
 
 @dataclass(slots=True)
-class RoomNode:
+class RoomNode(TrackedNode):
     """A `harness.clusters.linux.node.ServiceNode` in its own namespaces.
 
     `home` is the path of the data directory inside the node. The node's programs use this directory as their working
@@ -46,8 +53,9 @@ class RoomNode:
     port: int = field(init=False)
 
     def __post_init__(self) -> None:
+        sdk_output.prepare(self.logs / logs.SDK)
         self.namespace = processes.pid_namespace(self.init)
-        self.port = self.daemons[0].port if self.daemons else 0
+        self.port = next((daemon.port for daemon in self.daemons if daemon.port), 0)
 
     @property
     def data(self) -> Path:
@@ -57,19 +65,22 @@ class RoomNode:
     def pids(self) -> list[int]:
         return [pid for pid in processes.in_namespace(self.namespace) if pid != self.init]
 
-    def launch(self) -> list[int]:
-        return [self._spawn(daemon) for daemon in self.daemons]
+    def status(self, pid: int) -> int | None:
+        """Returns the exit status of a process that the node's init started, or None while the process runs."""
+        with self._asking:
+            self.requests.send(json.dumps({"status": pid}).encode())
+            return answer_of(self.requests, self.name)["status"]
 
     def answers(self) -> bool:
         if self.speaks:
             return status.ask(self.name, self.address, self.port) is not None
-        return all(status.accepts(self.address, daemon.port) for daemon in self.daemons)
+        return all(status.accepts(self.address, daemon.port) for daemon in self.daemons if daemon.port)
 
     def wall_ns(self) -> int | None:
         return status.wall_ns(self.name, self.address, self.port) if self.speaks else None
 
     def log_tail(self) -> str:
-        return "\n".join(filter(None, (self._tail(daemon) for daemon in self.daemons)))
+        return "\n".join(filter(None, (logs.tail(self._log(daemon), TAIL_LINES) for daemon in self.daemons)))
 
     def entering(self, argv: Sequence[str]) -> list[str]:
         return ["nsenter", f"--net=/proc/{self.init}/ns/net", "--", *argv]
@@ -77,24 +88,34 @@ class RoomNode:
     def enter(self, argv: Sequence[str], stdin: bytes = b"", timeout_s: float = 10.0) -> Done:
         return commands.run(self.entering(argv), stdin, timeout_s)
 
-    def _spawn(self, daemon: Daemon) -> int:
+    def _spawn(self, daemon: Daemon, output: Path) -> int:
+        """Starts a program, and returns its pid inside the node."""
         for path, text in daemon.files.items():
             self._write(self.data / path, text)
+        user = user_of(daemon)
+        self._starts += 1
+        reporting = sdk_output.variables(str(self.logs / logs.SDK), daemon.name, self._starts)
         request = {
-            "argv": [*(UNPRIVILEGED if daemon.unprivileged else ()), *daemon.argv],
-            "env": {**self.environment, "HOME": str(self.home), **daemon.env},
-            "cwd": str(self.home),
+            "argv": [*(_as_user(*user) if user else ()), *daemon.argv],
+            "env": {**self.environment, "HOME": str(self.home), **daemon.env, **reporting},
+            "cwd": daemon.directory or str(self.home),
         }
-        log = os.open(self.logs / f"{daemon.name}.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o644)
+        log = os.open(output, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o644)
         try:
             socket.send_fds(self.requests, [json.dumps(request).encode()], [log])
             answer = answer_of(self.requests, self.name)
         finally:
             os.close(log)
+        if "failure" in answer:
+            raise CannotExecute(f"{self.name}: {answer['failure']}")
+        return answer["pid"]
+
+    def _outer(self, pid: int) -> int:
+        """Returns the pid that a process of the node has for the agent, or 0 if the process has already exited."""
         try:
-            return processes.number_of(answer["pid"], self.namespace)
+            return processes.number_of(pid, self.namespace)
         except ProcessLookupError:
-            return 0  # the program has already exited, which the caller reports while waiting for it to start
+            return 0
 
     def _write(self, file: Path, text: str) -> None:
         """Creates a file unless it already exists. Does not follow a symbolic link at that path."""
@@ -113,15 +134,6 @@ class RoomNode:
             pass
         except OSError as problem:
             raise ClusterError(f"{self.name}: cannot write {file.name}: {problem.strerror}") from problem
-
-    def _tail(self, daemon: Daemon) -> str:
-        try:
-            with (self.logs / f"{daemon.name}.log").open("rb") as file:
-                file.seek(max(0, file.seek(0, os.SEEK_END) - TAIL_BYTES))
-                text = file.read().decode("utf-8", "replace")
-        except OSError:
-            return ""
-        return "\n".join(text.splitlines()[-TAIL_LINES:])
 
 
 def answer_of(requests: socket.socket, name: str) -> dict[str, int]:

@@ -9,14 +9,15 @@ from __future__ import annotations
 
 import socket
 import subprocess
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from ipaddress import IPv4Network
 from pathlib import Path
 
-from splitbrain.harness.clusters.linux import addresses
+from splitbrain.harness.clusters.linux import addresses, namespaces
 from splitbrain.harness.clusters.linux.disks import volume
 from splitbrain.harness.clusters.linux.disks.volume import Volume
+from splitbrain.harness.clusters.linux.programs import hosts_file
 from splitbrain.harness.clusters.process import init
 from splitbrain.harness.clusters.process.node import RoomNode, answer_of
 from splitbrain.harness.contracts.errors import ClusterError
@@ -33,12 +34,14 @@ PREFIX = NETWORK.prefixlen
 @dataclass(frozen=True, slots=True)
 class Plan:
     """The description of the nodes to create. `directory` is the run's scratch directory, and the nodes' programs
-    inherit `environment`."""
+    inherit `environment`. `names` and `start_timeouts` hold the nodes' host names and start timeouts."""
 
     nodes: Mapping[str, list[Daemon]]
     directory: Path
     environment: Mapping[str, str]
     speaks: bool
+    names: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    start_timeouts: Mapping[str, float | None] = field(default_factory=dict)
 
 
 def by_name(nodes: list[str], network: IPv4Network = NETWORK) -> dict[str, str]:
@@ -64,15 +67,15 @@ def build(plan: Plan) -> dict[str, RoomNode]:
     """
     found = by_name(list(plan.nodes))
     hosts = plan.directory / "hosts"
-    names = "".join(f"{address} {node}\n" for node, address in found.items())
     made: dict[str, RoomNode] = {}
     try:
-        hosts.write_text(f"127.0.0.1 localhost\n{names}", encoding="ascii")
+        hosts.write_text(hosts_file(found, plan.names), encoding="ascii")
+        namespaces.mount(str(hosts), "/etc/hosts", None, namespaces.MS_BIND)  # for client programs
         for node, daemons in plan.nodes.items():
             home(plan.directory, node).mkdir(parents=True, exist_ok=True)
             logs(plan.directory, node).mkdir(parents=True, exist_ok=True)
             ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-            pid = init.start(init.Setting(node, str(hosts), _inside(found[node])), theirs)
+            pid = init.start(init.Setting(plan.names.get(node, [node])[0], str(hosts), _inside(found[node])), theirs)
             theirs.close()
             made[node] = RoomNode(
                 name=node,
@@ -84,6 +87,7 @@ def build(plan: Plan) -> dict[str, RoomNode]:
                 environment=dict(plan.environment),
                 init=pid,
                 requests=ours,
+                start_timeout_s=plan.start_timeouts.get(node),
             )
         _ip(_bridge() + "".join(_joined(index, node.init) for index, node in enumerate(made.values())))
         for room in made.values():

@@ -41,6 +41,8 @@ from splitbrain.harness.clusters.linux.disks.volume import Volume
 from splitbrain.harness.clusters.linux.host_network import HostNetwork
 from splitbrain.harness.clusters.linux.identity import Identity
 from splitbrain.harness.clusters.linux.node import ServiceNode
+from splitbrain.harness.clusters.linux.node_commands import NodeCommands
+from splitbrain.harness.clusters.linux.programs import hosts_file
 from splitbrain.harness.clusters.linux.undo import UndoLog
 from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.clusters.process import init, topology
@@ -120,8 +122,7 @@ class _Work:
         home.mkdir(parents=True, exist_ok=True)
         written.mkdir(parents=True, exist_ok=True)
         hosts = place / "hosts"
-        others = "".join(f"{address} {other}\n" for other, address in by_name.items())
-        hosts.write_text(f"127.0.0.1 localhost\n{others}", encoding="ascii")
+        hosts.write_text(hosts_file(by_name, order.get("names", {})), encoding="ascii")
         log = UndoLog(cleanup.undo_log(run))
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         try:
@@ -137,6 +138,7 @@ class _Work:
                 environment={"PATH": PATH, "LANG": "C.UTF-8", "PYTHONPATH": str(place / cleanup.PROGRAM)},
                 init=pid,
                 requests=ours,
+                start_timeout_s=order.get("start_timeout_s"),
             )
             node.requests.send(b"!")
             answer_of(node.requests, name)
@@ -182,10 +184,11 @@ class _Work:
         return cgroups.make(self.run, node.name)
 
 
-class _Nodes:
+class _Nodes(NodeCommands):
     """The handlers of the `nodes.*` requests, which prepare the node and read its logs."""
 
     def __init__(self, work: _Work, capabilities: NodeCapabilities) -> None:
+        super().__init__({work.node.name: work.node})
         self._work = work
         self._capabilities = capabilities
 

@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 from splitbrain.harness.clusters.linux import logs, naming
+from splitbrain.harness.clusters.linux.agent.commands import AgentCluster
 from splitbrain.harness.clusters.linux.agent.proxies import (
     RemoteClocks,
     RemoteDisks,
@@ -30,7 +31,7 @@ from splitbrain.harness.clusters.linux.agent.proxies import (
     RemoteNetwork,
     RemoteProcesses,
 )
-from splitbrain.harness.clusters.linux.cluster import RealCluster
+from splitbrain.harness.clusters.linux.agent.remote import Agent
 from splitbrain.harness.clusters.linux.dialing import dial
 from splitbrain.harness.clusters.linux.fanout import SpreadNetwork
 from splitbrain.harness.clusters.linux.identity import Identity
@@ -41,7 +42,7 @@ from splitbrain.harness.clusters.linux.per_node_agents import (
     SpreadLimits,
     SpreadProcesses,
 )
-from splitbrain.harness.clusters.linux.programs import PORT, programs
+from splitbrain.harness.clusters.linux.programs import PORT, check_on_host, programs
 from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.clusters.process import topology
 from splitbrain.harness.clusters.ssh import cleanup, connection, upload
@@ -49,7 +50,8 @@ from splitbrain.harness.clusters.ssh.hosts import Settings
 from splitbrain.harness.clusters.ssh.machine import Machine
 from splitbrain.harness.contracts.cluster import CAPABILITIES
 from splitbrain.harness.contracts.errors import ClusterError, HarnessError, SplitbrainError, Unsupported, UsageError
-from splitbrain.harness.contracts.service import CommandService, NodeService
+from splitbrain.harness.contracts.service import CommandService, NodeService, has_system, system_of
+from splitbrain.harness.contracts.system import Place, System
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.randomness import Streams
@@ -62,7 +64,7 @@ LOG_CHUNK = 1 << 20
 """The number of bytes of a log that are fetched per request."""
 
 
-class SshCluster(RealCluster):
+class SshCluster(AgentCluster):
     """Remote machines reached over SSH, one per node, in the order listed.
 
     Args:
@@ -93,7 +95,7 @@ class SshCluster(RealCluster):
             node: Machine(host, settings.access, self.run_name, lease_s=settings.lease_s)
             for node, host in zip(self.nodes, settings.hosts, strict=True)
         }
-        agents = {node: machine.agent for node, machine in self.machines.items()}
+        agents = self._agents()
         self.network = SpreadNetwork({node: RemoteNetwork(agent) for node, agent in agents.items()})
         self.processes = SpreadProcesses({node: RemoteProcesses(agent) for node, agent in agents.items()})
         self.clocks = SpreadClocks({node: RemoteClocks(agent) for node, agent in agents.items()})
@@ -158,9 +160,11 @@ class SshCluster(RealCluster):
 
     async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
         service = self._service(target)
+        system = system_of(target, self.nodes)
+        check_on_host(system, self.name)
         if reason := connection.problem():
             raise ClusterError(reason)
-        answers = await to_its_end(partial(self._provision, service, needs), hurry=self._stop.set)
+        answers = await to_its_end(partial(self._provision, service, system, needs), hurry=self._stop.set)
         for node, answer in answers.items():
             for need in sorted(needs):
                 if reason := answer["powers"].get(need, "not supported by its agent"):
@@ -168,8 +172,13 @@ class SshCluster(RealCluster):
         for machine in self.machines.values():
             machine.attach()
         await asyncio.gather(*(machine.agent.call("nodes.prepare") for machine in self.machines.values()))
-        await self.processes.start(self.nodes)
+        if not has_system(target):
+            await self.processes.start(self.nodes)
         self._tasks = [asyncio.create_task(self._reconnect_once(node)) for node in self.nodes]
+
+    def place(self, node: str) -> Place:
+        """See `harness.contracts.cluster.RunsCommands`."""
+        return Place(node, self._addresses, str(topology.home(cleanup.directory(self.run_name), node)))
 
     async def dial(self, node: str, port: int) -> socket.socket:
         self._check_node(node)
@@ -185,20 +194,26 @@ class SshCluster(RealCluster):
         await asyncio.gather(*self._tasks, return_exceptions=True)
         await to_its_end(self._remove)
 
-    def _provision(self, service: NodeService | CommandService, needs: frozenset[str]) -> dict[str, dict[str, Any]]:
+    def _agents(self) -> Mapping[str, Agent]:
+        return {node: machine.agent for node, machine in self.machines.items()}
+
+    def _provision(
+        self, service: NodeService | CommandService, system: System, needs: frozenset[str]
+    ) -> dict[str, dict[str, Any]]:
         """Uploads and starts an agent on every machine. Blocks for about a second."""
         with self._working:
             self._addresses = self._find_addresses()
             packages = service.packages if isinstance(service, NodeService) else ()
             self._program = upload.pack(packages)
             for node in self.nodes:
-                home = str(topology.home(cleanup.directory(self.run_name), node))
-                daemons = programs(service, node, self._addresses, data=home, python="python3")
+                daemons = programs(service, node, self._addresses, data=self.place(node).data, python="python3")
                 command = service if isinstance(service, CommandService) else None
                 self._orders[node] = {
                     "do": "run",
                     "node": node,
                     "addresses": self._addresses,
+                    "names": system.host_names(),
+                    "start_timeout_s": system.node(node).start_timeout_s,
                     "controller": str(Identity.own()),
                     "daemons": [asdict(daemon) for daemon in daemons],
                     "speaks": command is None,

@@ -20,23 +20,25 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 from splitbrain.harness import _core
-from splitbrain.harness.clusters.linux import dialing, logs
+from splitbrain.harness.clusters.linux import dialing, logs, sdk_output
 from splitbrain.harness.clusters.linux.client_programs import FOLDER as CLIENTS
 from splitbrain.harness.clusters.linux.client_programs import ClientPrograms
 from splitbrain.harness.clusters.linux.files import DataFiles
 from splitbrain.harness.clusters.linux.programs import PORT, programs
 from splitbrain.harness.clusters.supervised import folder
 from splitbrain.harness.clusters.supervised.clocks import Clocks
+from splitbrain.harness.clusters.supervised.commands import Commands
 from splitbrain.harness.clusters.supervised.configuration import PATH, configuration, environment
 from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.clusters.supervised.disks import Disks
 from splitbrain.harness.clusters.supervised.network import Network
-from splitbrain.harness.clusters.supervised.nodes import Node, addresses
+from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.processes import Processes
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.options import integer, number
-from splitbrain.harness.contracts.service import CommandService, Daemon, LineService, NodeService
+from splitbrain.harness.contracts.service import CommandService, Daemon, LineService, NodeService, has_system, system_of
+from splitbrain.harness.contracts.system import Command, Exit, Finished, Place
 from splitbrain.harness.node.connection import TcpConnection
 
 if TYPE_CHECKING:
@@ -48,7 +50,7 @@ T = TypeVar("T")
 _SCARCE = ("memory", "cpu")
 """Capabilities that require a separate machine for each node."""
 
-_OF_DISKS = frozenset({"power-loss", *(f"disk-{kind}" for kind in IMPAIRMENTS)})
+_OF_DISKS = frozenset({"power-loss", "aimed-faults", *(f"disk-{kind}" for kind in IMPAIRMENTS)})
 """The disk faults that work only if the supervisor tracks each node's files from the start of the run."""
 
 INSTEAD = "--cluster process and --cluster docker run real programs in real time"
@@ -103,11 +105,14 @@ class ProgramsCluster(Cluster):
         self._epoch_ns = time.monotonic_ns()
         self._clients_made = 0
         self._home = Path.cwd()
-        self._nodes = {name: Node.of(self._home, name, address) for name, address in addresses(self.nodes).items()}
+        self._nodes: dict[str, Node] = {}
+        self._reports: dict[str, sdk_output.Reader] = {}
         self._clients = ClientPrograms(self._home / "logs" / CLIENTS, os.environ)
         self._control = control = Control()
         self.network = Network(control, self.nodes)
         self.processes = self._make_processes(control, streams)
+        self.processes.now = self.now
+        self._commands = Commands(control, self.processes)
         self.clocks = Clocks(control, self.nodes)
         self.disks = Disks(control, self.processes)
         self.files = DataFiles(self._nodes)
@@ -116,7 +121,7 @@ class ProgramsCluster(Cluster):
     @classmethod
     def probe(cls) -> Mapping[str, str | None]:
         missing = dict.fromkeys(_SCARCE, "simulated programs share this machine's memory and use no virtual CPU time")
-        return {**dict.fromkeys(CAPABILITIES), **missing, "available": _unavailable_reason()}
+        return {**dict.fromkeys((*CAPABILITIES, "aimed-faults")), **missing, "available": _unavailable_reason()}
 
     @classmethod
     def sweep(cls) -> list[str]:
@@ -136,7 +141,8 @@ class ProgramsCluster(Cluster):
     ) -> Mapping[str, Any]:
         """See `harness.contracts.cluster.SupervisedCluster`."""
         env = environment(_path(target))
-        nodes = [Node.of(home, name, address) for name, address in addresses(self.nodes).items()]
+        system = system_of(target, self.nodes)
+        nodes = Node.all_of(home, system)
         for node in nodes:
             node.make_folders()
         return configuration(
@@ -148,6 +154,7 @@ class ProgramsCluster(Cluster):
             env={**env, **variables},
             disks=bool(needs & _OF_DISKS),
             **self._settings,
+            **({} if system.start_s is None else {"epoch_s": system.start_s}),
         )
 
     def _make_processes(self, control: Control, streams: Streams) -> Processes:
@@ -170,11 +177,30 @@ class ProgramsCluster(Cluster):
 
     async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
         path = _path(target)
+        self._nodes |= {node.name: node for node in Node.all_of(self._home, system_of(target, self.nodes))}
         for name, node in self._nodes.items():
             self._nodes[name] = replace(node, daemons=self._daemons(target, node, path))
+            self._reports[name] = sdk_output.Reader(node.sdk)
         self.processes.environment = environment(path)
         self.processes.nodes = self._nodes
-        await self.processes.start(self.nodes)
+        if not has_system(target):
+            await self.processes.start(self.nodes)
+
+    def place(self, node: str) -> Place:
+        """See `harness.contracts.cluster.RunsCommands`."""
+        return Place(node, {name: one.address for name, one in self._nodes.items()}, str(self._nodes[node].data))
+
+    async def execute(self, node: str, command: Command) -> Finished:
+        """See `harness.contracts.cluster.RunsCommands`."""
+        return await self._commands.execute(node, command)
+
+    async def exits(self, since: int = 0) -> Sequence[Exit]:
+        """See `harness.contracts.cluster.ReportsExits`."""
+        return self.processes.exits(since)
+
+    async def reports(self, last: bool = False) -> Mapping[str, Sequence[Mapping[str, Any]]]:
+        """See `harness.contracts.command_suite.ReadsSdkOutput`."""
+        return {node: reader.read(last) for node, reader in self._reports.items()}
 
     async def connect(self, node: str) -> Connection:
         connect = partial(self.dial, node, PORT)
@@ -203,24 +229,18 @@ class ProgramsCluster(Cluster):
 
     async def destroy(self) -> None:
         self._clients.end_all()
-        await self.processes.kill(self.nodes)
+        await self.processes.kill(list(self.processes.nodes))
         self._control.close()
 
     def _daemons(self, target: Deployable, node: Node, path: str) -> list[Daemon]:
-        """Returns the daemons of a node. Each daemon's program is given by its absolute path."""
-        where = addresses(self.nodes)
-        found = programs(target.service, node.name, where, data=str(node.data), python=sys.executable)
-        return [replace(one, argv=(_absolute(one.argv[0], path), *one.argv[1:])) for one in found]
+        place = self.place(node.name)
+        return programs(target.service, node.name, place.addresses, data=place.data, python=sys.executable)
 
 
 def collect_logs(home: Path, directory: Path) -> None:
     """Copies the nodes' logs out of the simulation's directory. Raises OSError."""
     for source in sorted((home / "logs").iterdir()) if (home / "logs").is_dir() else ():
         logs.copy(source, directory / source.name)
-
-
-def _absolute(program: str, path: str) -> str:
-    return shutil.which(program, path=path) or program
 
 
 def _path(target: Deployable) -> str:

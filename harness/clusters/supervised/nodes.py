@@ -5,10 +5,17 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
+from ipaddress import IPv4Network
+from itertools import islice
 from pathlib import Path
+from typing import Any
 
-from splitbrain.harness.contracts.errors import ClusterError
+from splitbrain.harness.clusters.linux import logs, sdk_output
+from splitbrain.harness.clusters.linux.logs import TAIL_BYTES as TAIL_BYTES
+from splitbrain.harness.clusters.supervised.control import ADDRESS
+from splitbrain.harness.contracts.errors import ClusterError, Unsupported
+from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.contracts.target import Daemon
 
 HARNESS = "harness"
@@ -17,29 +24,70 @@ HARNESS = "harness"
 HARNESS_ADDRESS = "10.0.0.253"
 
 TAIL_LINES = 10
-TAIL_BYTES = 16384
+
+RESERVED_ADDRESSES = (HARNESS_ADDRESS, ADDRESS[0])
+RESERVED_NAMES = (HARNESS, "clients", "logs", "run")
+"""The names that the simulation's own node and directories have."""
 
 
 def addresses(nodes: Sequence[str]) -> dict[str, str]:
-    """Returns the address of each node. The addresses exist only inside the simulation."""
-    return {node: f"10.0.0.{number}" for number, node in enumerate(nodes, 1)}
+    """Returns the default address of each node. The addresses exist only inside the simulation."""
+    return addresses_of(System.of_equals(nodes))
+
+
+def addresses_of(system: System) -> dict[str, str]:
+    """Returns the address of each node of a system. Raises `Unsupported` if a name or an address is reserved, or if the
+    subnet is too small."""
+    taken = {*RESERVED_ADDRESSES, *(node.address for node in system.nodes)}
+    hosts = IPv4Network(system.subnet or "10.0.0.0/16", strict=False).hosts()
+    free = (host for host in map(str, islice(hosts, 1 if system.subnet else 0, None)) if host not in taken)
+    found = {}
+    for node in system.nodes:
+        if node.name in RESERVED_NAMES or node.address in RESERVED_ADDRESSES:
+            reserved = f"name {node.name}" if node.name in RESERVED_NAMES else f"address {node.address}"
+            raise Unsupported(f"the simulator reserves the {reserved}: give the node another one")
+        if (address := node.address or next(free, None)) is None:
+            raise Unsupported(f"the subnet {system.subnet} has no address left for {node.name}")
+        found[node.name] = address
+    return found
 
 
 @dataclass(frozen=True, slots=True)
 class Node:
     """A simulated node. `data` is the node's data directory, where a power loss discards unsynced writes. The directory
-    `logs` has one file per program."""
+    `logs` has one file per program. `described` holds the node's host names, container and timeouts."""
 
     name: str
     address: str
     data: Path
     logs: Path
     daemons: Sequence[Daemon] = ()
+    described: SystemNode = field(default_factory=lambda: SystemNode(""))
+    settings: Mapping[str, Any] = field(default_factory=dict)
+    """Additional fields for the node in the supervisor's configuration."""
 
     @classmethod
     def of(cls, home: Path, name: str, address: str, daemons: Sequence[Daemon] = ()) -> Node:
         """Creates a node whose directories are below the simulation directory `home`."""
-        return cls(name, address, home / name, home / "logs" / name, daemons)
+        return cls(name, address, home / name, home / "logs" / name, daemons, SystemNode(name))
+
+    @classmethod
+    def all_of(cls, home: Path, system: System) -> list[Node]:
+        """Creates the nodes of a system, without their daemons. Raises `Unsupported`."""
+        where = addresses_of(system)
+        return [
+            replace(
+                cls.of(home, node.name, where[node.name]),
+                described=node,
+                settings={"hostname": node.names[0], "aliases": node.names[1:]} if len(node.names) > 1 else {},
+            )
+            for node in system.nodes
+        ]
+
+    @property
+    def sdk(self) -> Path:
+        """The directory in which the node's programs report assertions."""
+        return self.logs / logs.SDK
 
     def program(self, daemon: Daemon) -> str:
         """Returns the name by which the supervisor identifies a daemon of this node, such as `n1.etcd`."""
@@ -52,7 +100,7 @@ class Node:
     def make_folders(self) -> None:
         """Creates the data and log directories. Raises OSError."""
         self.data.mkdir(parents=True, exist_ok=True)
-        self.logs.mkdir(parents=True, exist_ok=True)
+        sdk_output.prepare(self.sdk)
 
     def write_files(self, files: Mapping[str, str]) -> None:
         """Writes those of `files` that do not exist in the data directory yet. Each new file is synced, so that it
@@ -65,7 +113,7 @@ class Node:
 
     def log_tail(self) -> str:
         """Returns the last log lines of the node's programs."""
-        return "\n".join(filter(None, (_tail(self.log(daemon)) for daemon in self.daemons)))
+        return "\n".join(filter(None, (logs.tail(self.log(daemon), TAIL_LINES) for daemon in self.daemons)))
 
     def _write(self, file: Path, text: str) -> None:
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -78,13 +126,3 @@ class Node:
                 os.fsync(folder)
             finally:
                 os.close(folder)
-
-
-def _tail(log: Path) -> str:
-    try:
-        with log.open("rb") as file:
-            file.seek(max(0, file.seek(0, os.SEEK_END) - TAIL_BYTES))
-            text = file.read().decode("utf-8", "replace")
-    except OSError:
-        return ""
-    return "\n".join(text.splitlines()[-TAIL_LINES:])

@@ -4,16 +4,23 @@ the change."""
 from __future__ import annotations
 
 import asyncio
+import shutil
+import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.clusters.linux import logs, sdk_output
 from splitbrain.harness.clusters.linux.dialing import dial
+from splitbrain.harness.clusters.linux.programs import user_of
 from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.clusters.supervised.nodes import Node
+from splitbrain.harness.clusters.supervised.refusals import with_refusals
 from splitbrain.harness.contracts.errors import NodeError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
-from splitbrain.harness.contracts.target import NOBODY, Daemon
+from splitbrain.harness.contracts.system import KILLED, Exit
+from splitbrain.harness.contracts.target import Daemon
 
 RUNNING, PAUSED, STOPPED = "running", "paused", "stopped"
 
@@ -39,11 +46,25 @@ class Processes:
         self.allowed_failure: Callable[[str], str | None] = lambda node: None
         self.nodes: Mapping[str, Node] = {}
         self.environment: Mapping[str, str] = {}
+        self.now: Callable[[], int] = time.monotonic_ns
         self._kills: Counter[str] = Counter()
+        self._starts: Counter[str] = Counter()
+        self._started: dict[str, tuple[Node, Daemon]] = {}
+        self._exits: list[Exit] = []
 
     def killed(self, node: str) -> None:
         """Records that a fault killed the node, so that a start in progress is not reported as a failure."""
         self._kills[node] += 1
+        self._collect_exits(killed=node)
+
+    def kills(self, node: str) -> int:
+        """Returns the number of times that the node has been killed."""
+        return self._kills[node]
+
+    def exits(self, since: int) -> Sequence[Exit]:
+        """See `harness.contracts.cluster.ReportsExits`."""
+        self._collect_exits()
+        return self._exits[since:]
 
     async def kill(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         """Kills all processes of the nodes immediately."""
@@ -86,14 +107,21 @@ class Processes:
 
     def description(self, node: Node, daemon: Daemon) -> dict[str, Any]:
         """Returns the fields of the supervisor command that starts a daemon."""
+        is_on_host = node.described.container is None
+        env = {**self.environment, "HOME": str(node.data), **daemon.env} if is_on_host else dict(daemon.env)
+        self._starts[node.name] += 1
+        env |= sdk_output.variables(str(node.sdk), daemon.name, self._starts[node.name])
+        directory = daemon.directory or (str(node.data) if is_on_host else "/")
+        program = _absolute(daemon.argv[0], env.get("PATH", ""), directory) if is_on_host else daemon.argv[0]
+        user = user_of(daemon)
         return {
             "node": node.name,
             "name": node.program(daemon),
-            "argv": daemon.argv,
-            "env": {**self.environment, "HOME": str(node.data), **daemon.env},
-            "directory": str(node.data),
+            "argv": (program, *daemon.argv[1:]),
+            "env": env,
+            "directory": directory,
             "log": str(node.log(daemon)),
-            **({"user": NOBODY} if daemon.unprivileged else {}),
+            **({"user": user[0], "group": user[1]} if user else {}),
         }
 
     def states(self) -> Mapping[str, str]:
@@ -123,22 +151,32 @@ class Processes:
     async def _start(self, node: Node) -> Evidence:
         began_s = asyncio.get_running_loop().time()
         kills = self._kills[node.name]
+        self._collect_exits()
         for daemon in node.daemons:
             node.write_files(daemon.files)
-            self._control.ask("start", **self.description(node, daemon))
+            description = self.description(node, daemon)
+            if not description["argv"][0].startswith("/"):
+                raise NodeError(f"{node.name} cannot start: there is no program {daemon.argv[0]} in its PATH")
+            self._control.ask("start", **description)
+            self._started[node.program(daemon)] = node, daemon
+        if all(daemon.port is None for daemon in node.daemons):
+            await asyncio.sleep(POLL_S)  # the supervisor launches the programs while the harness waits
         why = await self._failure(node, began_s, lambda: self._kills[node.name] > kills)
         if why and (allowed := self.allowed_failure(node.name)):
             measured = {"state": self.states()[node.name]}
             return Evidence(Status.INDETERMINATE, measured, f"{allowed}, and it does not start: {why}")
         if why:
-            raise NodeError(with_log(f"{node.name} {why}", node))
+            raise NodeError(
+                with_log(with_refusals(f"{node.name} {why}", self._control.ask("programs"), node.name), node)
+            )
         took_ms = (asyncio.get_running_loop().time() - began_s) * 1000
         return self._read(node, RUNNING, {"start_ms": round(took_ms, 3)})
 
     async def _failure(self, node: Node, began_s: float, disturbed: Callable[[], bool]) -> str:
         """Waits for a node to start, and returns the reason if the start failed. Returns an empty string if the node
         started or a fault interrupted the start."""
-        waiting = [daemon.port for daemon in node.daemons]
+        waiting = [daemon.port for daemon in node.daemons if daemon.port is not None]
+        limit_s = node.described.start_timeout_s or START_S_MAX
         while True:
             while waiting and await _accepts(node.address, waiting[0]):
                 del waiting[0]
@@ -147,8 +185,8 @@ class Processes:
             if ended := self._ended(node):
                 return f"crashed at start: {ended}"
             waited_s = asyncio.get_running_loop().time() - began_s
-            if waited_s >= START_S_MAX:
-                return f"does not answer on port {waiting[0]} of its address, {node.address}, after {START_S_MAX:g} s"
+            if waited_s >= limit_s:
+                return f"does not answer on port {waiting[0]} of its address, {node.address}, after {limit_s:g} s"
             await asyncio.sleep(max(POLL_S, waited_s * POLL_SHARE))
 
     def _ended(self, node: Node) -> str:
@@ -162,8 +200,32 @@ class Processes:
                 return f"{daemon.name} ended with status {ended[name]}"
         return ""
 
+    def _collect_exits(self, killed: str | None = None) -> None:
+        """Records the programs that have exited by themselves. `killed` is a node that has just been killed."""
+        if not self._started:
+            return
+        for program in self._control.ask("programs"):
+            if program["alive"] or program["name"] not in self._started:
+                continue
+            (node, daemon), status = self._started[program["name"]], program["status"]
+            # A program that moves to the background exits with 0, and its node keeps running.
+            may_have_forked = status == 0 and len(node.daemons) == 1 and node.described.container is None
+            if may_have_forked and daemon.port is not None and node.name == killed:
+                status = KILLED
+            elif may_have_forked and daemon.port is not None and self.states()[node.name] != STOPPED:
+                continue
+            del self._started[program["name"]]
+            if node.name != killed or status != KILLED:
+                log = logs.tail(node.log(daemon))
+                self._exits.append(Exit(node.name, daemon.name, status, log, self.now()))
+
     def _named(self, nodes: Sequence[str]) -> list[Node]:
         return [self.nodes[node] for node in check_nodes(self.nodes, nodes)]
+
+
+def _absolute(program: str, path: str, directory: str) -> str:
+    """Returns the absolute path of a program, or `program` itself if the program is not on `path`."""
+    return str(Path(directory, program)) if "/" in program else shutil.which(program, path=path) or program
 
 
 async def _accepts(address: str, port: int) -> bool:

@@ -13,7 +13,7 @@ different majorities.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.judging.partition_sides import Side, sides
@@ -22,10 +22,14 @@ from splitbrain.harness.judging.partition_sides import Side, sides
 class InForce:
     """The impacts of all faults that are or may be active, shared by all nemeses of a run.
 
-    With `keep_quorum`, `enter` rejects a fault that would leave no quorum.
+    With `keep_quorum`, `enter` rejects a fault that would leave no quorum. If `roles` names the nodes of each role,
+    every role must keep a quorum.
     """
 
-    def __init__(self, nodes: Sequence[str], *, keep_quorum: bool = False) -> None:
+    def __init__(
+        self, nodes: Sequence[str], *, keep_quorum: bool = False, roles: Mapping[str, Sequence[str]] | None = None
+    ) -> None:
+        self._roles = roles or {"": nodes}
         self.nodes = tuple(nodes)
         self.keep_quorum = keep_quorum
         self.changes = 0
@@ -89,10 +93,12 @@ class InForce:
         impacts = [*beside.values(), toll]
         down = self._crashed.union(*(one.down for one in impacts))
         cut = {(node, sender) for one in impacts for node, senders in one.drops.items() for sender in senders}
-        seen = sides(self.nodes, down, cut)
-        left = [node for node, side in seen.items() if side is Side.MAJORITY]
-        if 2 * len(left) > len(self.nodes):
-            return None
+        seen = sides(self.nodes, down, cut, list(self._roles.values()))
         others = ", ".join([*beside, *(f"the crash of {node}" for node in sorted(self._crashed))])
         with_them = f", beside {others}" if others else ""
-        return f"no quorum would be left{with_them}: {len(left)} of {len(self.nodes)} nodes would still see a majority"
+        for role, nodes in self._roles.items():
+            left = sum(seen[node] is Side.MAJORITY for node in nodes)
+            if 2 * left <= len(nodes):
+                counted = f"{left} of {len(nodes)} {role} nodes" if role else f"{left} of {len(nodes)} nodes"
+                return f"no quorum would be left{with_them}: {counted} would still see a majority"
+        return None

@@ -18,18 +18,20 @@ from typing import Any, Protocol
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import HarnessError, NodeError, RecordingError
-from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, phases, sleep, time_limit
+from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, phases, sleep
 from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
+from splitbrain.harness.contracts.service import has_system
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.after_load import AfterLoad, IfConnected
-from splitbrain.harness.running.execution.handover import hands_over, quiet_in_handovers
 from splitbrain.harness.running.execution.injector import FaultInjector, healing
 from splitbrain.harness.running.execution.interpreter import interpret
 from splitbrain.harness.running.execution.live_checks import Standings, Stop, Watch, until_violation
+from splitbrain.harness.running.execution.load_phase import injectors_of, load_of
 from splitbrain.harness.running.execution.replicas import compare_replicas
+from splitbrain.harness.running.execution.restarts import Restarts
+from splitbrain.harness.running.execution.startup import Startup
 from splitbrain.harness.running.execution.streaming import Watched
-from splitbrain.harness.running.execution.timed_faults import faults_of
 from splitbrain.harness.running.execution.watchdog import WATCHDOG, Watchdog
 from splitbrain.harness.running.planning.confidential import RedactingRecorder
 from splitbrain.harness.running.planning.experiment import Experiment
@@ -112,19 +114,26 @@ class _Life:
 
     async def live(self) -> None:
         """Creates the cluster, executes the run and removes the cluster."""
-        target = self.experiment.target
-        in_force = InForce(self.cluster.nodes, keep_quorum=self.experiment.plan.keep_quorum)
-        injectors = [FaultInjector(each, self.cluster, target, in_force) for each in self.experiment.nemeses]
+        target, system = self.experiment.target, self.experiment.system
+        in_force = InForce(self.cluster.nodes, keep_quorum=self.experiment.plan.keep_quorum, roles=system.roles)
+        restarts = Restarts(self.cluster, system, in_force)
+        injectors = injectors_of(self.experiment, self.cluster, in_force)
         created = False
         try:
             self._report_phase("creating")
             await self.cluster.create(target, self._needs())
-            created = True
-            await target.ready(self.cluster)
+            if has_system(target):
+                await Startup(self.cluster, system, in_force, restarts).run(target)
+                restarts.watch()
+                created = True
+            else:
+                created = True
+                await target.ready(self.cluster)
             for injector in injectors:
                 await injector.nemesis.setup(self.cluster)
             await self._play(injectors, in_force)
         finally:
+            await restarts.stop()
             # If the cluster was not created, there is nothing to heal, and a failed heal would hide the cause.
             await self._undo(injectors if created else [])
 
@@ -152,7 +161,7 @@ class _Life:
             await interpret(
                 any(self._schedule(injectors), watchdog.operations()),
                 recorder=RedactingRecorder(self.recorder, hidden) if hidden.values else self.recorder,
-                nodes=plan.node_names,
+                nodes=self.experiment.system.serving,
                 concurrency=plan.concurrency,
                 clients=self._client,
                 nemeses={**performers, WATCHDOG: watchdog.perform},
@@ -173,14 +182,7 @@ class _Life:
         """Returns the generator for the whole run."""
         plan, workload = self.experiment.plan, self.experiment.workload
         compared = [nemesis(HARNESS, Operation(REPLICAS))] if isinstance(self.experiment.target, Replicated) else []
-        faults = [
-            faults_of(injector.nemesis, self.experiment.streams, plan.faults, plan.fault_times)
-            for injector in injectors
-        ]
-        operations = clients(workload.generator())
-        if [one for one in injectors if hands_over(one.nemesis, self.experiment.streams)]:
-            operations = quiet_in_handovers(operations)
-        load = time_limit(plan.time, any(operations, *faults))
+        load = load_of(self.experiment, injectors, self.recorder)
         healed = concat(
             until_violation(self.watch, load) if plan.stop_on_violation else load,
             AfterLoad(injectors, [WATCHDOG], _mark_of("heal")),

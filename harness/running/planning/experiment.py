@@ -30,7 +30,7 @@ from splitbrain.harness.contracts.target import LineService, MeetsWorkload, Targ
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
-from splitbrain.harness.running.planning import nemesis_packages, target_files
+from splitbrain.harness.running.planning import aiming, nemesis_packages, target_files
 from splitbrain.harness.running.planning.confidential import Confidential
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
@@ -123,7 +123,10 @@ def resolve(plan: Plan) -> Experiment:
         with _about("workload", "target"):
             target.meet(workload)
     with _about("nemeses", "target"):
-        nemeses: list[Nemesis] = [make("nemeses", part) for part in plan.nemeses]
+        nemeses: list[Nemesis] = [
+            aiming.aimed(make("nemeses", part), system_of(target, plan.node_names), part.options)
+            for part in plan.nemeses
+        ]
         for nemesis in nemeses:
             if isinstance(nemesis, MeetsTarget):
                 nemesis.meet(target)
@@ -144,7 +147,8 @@ def _check_cluster(plan: Plan, target: Target) -> None:
     if needed and plan.nodes != needed:
         with _about("nodes"):
             nodes = "one node" if needed == 1 else f"{needed} nodes"
-            raise UsageError(f"{plan.target.name} runs on {nodes}, not on {plan.nodes}: add --nodes {needed}")
+            fix = "its file sets the number of nodes, so leave out --nodes" if plan.names else f"add --nodes {needed}"
+            raise UsageError(f"{plan.target.name} runs on {nodes}, not on {plan.nodes}: {fix}")
     if packages_of(plan, target) and plan.cluster.name in ("docker", "ssh"):
         with _about("cluster", "target"):
             raise Unsupported(
@@ -219,7 +223,10 @@ def make(kind: str, part: PluginSpec, **given: Any) -> Any:
         name, _, version = part.name.partition("@")
         part = part.model_copy(update={"name": name, "options": {**part.options, "version": version}})
     factory = plugins.load(kind, part.name)
-    return call(factory, _with_interval_in_seconds(part) if kind == "nemeses" else part, **given)
+    if kind == "nemeses":
+        own = {name: value for name, value in part.options.items() if name not in aiming.OPTIONS}
+        part = _with_interval_in_seconds(part.model_copy(update={"options": own}))
+    return call(factory, part, **given)
 
 
 def call(factory: Callable[..., Any], part: PluginSpec, **given: Any) -> Any:

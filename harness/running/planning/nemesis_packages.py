@@ -18,8 +18,10 @@ from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import UnknownName, Unsupported, UsageError
 from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget, TooFewNodes
+from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.target import Target
+from splitbrain.harness.running.planning.aiming import aimed
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 PACKAGES: Mapping[str, tuple[str, ...]] = {
@@ -66,7 +68,8 @@ def _possible(part: PluginSpec, plan: Plan, target: Target, cluster: type[Cluste
     for name in plugins.names("nemeses"):
         if not plan.expect and name not in claimed:
             continue
-        nemesis = make("nemeses", part.model_copy(update={"name": name}))
+        made = make("nemeses", part.model_copy(update={"name": name}))
+        nemesis = aimed(made, system_of(target, plan.node_names), part.options)
         if any(capabilities.get(need, "unknown") for need in nemesis.needs) or not _applies(nemesis, target, plan):
             continue
         found.append(name)

@@ -162,7 +162,7 @@ def test_what_keeps_a_node_from_starting_is_told() -> None:
 
 @pytest.mark.slow
 def test_names_are_checked_before_anything_is_made() -> None:
-    for nodes in (["n1", "n1"], ["../n1"], ["N1"], [f"n{i}" for i in range(241)]):
+    for nodes in (["n1", "n1"], ["../n1"], ["n 1"], [f"n{i}" for i in range(241)]):
         with pytest.raises(UsageError, match=r"invalid process node name|a process cluster has at most 240 nodes"):
             cluster(nodes)
 

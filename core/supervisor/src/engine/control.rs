@@ -11,6 +11,9 @@ use serde_json::{json, Value};
 
 type Reply = Result<Value, String>;
 
+/// The prefix of the names of programs that do not keep their node in the state `running`.
+const COMMAND: &str = "command:";
+
 impl Engine {
     /// Executes one command line and sends the reply to `client`.
     pub(super) fn handle_command(&mut self, client: usize, line: &str) {
@@ -34,6 +37,7 @@ impl Engine {
             "programs" => Ok(self.list_programs(false)),
             "start" => self.start_program(command),
             "kill" => self.kill_command(command),
+            "reap" => self.reap_program(command),
             "pause" => self.set_paused(command, true),
             "resume" => self.set_paused(command, false),
             "cut" => {
@@ -51,7 +55,7 @@ impl Engine {
                 self.ending = Some(Ending::Stop);
                 Ok(json!({}))
             }
-            other => Err(format!("unknown command {other:?}")),
+            _ => self.disk_command(command),
         }
     }
 
@@ -76,21 +80,22 @@ impl Engine {
         Ok(json!({"sent": lines.sent, "direct": lines.direct, "leader": leader, "unfinished": unfinished}))
     }
 
-    fn node(&self, name: &Value) -> Result<usize, String> {
+    pub(super) fn node(&self, name: &Value) -> Result<usize, String> {
         let name = name.as_str().ok_or("node: expected a node name")?;
         let node = self.world.nodes.iter().skip(1).position(|node| node.name == name);
         node.map(|node| node + 1).ok_or_else(|| format!("unknown node {name:?}"))
     }
-    fn fault(command: &Value) -> Result<&str, String> {
+    pub(super) fn fault(command: &Value) -> Result<&str, String> {
         command["fault"].as_str().ok_or_else(|| "fault: expected a name".into())
     }
-    fn processes_of(&self, node: usize) -> Vec<usize> {
+    pub(super) fn processes_of(&self, node: usize) -> Vec<usize> {
         self.pids.values().copied().filter(|process| self.processes[*process].node == node).collect()
     }
 
     fn states(&self) -> Value {
         let state = |(i, node): (usize, &super::world::Node)| {
-            let state = match (self.processes_of(i).is_empty(), node.paused) {
+            let is_command = |process: &usize| self.processes[*process].program.starts_with(COMMAND);
+            let state = match (self.processes_of(i).iter().all(is_command), node.paused) {
                 (true, _) => "stopped",
                 (_, true) => "paused",
                 _ => "running",
@@ -136,7 +141,31 @@ impl Engine {
         self.kill_all(&killed);
         Ok(json!({"killed": killed.len()}))
     }
-    fn kill_all(&mut self, processes: &[usize]) {
+    /// Returns a program's exit status, or null while it runs, and forgets a program that has exited. With `kill`,
+    /// first kills the program and its descendants, unless the program is still waiting to be launched.
+    fn reap_program(&mut self, command: &Value) -> Reply {
+        let name = command["name"].as_str().ok_or("name: expected a string")?;
+        if self.to_launch.iter().any(|waiting| waiting == name) {
+            return Ok(json!({"status": null}));
+        }
+        if command["kill"] == true {
+            let family = self.pids.values().copied().filter(|process| self.processes[*process].program == name);
+            self.kill_all(&family.collect::<Vec<_>>());
+        }
+        let main = self.processes.iter().rfind(|process| process.is_main && process.program == name);
+        let main = main.ok_or_else(|| format!("unknown program {name:?}"))?;
+        if main.is_alive {
+            return Ok(json!({"status": null}));
+        }
+        let status = if libc::WIFEXITED(main.status) {
+            libc::WEXITSTATUS(main.status)
+        } else {
+            128 + libc::WTERMSIG(main.status)
+        };
+        self.programs.remove(name);
+        Ok(json!({"status": status}))
+    }
+    pub(super) fn kill_all(&mut self, processes: &[usize]) {
         for process in processes {
             self.kill_process(*process);
         }
@@ -185,7 +214,7 @@ impl Engine {
     /// unsynced changes.
     fn power(&mut self, command: &Value) -> Reply {
         let node = self.node(&command["node"])?;
-        self.world.nodes[node].is_off = true;
+        self.world.power_off(node);
         self.world.nodes[node].paused = false;
         self.kill_all(&self.processes_of(node));
         self.clear_memory_files(node);

@@ -27,6 +27,7 @@ from splitbrain.harness.contracts import errors
 from splitbrain.harness.contracts.cluster import Corruption, Impairment, Shape
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.faults import Evidence, Status
+from splitbrain.harness.contracts.system import Command, Exit, Finished
 
 METHODS: Mapping[str, tuple[str, ...]] = {
     "network": ("cut", "reject", "shape", "mend"),
@@ -35,7 +36,7 @@ METHODS: Mapping[str, tuple[str, ...]] = {
     "limits": ("limit", "lift"),
     "disks": ("impair", "repair", "lose_power", "corrupt"),
     "files": ("get", "put"),
-    "nodes": ("prepare", "dial", "logs", "read", "start_client", "end_client"),
+    "nodes": ("prepare", "dial", "logs", "read", "start_client", "end_client", "execute", "exits", "reports"),
 }
 """The only methods that a controller may call on an agent, by capability."""
 
@@ -43,7 +44,9 @@ LINE_BYTES_MAX = 64 * 1024 * 1024
 _FDS_MAX = 16
 _CHUNK = 65536
 
-_CLASSES: Mapping[str, Any] = {cls.__name__: cls for cls in (Evidence, Shape, Impairment, Corruption)}
+_CLASSES: Mapping[str, Any] = {
+    cls.__name__: cls for cls in (Evidence, Shape, Impairment, Corruption, Command, Finished, Exit)
+}
 
 _BUILTIN_ERRORS = (
     "ConnectionRefusedError",

@@ -1,0 +1,50 @@
+"""The controller's side of commands and exits, for clusters whose nodes are managed by agents."""
+
+from __future__ import annotations
+
+import asyncio
+from abc import abstractmethod
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from splitbrain.harness.clusters.linux.agent.remote import Agent
+from splitbrain.harness.clusters.linux.cluster import RealCluster
+from splitbrain.harness.contracts.errors import HarnessError
+from splitbrain.harness.contracts.system import Command, Exit, Finished
+
+
+class AgentCluster(RealCluster):
+    """A real cluster that runs commands and learns of exits through the agents of its nodes."""
+
+    def __init__(self, nodes: Sequence[str], run_id: str) -> None:
+        super().__init__(nodes, run_id)
+        self._exits: list[Exit] = []
+
+    @abstractmethod
+    def _agents(self) -> Mapping[str, Agent]:
+        """Returns the agent of each node. Nodes may share an agent."""
+
+    async def execute(self, node: str, command: Command) -> Finished:
+        """See `harness.contracts.cluster.RunsCommands`."""
+        self._check_node(node)
+        finished: Finished = await self._agents()[node].call("nodes.execute", node, command)
+        return finished
+
+    async def exits(self, since: int = 0) -> Sequence[Exit]:
+        """See `harness.contracts.cluster.ReportsExits`. Agents that cannot be reached are left out."""
+        await asyncio.gather(*map(self._collect_exits, dict.fromkeys(self._agents().values())))
+        return self._exits[since:]
+
+    async def reports(self, last: bool = False) -> Mapping[str, Sequence[Mapping[str, Any]]]:
+        """See `harness.contracts.command_suite.ReadsSdkOutput`."""
+        agents = dict.fromkeys(self._agents().values())
+        found = await asyncio.gather(*(agent.call("nodes.reports", last) for agent in agents))
+        return {node: messages for one in found for node, messages in one.items()}
+
+    async def _collect_exits(self, agent: Agent) -> None:
+        try:
+            found = await agent.call("nodes.exits")
+        except (HarnessError, OSError):
+            return
+        self._exits += [replace(one, at_ns=self.now()) for one in found]

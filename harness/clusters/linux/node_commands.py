@@ -1,0 +1,70 @@
+"""The handlers for commands that run on nodes, and for programs that exit by themselves."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.clusters.linux import logs, sdk_output
+from splitbrain.harness.clusters.linux.programs import as_program
+from splitbrain.harness.clusters.linux.tracked_node import CannotExecute, TrackedNode
+from splitbrain.harness.clusters.linux.work import to_its_end
+from splitbrain.harness.contracts.errors import NodeError, check_nodes
+from splitbrain.harness.contracts.system import KILLED, NOT_FOUND, Command, Exit, Finished
+
+POLL_S = 0.02
+
+
+class NodeCommands:
+    """The handlers of the requests `nodes.execute`, `nodes.exits` and `nodes.reports`."""
+
+    def __init__(self, nodes: Mapping[str, TrackedNode]) -> None:
+        self._nodes = nodes
+        self._numbers = count(1)
+        self._readers = {name: sdk_output.Reader(node.logs / logs.SDK) for name, node in nodes.items()}
+
+    async def execute(self, name: str, command: Command) -> Finished:
+        """See `harness.contracts.cluster.RunsCommands`."""
+        node = self._nodes[check_nodes(self._nodes, [name])[0]]
+        output = node.logs / f".command-{next(self._numbers)}"
+        try:
+            async with asyncio.timeout(command.timeout_s):
+                finished = await _run(node, command, output)
+        except TimeoutError:
+            finished = Finished(KILLED, timed_out=True)
+        except CannotExecute as problem:
+            return Finished(NOT_FOUND, str(problem))
+        finally:
+            text = logs.take_output(output, command.log)
+        return replace(finished, output=text)
+
+    async def exits(self) -> list[Exit]:
+        """Returns the exits that splitbrain did not cause, since the previous call."""
+        return await to_its_end(lambda: [one for node in self._nodes.values() for one in node.take_exits()])
+
+    async def reports(self, last: bool) -> dict[str, list[dict[str, Any]]]:
+        """See `harness.contracts.command_suite.ReadsSdkOutput`."""
+        return {name: reader.read(last) for name, reader in self._readers.items()}
+
+
+async def _run(node: TrackedNode, command: Command, output: Path) -> Finished:
+    while await to_its_end(node.is_paused):  # noqa: ASYNC110
+        await asyncio.sleep(POLL_S)
+    kills = node.kills
+    if not await to_its_end(node.program_pids):
+        raise NodeError(f"{node.name} is not running")
+    pid, status = node.start_command(as_program(command, node.daemons[0]), output), None
+    try:
+        while status is None:
+            await asyncio.sleep(POLL_S)
+            status = await to_its_end(partial(node.status, pid))
+            if node.kills > kills and status in (None, KILLED):
+                return Finished(KILLED, killed=True)
+        return Finished(status)
+    finally:
+        node.end_command(pid, kill=status is None)

@@ -1,0 +1,131 @@
+"""The part of a Linux node that tells its programs from commands, and their own exits from kills."""
+
+from __future__ import annotations
+
+import os
+import signal
+import threading
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from splitbrain.harness.clusters.linux import processes
+from splitbrain.harness.clusters.linux.logs import TAIL_BYTES, tail
+from splitbrain.harness.contracts.errors import ClusterError
+from splitbrain.harness.contracts.service import Daemon
+from splitbrain.harness.contracts.system import Exit
+
+
+class CannotExecute(ClusterError):
+    """The error for a program that does not exist or is not executable."""
+
+
+@dataclass(slots=True, kw_only=True)
+class TrackedNode(ABC):
+    """A `harness.clusters.linux.node.TracksPrograms` that can also run commands. Methods block.
+
+    A subclass provides `name`, `daemons` and `logs`, and starts each process in a new session. It identifies the
+    process by a handle, such as its pid inside the node.
+    """
+
+    if TYPE_CHECKING:
+        name: str = field(init=False)
+        daemons: Sequence[Daemon] = field(init=False)
+        logs: Path = field(init=False)
+
+    start_timeout_s: float | None = None
+    kills: int = 0
+    _starts: int = 0
+    _asking: threading.RLock = field(default_factory=threading.RLock)
+    _started: dict[int, Daemon] = field(default_factory=dict)
+    """The programs whose exit has not been recorded, by their handle."""
+    _commands: dict[int, int] = field(default_factory=dict)
+    """The session of each running command, by the command's handle."""
+    _exits: list[Exit] = field(default_factory=list)
+
+    @abstractmethod
+    def pids(self) -> list[int]:
+        """Returns the pids of all processes of the node's programs and commands."""
+
+    @abstractmethod
+    def status(self, pid: int) -> int | None:
+        """Returns the exit status of the process with the handle `pid`, or None while the process runs."""
+
+    @abstractmethod
+    def _spawn(self, daemon: Daemon, output: Path) -> int:
+        """Starts a program that appends to the file `output`, and returns its handle. Raises `CannotExecute`."""
+
+    def _outer(self, pid: int) -> int:
+        """Returns the pid on this machine of the process with the handle `pid`, or 0 if the process has exited."""
+        return pid
+
+    def program_pids(self) -> list[int]:
+        """See `harness.clusters.linux.node.TracksPrograms`."""
+        with self._asking:
+            return [pid for pid in self.pids() if _session(pid) not in self._commands.values()]
+
+    def is_paused(self) -> bool:
+        """Returns whether the node has programs, and all of them are stopped by a signal."""
+        pids = self.program_pids()
+        return bool(pids) and all(map(processes.stopped, pids))
+
+    def launch(self) -> list[int]:
+        with self._asking:
+            self._collect_exits()
+            inner = [self._spawn(daemon, self._log(daemon)) for daemon in self.daemons]
+            self._started = dict(zip(inner, self.daemons, strict=True))
+        return [self._outer(pid) for pid in inner]
+
+    def before_kill(self) -> None:
+        """See `harness.clusters.linux.node.TracksPrograms`."""
+        with self._asking:
+            self._collect_exits()
+            self._started.clear()
+            self.kills += 1
+
+    def take_exits(self) -> list[Exit]:
+        """Returns the programs that have exited by themselves since the previous call."""
+        with self._asking:
+            self._collect_exits()
+            exits, self._exits = self._exits, []
+        return exits
+
+    def start_command(self, program: Daemon, output: Path) -> int:
+        """Starts a command, and returns its handle. Raises `CannotExecute`."""
+        with self._asking:
+            pid = self._spawn(program, output)
+            self._commands[pid] = self._outer(pid)
+        return pid
+
+    def end_command(self, pid: int, *, kill: bool) -> None:
+        """Forgets a command. With `kill`, first kills the processes of the command's session."""
+        with self._asking:
+            session = self._commands.pop(pid)
+            if kill:
+                members = [one for one in self.pids() if _session(one) == session]
+                processes.send(members, signal.SIGKILL)
+                processes.wait_gone(members, 1.0)
+
+    def _collect_exits(self) -> None:
+        for pid, daemon in list(self._started.items()):
+            code = self.status(pid)
+            # A program that moves to the background exits with 0, and its node keeps running.
+            if code is None or (code == 0 and daemon.port and len(self.daemons) == 1 and self.program_pids()):
+                continue
+            del self._started[pid]
+            self._exits.append(Exit(self.name, daemon.name, code, self._tail(daemon)))
+
+    def _tail(self, daemon: Daemon, lines: int = TAIL_BYTES) -> str:
+        return tail(self._log(daemon), lines)
+
+    def _log(self, daemon: Daemon) -> Path:
+        return self.logs / f"{daemon.name}.log"
+
+
+def _session(pid: int) -> int | None:
+    try:
+        return os.getsid(pid)
+    except ProcessLookupError:
+        return None

@@ -1,0 +1,79 @@
+"""Commands that run on simulated nodes, next to the nodes' programs."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from dataclasses import replace
+from itertools import count
+from typing import Any
+
+from splitbrain.harness.clusters.linux import logs
+from splitbrain.harness.clusters.linux.programs import as_program
+from splitbrain.harness.clusters.supervised.control import Control
+from splitbrain.harness.clusters.supervised.processes import PAUSED, STOPPED, Processes
+from splitbrain.harness.contracts.errors import NodeError, check_nodes
+from splitbrain.harness.contracts.system import KILLED, NOT_FOUND, Command, Finished
+
+PREFIX = "command:"
+"""The prefix of a command's name. The supervisor does not count such programs in the state of a node."""
+
+POLL_S_MIN, POLL_S_MAX = 0.002, 0.05
+POLL_SHARE = 0.25
+"""The interval at which a command is polled, as a fraction of the time for which it has run."""
+
+LAUNCH_POLLS = 1000
+"""The number of milliseconds that a command to be killed may still take to launch."""
+
+
+class Commands:
+    """The capability to run commands on simulated nodes. Time limits and polling use virtual time."""
+
+    def __init__(self, control: Control, processes: Processes) -> None:
+        self._control = control
+        self._processes = processes
+        self._numbers = count(1)
+
+    async def execute(self, name: str, command: Command) -> Finished:
+        """See `harness.contracts.cluster.RunsCommands`."""
+        node = self._processes.nodes[check_nodes(self._processes.nodes, [name])[0]]
+        number = next(self._numbers)
+        program, output = f"{PREFIX}{number}", node.logs / f".command-{number}"
+        description = self._processes.description(node, as_program(command, node.daemons[0]))
+        if not description["argv"][0].startswith("/"):
+            return Finished(NOT_FOUND, f"{command.argv[0]}: command not found")
+        description |= {"name": program, "log": str(output)}
+        try:
+            async with asyncio.timeout(command.timeout_s):
+                finished = await self._run(name, description)
+        except TimeoutError:
+            finished = Finished(KILLED, timed_out=True)
+        finally:
+            text = logs.take_output(output, command.log)
+        return replace(finished, output=text)
+
+    async def _run(self, node: str, description: dict[str, Any]) -> Finished:
+        # A launch on a paused node would block all other launches.
+        while (state := self._processes.states()[node]) == PAUSED:  # noqa: ASYNC110
+            await asyncio.sleep(POLL_S_MAX)
+        if state == STOPPED:
+            raise NodeError(f"{node} is not running")
+        loop, kills, program = asyncio.get_running_loop(), self._processes.kills(node), description["name"]
+        began_s, status = loop.time(), None
+        self._control.ask("start", **description)
+        try:
+            while status is None:
+                await asyncio.sleep(min(POLL_S_MAX, max(POLL_S_MIN, (loop.time() - began_s) * POLL_SHARE)))
+                status = self._control.ask("reap", name=program)["status"]
+                if self._processes.kills(node) > kills and status in (None, KILLED):
+                    return Finished(KILLED, killed=True)
+            return Finished(status)
+        finally:
+            if status is None:
+                self._kill(program)
+
+    def _kill(self, program: str) -> None:
+        for _ in range(LAUNCH_POLLS):
+            if self._control.ask("reap", name=program, kill=True)["status"] is not None:
+                return
+            time.sleep(0.001)  # the calling task may have been cancelled, so it cannot await
