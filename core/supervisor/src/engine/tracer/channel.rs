@@ -34,6 +34,8 @@ struct State {
     expected: BTreeSet<i32>,
     dead: BTreeMap<i32, i32>,
     notices: VecDeque<Notice>,
+    /// Work that the main loop has asked the tracer to do.
+    job: Option<Box<dyn FnOnce() + Send>>,
     all_dead: bool,
     /// Whether the handler for the wake signal has been removed. Sending the signal after that could terminate the
     /// process.
@@ -50,6 +52,8 @@ pub struct Channel {
     pub loading_node: AtomicUsize,
     /// The hint page for the program that is calling `execve`, or 0 for none.
     pub loading_hint_page: AtomicUsize,
+    /// Whether the kernel's vDSO stayed mapped in some program.
+    pub vdso_remained: AtomicBool,
     /// The ID of the running thread, or 0 if there is none.
     pub running: AtomicU64,
     /// The number of times that a thread has been resumed.
@@ -72,6 +76,7 @@ impl Channel {
             tracer: AtomicU64::new(0),
             loading_node: AtomicUsize::new(0),
             loading_hint_page: AtomicUsize::new(0),
+            vdso_remained: AtomicBool::new(false),
             running: AtomicU64::new(0),
             resumptions: AtomicU64::new(0),
             others_wait: AtomicBool::new(false),
@@ -117,6 +122,14 @@ impl Channel {
             state = self.wait(state, Duration::from_micros(50));
         }
     }
+    /// Starts `job` on the tracer thread. Drops it if the simulation has ended.
+    pub(super) fn start_job(&self, job: impl FnOnce() + Send + 'static) {
+        self.state().job = Some(Box::new(job));
+        while self.wake_tracer() && self.state().job.is_some() {
+            std::thread::sleep(Duration::from_micros(50));
+        }
+        self.state().job = None;
+    }
     /// Marks the exits of the threads in `tids` as expected. Call this method before causing the exits.
     pub fn expect_exits(&self, tids: &[i32]) {
         let mut state = self.state();
@@ -149,6 +162,12 @@ impl Channel {
     pub(super) fn tracer_is_this_thread(&self) {
         // SAFETY: `pthread_self` has no preconditions.
         self.tracer.store(unsafe { libc::pthread_self() } as u64, SeqCst);
+    }
+    pub(super) fn run_job(&self) {
+        let job = self.state().job.take();
+        if let Some(job) = job {
+            job();
+        }
     }
     pub(super) fn thread_created(&self, parent: i32, child: i32) {
         self.state().new_threads.push_back((parent, child));

@@ -1,23 +1,28 @@
 //! The tracer thread, which uses ptrace to handle events other than system calls.
 //!
-//! The tracer prepares each program after `execve` (see `setup`), emulates the time stamp counter, and reaps exited
-//! threads. It also stops new threads, and parents that return from `vfork`, so that only one thread runs at a time.
-//! System calls never cause a ptrace stop. The main loop communicates with the tracer through `channel`.
+//! The tracer prepares each program after `execve` (see `setup`), emulates the time stamp counter and `CPUID`, and
+//! reaps exited threads. It also stops new threads, and parents that return from `vfork`, so that only one thread runs
+//! at a time. System calls never cause a ptrace stop. The main loop communicates with the tracer through `channel`.
 pub mod channel;
+pub mod cpu;
 #[allow(dead_code)]
 pub mod interrupts;
+pub mod mappings;
+pub mod registers;
 mod setup;
 mod shortcuts;
 pub use setup::GET_CLOCK;
 mod spinning;
+mod stack;
 mod vdso;
 pub mod watchdog;
 
 use super::clock::Clock;
 use super::kernel::{memory, sys};
 use channel::{Channel, Notice};
+use cpu::sites::{Sites, CPUID, PATCHED};
 use libc::*;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Error, Result};
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,9 +41,10 @@ pub struct Tracer {
     pub channel: Arc<Channel>,
     pub clock: Clock,
     pub seed: u64,
-    /// The number of programs loaded so far.
-    pub loaded: u64,
+    /// The number of programs that each node has loaded so far.
+    loaded: BTreeMap<usize, u64>,
     programs: shortcuts::KnownPrograms,
+    sites: Sites,
     /// The children of `vfork` calls. Such a child may run at once, because its parent stays blocked until the child
     /// calls `execve` or exits.
     free: BTreeSet<i32>,
@@ -48,8 +54,8 @@ pub struct Tracer {
 
 impl Tracer {
     pub fn new(channel: Arc<Channel>, clock: Clock, seed: u64) -> Self {
-        let (programs, free, stopped) = Default::default();
-        Tracer { channel, clock, seed, loaded: 0, programs, free, stopped }
+        let (loaded, programs, sites, free, stopped) = Default::default();
+        Tracer { channel, clock, seed, loaded, programs, sites, free, stopped }
     }
 
     /// Traces the zygote and its descendants until all have exited. Calls `seized` to report whether attaching to the
@@ -64,6 +70,7 @@ impl Tracer {
         loop {
             self.channel.resume_released(resume);
             self.channel.send_interrupts();
+            self.channel.run_job();
             let has_notices = self.channel.announce();
             let mut status = 0;
             // SAFETY: `status` is valid for writes.
@@ -124,28 +131,34 @@ impl Tracer {
                 self.channel.report(Notice::Preempted(tid));
             }
             _ => {
-                let counted = signal == SIGSEGV && self.read_time_stamp(tid);
-                resume_with_signal(tid, if counted { 0 } else { signal });
+                let is_emulated = signal == SIGSEGV && self.emulate(tid);
+                resume_with_signal(tid, if is_emulated { 0 } else { signal });
             }
         }
     }
 
-    /// Emulates an `RDTSC` or `RDTSCP` instruction that has faulted. Returns `false` if the fault had another cause.
-    fn read_time_stamp(&self, tid: i32) -> bool {
-        let Ok(mut registers) = setup::registers(tid) else { return false };
-        let length = match memory::read(tid, registers.rip, 3)[..] {
-            [0x0f, 0x31, ..] => 2,
-            [0x0f, 0x01, 0xf9] => 3,
+    /// Emulates an `RDTSC`, `RDTSCP` or `CPUID` instruction that has faulted. Returns `false` if the fault had another
+    /// cause.
+    fn emulate(&self, tid: i32) -> bool {
+        let Ok(mut r) = registers::get(tid) else { return false };
+        match memory::read(tid, r.rip, 3)[..] {
+            [0x0f, 0x31, ..] => (r.rip, [r.rax, r.rdx]) = (r.rip + 2, self.time_stamp()),
+            [0x0f, 0x01, 0xf9] => (r.rip, r.rcx, [r.rax, r.rdx]) = (r.rip + 3, 0, self.time_stamp()),
+            [first, second, ..] if [CPUID, PATCHED].contains(&[first, second]) => {
+                [r.rax, r.rbx, r.rcx, r.rdx] = cpu::model().cpuid(r.rax as u32, r.rcx as u32).map(u64::from);
+                r.rip += 2;
+            }
             _ => return false,
-        };
+        }
+        let _ = registers::set(tid, &r);
+        true
+    }
+
+    /// Reads the time stamp counter, which counts virtual nanoseconds. Returns its low and its high half.
+    fn time_stamp(&self) -> [u64; 2] {
         self.clock.charge(20);
         let time = self.clock.now();
-        registers.rax = time & 0xffff_ffff;
-        registers.rdx = time >> 32;
-        registers.rcx = if length == 3 { 0 } else { registers.rcx };
-        registers.rip += length;
-        let _ = setup::set_registers(tid, &registers);
-        true
+        [time & 0xffff_ffff, time >> 32]
     }
 }
 

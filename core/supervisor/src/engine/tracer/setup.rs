@@ -1,6 +1,10 @@
 //! Preparation of a program between `execve` and the program's first instruction. The tracer maps the virtual clock,
-//! seeds `AT_RANDOM` and disables the time stamp counter.
-use super::Tracer;
+//! replaces the vDSO and the auxiliary vector, and makes the instructions fault that would reveal the host.
+use super::cpu;
+use super::mappings::{self, Mapping};
+pub(super) use super::registers::{get as registers, set as set_registers};
+use super::stack::Stack;
+use super::{registers, vdso, Tracer};
 use crate::engine::clock::{code::ADDRESS, PAGE};
 use crate::engine::kernel::memory::{self, write_text_pages};
 use crate::engine::random::Random;
@@ -18,7 +22,7 @@ const CODE_SEGMENT_32_BIT: u64 = 0x23;
 
 impl Tracer {
     pub(super) fn set_up(&mut self, tid: i32) -> Result<()> {
-        let at_exec = registers(tid)?;
+        let at_exec = registers::get(tid)?;
         if at_exec.cs == CODE_SEGMENT_32_BIT {
             return Err(Error::other("it is a 32-bit program"));
         }
@@ -27,17 +31,30 @@ impl Tracer {
         let original = memory::read(tid, entry, 4);
         write_text_pages(tid, entry, &[BREAKPOINT])?;
         run_to_breakpoint(tid)?;
-        let mut start = registers(tid)?;
+        let mut start = registers::get(tid)?;
         write_text_pages(tid, entry, &[SYSCALL[0], SYSCALL[1], BREAKPOINT])?;
-        self.map_clock(&Injector { tid, start })?;
+        let (program, mappings, stack) = (Injector { tid, start }, mappings::of(tid)?, Stack::read(tid, start.rsp)?);
+        self.map_clock(&program)?;
+        let vdso = self.replace_vdso(&program, &mappings, stack.entry(AT_SYSINFO_EHDR))?;
+        if cpu::model().has_faulting {
+            // Every execve resets this setting. Threads and child processes inherit it.
+            program.call(SYS_arch_prctl, [cpu::ARCH_SET_CPUID, 0, 0, 0, 0, 0])?;
+        }
         write_text_pages(tid, entry, &original)?;
+        if !cpu::model().has_faulting {
+            self.sites.patch(tid, &mappings)?;
+        }
         if self.channel.loading_hint_page.load(SeqCst) > 0 {
             self.programs.patch(tid)?;
         }
         start.rip = entry;
         start.orig_rax = u64::MAX;
-        set_registers(tid, &start)?;
-        self.patch_auxiliary_vector(tid, start.rsp)
+        let node = self.channel.loading_node.load(SeqCst);
+        let loaded = self.loaded.entry(node).or_default();
+        *loaded += 1;
+        let random = Random::stream(self.seed, !((node as u64) << 32 | *loaded)).bytes(16);
+        start.rsp = stack.rewrite(tid, vdso, &random)?;
+        registers::set(tid, &start)
     }
 
     fn map_clock(&self, program: &Injector) -> Result<()> {
@@ -60,29 +77,18 @@ impl Tracer {
         program.call(SYS_prctl, [PR_SET_TSC as u64, PR_TSC_SIGSEGV as u64, 0, 0, 0, 0]).map(drop)
     }
 
-    /// Seeds `AT_RANDOM` and patches the vDSO. The auxiliary vector follows the null-terminated argument and
-    /// environment arrays on the stack.
-    fn patch_auxiliary_vector(&mut self, tid: i32, stack: u64) -> Result<()> {
-        let word = |at| memory::read_u64(tid, at).ok_or_else(|| Error::other("cannot read its stack"));
-        let mut at = stack + 8 * (word(stack)? + 2);
-        while word(at)? != 0 {
-            at += 8;
+    /// Puts the replacement vDSO in place of the kernel's at `kernels`, and returns the address for the program to use.
+    fn replace_vdso(&self, program: &Injector, mappings: &[Mapping], kernels: u64) -> Result<u64> {
+        let (rights, flags) = ((PROT_READ | PROT_EXEC) as u64, (MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED) as u64);
+        let cover = |start| program.call(SYS_mmap, [start, vdso::REGION, rights, flags, u64::MAX, 0]).ok();
+        let region = vdso::place(mappings).and_then(cover);
+        self.channel.vdso_remained.fetch_or(region.is_none(), SeqCst);
+        // `/proc/self/auxv` still gives the kernel's address, so the image must be there as well.
+        let image = vdso::image();
+        for address in [kernels].into_iter().chain(region).filter(|address| *address != 0) {
+            write_text_pages(program.tid, address, &image)?;
         }
-        at += 8;
-        while word(at)? != AT_NULL {
-            match word(at)? {
-                AT_RANDOM => {
-                    // Programs derive stack canaries and hash seeds from these bytes.
-                    self.loaded += 1;
-                    let bytes = Random::stream(self.seed, !self.loaded).bytes(16);
-                    memory::write(tid, word(at + 8)?, &bytes);
-                }
-                AT_SYSINFO_EHDR => super::vdso::patch(tid, word(at + 8)?)?,
-                _ => {}
-            }
-            at += 16;
-        }
-        Ok(())
+        Ok(region.unwrap_or(kernels))
     }
 }
 
@@ -99,9 +105,9 @@ impl Injector {
         r.rax = number as u64;
         r.orig_rax = u64::MAX;
         [r.rdi, r.rsi, r.rdx, r.r10, r.r8, r.r9] = args;
-        set_registers(self.tid, &r)?;
+        registers::set(self.tid, &r)?;
         run_to_breakpoint(self.tid)?;
-        match registers(self.tid)?.rax as i64 {
+        match registers::get(self.tid)?.rax as i64 {
             error @ -4095..0 => Err(Error::from_raw_os_error(-error as i32)),
             value => Ok(value as u64),
         }
@@ -120,23 +126,5 @@ fn run_to_breakpoint(tid: i32) -> Result<()> {
         if stopped != -1 || Error::last_os_error().raw_os_error() != Some(EINTR) {
             return Err(Error::other(format!("it stopped with status {status:x}")));
         }
-    }
-}
-
-pub(super) fn registers(tid: i32) -> Result<user_regs_struct> {
-    // SAFETY: `user_regs_struct` consists of integers, so all zeros is a valid value.
-    let mut registers: user_regs_struct = unsafe { std::mem::zeroed() };
-    // SAFETY: `PTRACE_GETREGS` writes one `user_regs_struct`.
-    match unsafe { ptrace(PTRACE_GETREGS, tid, 0, &mut registers) } {
-        0 => Ok(registers),
-        _ => Err(Error::last_os_error()),
-    }
-}
-
-pub(super) fn set_registers(tid: i32, registers: &user_regs_struct) -> Result<()> {
-    // SAFETY: `PTRACE_SETREGS` reads one `user_regs_struct`.
-    match unsafe { ptrace(PTRACE_SETREGS, tid, 0, registers) } {
-        0 => Ok(()),
-        _ => Err(Error::last_os_error()),
     }
 }

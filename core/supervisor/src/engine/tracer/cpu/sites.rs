@@ -1,0 +1,153 @@
+//! Patching of `CPUID` instructions, on hosts that cannot make them fault.
+//!
+//! The first byte of each instruction becomes `HLT`, which faults in user mode. A file's code is patched after it is
+//! mapped and before it runs. Code that a program generates is not patched.
+//!
+//! The two bytes of the instruction also occur inside other instructions, and in tables among the code. Patching those
+//! would corrupt the program, whereas a missed instruction only reveals the real CPU. The search is therefore strict.
+use super::decoder::{length, LENGTH_MAX};
+use crate::engine::kernel::memory;
+use crate::engine::tracer::mappings::{self, Mapping};
+use std::collections::BTreeMap;
+use std::io::Result;
+use std::os::unix::fs::FileExt;
+
+pub const CPUID: [u8; 2] = [0x0f, 0xa2];
+pub const PATCHED: [u8; 2] = [0xf4, 0xa2];
+/// The number of bytes before a site that must be valid instructions. Data almost never decodes that far.
+const WINDOW: usize = 128;
+/// The same for a site that follows the load of a constant leaf number, which is strong evidence in itself.
+const SHORT_WINDOW: usize = 24;
+/// The number of bytes that are searched at a time.
+const CHUNK: usize = 1 << 18;
+
+/// The offsets of the `CPUID` instructions in each mapping seen so far, by device, inode, file offset and length.
+#[derive(Default)]
+pub struct Sites(BTreeMap<(String, u64, u64, u64), Vec<u64>>);
+
+impl Sites {
+    /// Patches all files that are mapped as code in the process of thread `tid`, unless they are patched already.
+    pub fn patch(&mut self, tid: i32, mappings: &[Mapping]) -> Result<()> {
+        let target = mappings::open_memory(tid)?;
+        for code in mappings.iter().filter(|m| m.is_executable && !m.is_shared && m.inode != 0) {
+            let key = (code.device.clone(), code.inode, code.offset, code.end - code.start);
+            let sites = self.0.entry(key).or_insert_with(|| search(tid, code));
+            // The comparison also guards against a new file that reuses an inode.
+            for site in sites.iter().take_while(|site| memory::read_array(tid, code.start + **site) == Some(CPUID)) {
+                target.write_all_at(&PATCHED, code.start + site)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn search(tid: i32, code: &Mapping) -> Vec<u64> {
+    let size = (code.end - code.start) as usize;
+    let mut sites = vec![];
+    for start in (0..size).step_by(CHUNK) {
+        let from = start.saturating_sub(WINDOW);
+        let bytes = memory::read(tid, code.start + from as u64, size.min(start + CHUNK + 1) - from);
+        sites.extend(find(&bytes).map(|at| from + at).filter(|at| *at >= start).map(|at| at as u64));
+    }
+    sites
+}
+
+/// Returns the offsets of the `CPUID` instructions in `code`.
+fn find(code: &[u8]) -> impl Iterator<Item = usize> + '_ {
+    let next = |from: usize| {
+        let rest = code.get(from..)?;
+        // SAFETY: the pointer and the length describe `rest`.
+        let found = unsafe { libc::memchr(rest.as_ptr().cast(), CPUID[1].into(), rest.len()) };
+        (!found.is_null()).then(|| found as usize - code.as_ptr() as usize)
+    };
+    let last_bytes = std::iter::successors(next(1), move |at| next(at + 1));
+    last_bytes.map(|at| at - 1).filter(|at| code[*at] == CPUID[0] && is_instruction(code, *at))
+}
+
+fn is_instruction(code: &[u8], site: usize) -> bool {
+    let follows = |window, count, test: fn(&[u8]) -> bool| {
+        preceding(code, site, window).is_some_and(|before| before.into_iter().rev().take(count).any(test))
+    };
+    (site >= WINDOW && follows(WINDOW, 12, prepares_eax))
+        || (follows(SHORT_WINDOW, 3, loads_leaf) && !is_inside(code, site))
+}
+
+/// Decodes up to `site` from each of the first bytes in the window before it. One of these bytes begins an instruction,
+/// and decoding from the others soon falls into step. Yields the instructions of each attempt that meets only valid
+/// ones, and whether the last ends exactly at `site`.
+fn attempts(code: &[u8], site: usize, window: usize) -> impl Iterator<Item = (Vec<&[u8]>, bool)> {
+    let first = site.saturating_sub(window);
+    (first..site.min(first + LENGTH_MAX)).filter_map(move |mut at| {
+        let mut instructions = vec![];
+        while at < site {
+            // An instruction that is cut off by the end of `code` extends past the site.
+            let padded = [&code[at..code.len().min(at + LENGTH_MAX)], &[0x90; LENGTH_MAX]].concat();
+            let end = at + length(&padded)?;
+            instructions.push(&code[at..end.min(site)]);
+            at = end;
+        }
+        Some((instructions, at == site))
+    })
+}
+
+/// Returns the instructions before `site`, if every valid way to decode them ends at `site`.
+fn preceding(code: &[u8], site: usize, window: usize) -> Option<Vec<&[u8]>> {
+    let valid: Vec<_> = attempts(code, site, window).collect();
+    valid.iter().all(|(_, is_aligned)| *is_aligned).then(|| valid.into_iter().next()).flatten().map(|(found, _)| found)
+}
+
+fn is_inside(code: &[u8], site: usize) -> bool {
+    attempts(code, site, WINDOW).any(|(_, is_aligned)| !is_aligned)
+}
+
+/// Returns whether an instruction sets EAX, or tests it. A compiler does not load a leaf that a test has found there.
+fn prepares_eax(instruction: &[u8]) -> bool {
+    match instruction[usize::from(instruction[0] & 0xf0 == 0x40)..] {
+        [0xb8 | 0x58, ..] => true,                                            // MOV of a constant, POP
+        [0x31 | 0x85 | 0x89 | 0xc7, operands, ..] => operands & 0xc7 == 0xc0, // XOR, TEST, MOV
+        [0x33 | 0x8b | 0x8d, operands, ..] => operands & 0x38 == 0,           // XOR, MOV, LEA
+        _ => false,
+    }
+}
+
+fn loads_leaf(instruction: &[u8]) -> bool {
+    matches!(instruction, [0xb8, 0..=0x3f, 0, 0, 0 | 0x40 | 0x80 | 0xc0] | [0x31, 0xc0])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::random::Random;
+
+    fn sites(parts: &[&[u8]]) -> Vec<usize> {
+        find(&parts.concat()).collect()
+    }
+
+    #[test]
+    fn instructions_are_found_after_code_and_after_data() {
+        let of_go = b"\x8b\x44\x24\x08\x8b\x4c\x24\x0c\x0f\xa2\x89\x44\x24\x10";
+        assert_eq!(sites(&[&[0xcc; 200], of_go]), [208]);
+        assert_eq!(sites(&[&[0; 200], &[0x90; 16], b"\xb8\x01\0\0\0\x0f\xa2\xc3"]), [221]);
+        let of_random_device = b"\xe8\x21\x66\xfc\xff\x85\xc0\x75\x7d\x0f\xa2";
+        assert_eq!(sites(&[&[0x90; 200], of_random_device]), [209]);
+    }
+
+    #[test]
+    fn parts_of_other_instructions_are_not() {
+        for other in [&b"\xe8\x0f\xa2\0\0"[..], b"\x48\x8d\x05\x0f\xa2\0\0", b"\x83\xe0\x0f\xa2", b"\xb9\x01\x0f\xa2\0"]
+        {
+            assert!(sites(&[&[0x90; 200], b"\x31\xc0", other]).is_empty(), "{other:x?}");
+        }
+    }
+
+    #[test]
+    fn tables_are_not() {
+        let mut random = Random::stream(1, 1);
+        for mask in [u32::MAX, 0xffff, 0xff_ffff] {
+            for _ in 0..1000 {
+                let table: Vec<u8> = (0..40).flat_map(|_| (random.next() as u32 & mask).to_le_bytes()).collect();
+                assert!(sites(&[&table, &CPUID]).is_empty(), "{table:x?}");
+            }
+        }
+    }
+}

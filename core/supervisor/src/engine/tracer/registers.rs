@@ -1,0 +1,90 @@
+//! Access to the registers of traced threads. Only the tracer thread may use ptrace, and only on a stopped thread.
+use super::channel::Channel;
+use libc::*;
+use std::io::{Error, Result};
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
+/// The maximum real time for a thread to stop. It normally takes microseconds.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub struct Registers {
+    pub general: user_regs_struct,
+    floating_point: [u8; size_of::<user_fpregs_struct>()],
+}
+
+impl Registers {
+    /// Returns the general and the floating-point registers in the kernel's layout.
+    pub fn bytes(&self) -> (&[u8], &[u8]) {
+        let start = std::ptr::from_ref(&self.general).cast::<u8>();
+        // SAFETY: `user_regs_struct` consists of 64-bit integers, without padding.
+        (unsafe { std::slice::from_raw_parts(start, size_of::<user_regs_struct>()) }, &self.floating_point)
+    }
+}
+
+pub(super) fn get(tid: i32) -> Result<user_regs_struct> {
+    // SAFETY: `user_regs_struct` consists of integers, so all zeros is a valid value.
+    let mut registers: user_regs_struct = unsafe { std::mem::zeroed() };
+    // SAFETY: `PTRACE_GETREGS` writes one `user_regs_struct`.
+    match unsafe { ptrace(PTRACE_GETREGS, tid, 0, &mut registers) } {
+        0 => Ok(registers),
+        _ => Err(Error::last_os_error()),
+    }
+}
+
+pub(super) fn set(tid: i32, registers: &user_regs_struct) -> Result<()> {
+    // SAFETY: `PTRACE_SETREGS` reads one `user_regs_struct`.
+    match unsafe { ptrace(PTRACE_SETREGS, tid, 0, registers) } {
+        0 => Ok(()),
+        _ => Err(Error::last_os_error()),
+    }
+}
+
+/// Stops threads for good, and returns their registers. For the main loop. A thread stops only once its system call has
+/// returned, which `end_calls` must bring about.
+pub fn stop_and_read(channel: &Channel, tids: &[i32], end_calls: impl FnOnce()) -> Result<Vec<Registers>> {
+    let ((interrupted, is_interrupted), (sender, result)) = (mpsc::channel(), mpsc::channel());
+    let tids = tids.to_vec();
+    channel.start_job(move || {
+        for tid in &tids {
+            // SAFETY: `PTRACE_INTERRUPT` takes no pointers.
+            unsafe { ptrace(PTRACE_INTERRUPT, *tid, 0, 0) };
+        }
+        let _ = interrupted.send(());
+        let _ = sender.send(tids.into_iter().map(read_once_stopped).collect());
+    });
+    is_interrupted.recv().map_err(Error::other)?;
+    end_calls();
+    result.recv().map_err(Error::other)?
+}
+
+fn read_once_stopped(tid: i32) -> Result<Registers> {
+    let start = Instant::now();
+    let mut floating_point = [0; size_of::<user_fpregs_struct>()];
+    loop {
+        match get(tid).or_else(|error| of_vfork_parent(tid).ok_or(error)) {
+            Ok(general) => {
+                // SAFETY: `PTRACE_GETFPREGS` writes one `user_fpregs_struct`, or nothing.
+                unsafe { ptrace(PTRACE_GETFPREGS, tid, 0, floating_point.as_mut_ptr()) };
+                // Consume the report of the stop, which would make the tracer resume the thread.
+                // SAFETY: the status pointer may be null.
+                unsafe { waitpid(tid, std::ptr::null_mut(), __WALL | WNOHANG) };
+                return Ok(Registers { general, floating_point });
+            }
+            Err(error) if start.elapsed() > STOP_TIMEOUT => return Err(error),
+            Err(_) => std::thread::sleep(Duration::from_micros(100)),
+        }
+    }
+}
+
+/// Returns the registers that `/proc` shows of a thread that waits for its `vfork` child. Such a thread cannot stop.
+fn of_vfork_parent(tid: i32) -> Option<user_regs_struct> {
+    let line = std::fs::read_to_string(format!("/proc/{tid}/syscall")).ok()?;
+    let (number, rest) = line.trim_end().split_once(' ')?;
+    let words = rest.split(' ').map(|word| u64::from_str_radix(word.strip_prefix("0x")?, 16).ok());
+    let words: [u64; 8] = words.collect::<Option<Vec<_>>>()?.try_into().ok()?;
+    // SAFETY: `user_regs_struct` consists of integers, so all zeros is a valid value.
+    let mut r: user_regs_struct = unsafe { std::mem::zeroed() };
+    [r.rdi, r.rsi, r.rdx, r.r10, r.r8, r.r9, r.rsp, r.rip] = words;
+    [SYS_vfork, SYS_clone, SYS_clone3].contains(&number.parse().ok()?).then_some(r)
+}

@@ -1,0 +1,85 @@
+//! The vectors at the top of a new program's stack: its arguments, its environment and the auxiliary vector.
+//!
+//! The kernel's auxiliary vector describes the host, and its length, which shifts the stack, grows with the kernel's
+//! version. The tracer replaces it with one that has fixed entries.
+use super::cpu;
+use crate::engine::kernel::memory;
+use libc::*;
+use std::collections::BTreeMap;
+use std::io::{Error, Result};
+
+/// The most words that are read at a time.
+const WORDS: usize = 512;
+/// The user and group ID in the auxiliary vector. Loaders only compare the real with the effective ID.
+const USER: u64 = 1000;
+
+pub struct Stack {
+    pointer: u64,
+    /// The argument count and the null-terminated arrays of arguments and variables.
+    arrays: Vec<u64>,
+    auxiliary: BTreeMap<u64, u64>,
+}
+
+impl Stack {
+    pub fn read(tid: i32, pointer: u64) -> Result<Stack> {
+        let blocks = (0..).map(|i| memory::read(tid, pointer + (8 * WORDS * i) as u64, 8 * WORDS));
+        let decode = |block: Vec<u8>| (0..block.len() / 8).map(move |i| memory::u64_at(&block, 8 * i));
+        let mut words = blocks.take_while(|block| !block.is_empty()).flat_map(decode);
+        let mut next = || words.next().ok_or_else(|| Error::other("cannot read its stack"));
+        let mut stack = Stack { pointer, arrays: vec![next()?], auxiliary: BTreeMap::new() };
+        let mut ends = 0;
+        while ends < 2 {
+            let word = next()?;
+            ends += usize::from(word == 0);
+            stack.arrays.push(word);
+        }
+        while let kind @ 1.. = next()? {
+            stack.auxiliary.insert(kind, next()?);
+        }
+        Ok(stack)
+    }
+
+    /// Returns the value that the kernel gave to an entry of the auxiliary vector, or 0.
+    pub fn entry(&self, kind: u64) -> u64 {
+        self.auxiliary.get(&kind).copied().unwrap_or(0)
+    }
+
+    /// Writes the vectors back with the fixed entries, and returns the new stack pointer. Programs derive stack canaries
+    /// and hash seeds from the 16 bytes in `random`.
+    pub fn rewrite(&self, tid: i32, vdso: u64, random: &[u8]) -> Result<u64> {
+        let kept = |kind| (kind, self.entry(kind));
+        let entries = [
+            (if vdso == 0 { AT_IGNORE } else { AT_SYSINFO_EHDR }, vdso),
+            (AT_MINSIGSTKSZ, cpu::model().signal_stack),
+            (AT_HWCAP, cpu::model().capabilities()),
+            kept(AT_PAGESZ),
+            kept(AT_CLKTCK),
+            kept(AT_PHDR),
+            kept(AT_PHENT),
+            kept(AT_PHNUM),
+            kept(AT_BASE),
+            kept(AT_FLAGS),
+            kept(AT_ENTRY),
+            (AT_UID, USER),
+            (AT_EUID, USER),
+            (AT_GID, USER),
+            (AT_EGID, USER),
+            (AT_SECURE, 0),
+            kept(AT_RANDOM),
+            (AT_HWCAP2, 0),
+            kept(AT_EXECFN),
+            kept(AT_PLATFORM), // always "x86_64"
+            (AT_NULL, 0),
+        ];
+        let words = self.arrays.iter().copied().chain(entries.into_iter().flat_map(<[u64; 2]>::from));
+        let vectors: Vec<u8> = words.flat_map(u64::to_le_bytes).collect();
+        // The random bytes are the lowest of the data above the vectors. Zeros erase the rest of the kernel's vectors.
+        let end = self.entry(AT_RANDOM);
+        let pointer = end.saturating_sub(vectors.len() as u64) & !15;
+        let start = pointer.min(self.pointer);
+        let mut bytes = [vec![0; (pointer - start) as usize], vectors].concat();
+        bytes.resize((end - start) as usize, 0);
+        bytes.extend(random);
+        memory::write(tid, start, &bytes).then_some(pointer).ok_or_else(|| Error::other("cannot write its stack"))
+    }
+}
