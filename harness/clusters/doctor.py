@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from splitbrain.harness.clusters.supervised import machine
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.cluster import CAPABILITIES, HasKinds
 from splitbrain.harness.contracts.errors import SplitbrainError
@@ -44,6 +45,12 @@ def examine_machines(options: Mapping[str, Any]) -> Mapping[str, Mapping[str, st
     """
     answers: Mapping[str, Mapping[str, str | None]] = plugins.load("clusters", "ssh").probe_hosts(options)
     return answers
+
+
+def simulator_caveat() -> str:
+    """Returns why simulations of real programs on this machine may not replay elsewhere, or an empty string."""
+    leaks = machine.describe(machine.support().leaks)
+    return leaks and f"sim runs real programs here, but such runs may not replay exactly: {leaks}"
 
 
 def _probe(cluster: Any) -> dict[str, str | None]:

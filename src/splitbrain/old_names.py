@@ -130,6 +130,7 @@ MOVED = {
     "harness.running.runs": "harness.running.run_directory",
     "harness.running.schedule": "harness.running.execution.schedule",
     "harness.running.simulation": "harness.running.supervised",
+    "harness.running.supervised.module_path": "released",
     "harness.running.streaming": "harness.running.execution.streaming",
     "harness.running.supervised.copies": "harness.running.replay.replayers",
     "harness.running.supervised.inside": "harness.running.supervised.inner_harness",
@@ -174,6 +175,8 @@ Names are resolved from left to right, so a key begins with the current name of 
 """
 
 RENAMED: dict[str, dict[str, str]] = {
+    "harness.clusters.supervised.configuration": {"MODULES_CHARS": "released:MODULES_CHARS"},
+    "harness.running.supervised.inner_harness": {"BEGIN_S": "released:BEGIN_S"},
     "harness.batch.campaign.random_plan": {
         "RECOVERIES": "harness.batch.campaign.schedules:RECOVERIES",
         "STANDARD_FAULTS": "released:STANDARD_FAULTS",

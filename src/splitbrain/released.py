@@ -31,6 +31,8 @@ CHARS_MAX = 900_000
 CLUSTERS = ("__init__.py", "base.py", "damage.py")
 FILE = Path(__file__).with_suffix(".methods")
 METHODS_MAX = 5000
+MODULES_CHARS = 4096
+BEGIN_S = 1_767_225_602
 STANDARD_FAULTS: Mapping[str, Mapping[str, Any]] = {"partition": {}, "kill": {"targets": "all"}}
 STANDARD_SHARE = 4
 
@@ -109,3 +111,7 @@ class CompiledTemplates(FileSystemBytecodeCache):
 
     def __init__(self, options: object) -> None:
         super().__init__(pattern=f"splitbrain-{hashlib.sha256(repr(options).encode()).hexdigest()[:16]}-%s.cache")
+
+
+def list_folders() -> None:
+    """Does nothing: imports no longer take virtual time."""

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import platform
 import shutil
 import socket
 import sys
@@ -19,21 +18,22 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
-from splitbrain.harness import _core
 from splitbrain.harness.clusters.linux import dialing, logs, sdk_output
 from splitbrain.harness.clusters.linux.client_programs import FOLDER as CLIENTS
 from splitbrain.harness.clusters.linux.client_programs import ClientPrograms
 from splitbrain.harness.clusters.linux.files import DataFiles
 from splitbrain.harness.clusters.linux.programs import PORT, programs
-from splitbrain.harness.clusters.supervised import folder
+from splitbrain.harness.clusters.supervised import folder, machine
 from splitbrain.harness.clusters.supervised.clocks import Clocks
 from splitbrain.harness.clusters.supervised.commands import Commands
 from splitbrain.harness.clusters.supervised.configuration import PATH, configuration, environment
 from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.clusters.supervised.disks import Disks
+from splitbrain.harness.clusters.supervised.layout import lay_out
 from splitbrain.harness.clusters.supervised.network import Network
 from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.processes import Processes
+from splitbrain.harness.clusters.supervised.view import View, is_native
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.options import integer, number
@@ -140,22 +140,26 @@ class ProgramsCluster(Cluster):
         variables: Mapping[str, str],
     ) -> Mapping[str, Any]:
         """See `harness.contracts.cluster.SupervisedCluster`."""
-        env = environment(_path(target))
-        system = system_of(target, self.nodes)
-        nodes = Node.all_of(home, system)
-        for node in nodes:
-            node.make_folders()
+        path, system, disks = _path(target), system_of(target, self.nodes), bool(needs & _OF_DISKS)
+        self._describe_nodes(home, target, path)
+        folders = filter(None, [getattr(target, "folder", None)])
+        nodes = lay_out(home, list(self._nodes.values()), path, disks=disks, folders=folders)
         return configuration(
             home,
             nodes,
             harness,
             seed=seed,
             limit_s=limit_s,
-            env={**env, **variables},
-            disks=bool(needs & _OF_DISKS),
+            env={**environment(path), **variables},
+            disks=disks,
             **self._settings,
             **({} if system.start_s is None else {"epoch_s": system.start_s}),
         )
+
+    def _describe_nodes(self, home: Path, target: Deployable, path: str) -> None:
+        self._nodes |= {node.name: node for node in Node.all_of(home, system_of(target, self.nodes))}
+        for name, node in self._nodes.items():
+            self._nodes[name] = replace(node, daemons=self._daemons(target, node, path))
 
     def _make_processes(self, control: Control, streams: Streams) -> Processes:
         return Processes(control)
@@ -177,11 +181,9 @@ class ProgramsCluster(Cluster):
 
     async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
         path = _path(target)
-        self._nodes |= {node.name: node for node in Node.all_of(self._home, system_of(target, self.nodes))}
-        for name, node in self._nodes.items():
-            self._nodes[name] = replace(node, daemons=self._daemons(target, node, path))
-            self._reports[name] = sdk_output.Reader(node.sdk)
-        self.processes.environment = environment(path)
+        self._describe_nodes(self._home, target, path)
+        self._reports |= {name: sdk_output.Reader(node.sdk) for name, node in self._nodes.items()}
+        self.processes.path, self.processes.view = path, View.load(self._home)
         self.processes.nodes = self._nodes
         if not has_system(target):
             await self.processes.start(self.nodes)
@@ -250,7 +252,8 @@ def _path(target: Deployable) -> str:
     if isinstance(service, NodeService):
         return PATH
     if isinstance(service, LineService):
-        return os.environ.get("PATH", PATH)  # a script's interpreter may be in a directory of the user's PATH
+        # A script's interpreter may be in a directory of the user's PATH.
+        return PATH if is_native(service.argv[0]) else os.environ.get("PATH", PATH)
     if not isinstance(service, CommandService):
         raise Unsupported(f"{target.name} defines no service that could run in the simulator")
     found = {program: shutil.which(program) or shutil.which(program, path=PATH) for program in service.programs}
@@ -267,11 +270,7 @@ def _path(target: Deployable) -> str:
 def _unavailable_reason() -> str | None:
     """Returns why this machine cannot simulate real programs, with a suggested alternative. Returns None if simulation
     works."""
-    probe = getattr(_core, "probe_supervisor", None)
-    if probe is None:
-        why: str | None = f"simulating real programs needs x86-64 Linux, not {platform.machine()} {sys.platform}"
-    else:
-        why = probe()
+    why = machine.support().refusal
     return f"{why}; {INSTEAD}" if why else None
 
 

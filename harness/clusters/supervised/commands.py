@@ -40,7 +40,7 @@ class Commands:
         number = next(self._numbers)
         program, output = f"{PREFIX}{number}", node.logs / f".command-{number}"
         description = self._processes.description(node, as_program(command, node.daemons[0]))
-        if not description["argv"][0].startswith("/"):
+        if node.described.container is None and not description["argv"][0].startswith("/"):
             return Finished(NOT_FOUND, f"{command.argv[0]}: command not found")
         description |= {"name": program, "log": str(output)}
         try:

@@ -10,18 +10,15 @@ from typing import Any
 
 from splitbrain.harness.clusters.supervised.control import ADDRESS
 from splitbrain.harness.clusters.supervised.nodes import HARNESS, HARNESS_ADDRESS, Node
+from splitbrain.harness.contracts.files import cache
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 EPOCH_S = 1_767_225_600
 """The wall-clock time at the start of a simulation: 2026-01-01T00:00:00Z."""
 
-
-MODULES_CHARS = 4096
-"""The length to which PYTHONPATH is padded with slashes, so that histories do not depend on installation paths.
-
-The size of the environment affects when a Go program collects garbage, and the garbage collector reads the clock.
-"""
+OWN_MODULES = "SPLITBRAIN_PYTHONPATH"
+"""The variable that passes the result of `own_modules` to the harness inside the simulation."""
 
 
 def environment(path: str = PATH) -> dict[str, str]:
@@ -36,9 +33,16 @@ def environment(path: str = PATH) -> dict[str, str]:
         "LANG": "C.UTF-8",
         "PYTHONDONTWRITEBYTECODE": "1",
         "PYTHONHASHSEED": "0",
-        "PYTHONPATH": os.pathsep.join(_modules() or ["/nonexistent"]).ljust(MODULES_CHARS, "/"),
+        "PYTHONPATH": os.pathsep.join(_modules()),
+        "TZ": "UTC",
         **kept,
     }
+
+
+def own_modules() -> str:
+    """Returns the PYTHONPATH of the tested programs: the downloaded modules, and the user's own PYTHONPATH."""
+    downloaded = [entry for entry in sys.path if Path(entry).is_relative_to(cache())]
+    return os.environ.get(OWN_MODULES, os.pathsep.join(filter(None, [*downloaded, os.environ.get("PYTHONPATH")])))
 
 
 def _modules() -> list[str]:
@@ -71,6 +75,7 @@ def configuration(
             *(
                 {"name": node.name, "address": node.address, "stalls": True}
                 | ({"disk": str(node.data)} if disks else {})
+                | dict(node.settings)
                 for node in nodes
             ),
             {"name": HARNESS, "address": HARNESS_ADDRESS, "harness": True},
@@ -81,7 +86,7 @@ def configuration(
                 "name": HARNESS,
                 "node": HARNESS,
                 "argv": list(harness),
-                "env": {**env, "HOME": str(home)},
+                "env": {**env, "HOME": str(home), OWN_MODULES: own_modules()},
                 "directory": str(home),
                 "log": str(home / "harness.log"),
             }

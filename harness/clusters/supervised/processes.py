@@ -4,19 +4,20 @@ the change."""
 from __future__ import annotations
 
 import asyncio
-import shutil
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.clusters.linux import logs, sdk_output
 from splitbrain.harness.clusters.linux.dialing import dial
 from splitbrain.harness.clusters.linux.programs import user_of
+from splitbrain.harness.clusters.supervised.configuration import PATH
 from splitbrain.harness.clusters.supervised.control import Control
+from splitbrain.harness.clusters.supervised.launching import launch
 from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.refusals import with_refusals
+from splitbrain.harness.clusters.supervised.view import View
 from splitbrain.harness.contracts.errors import NodeError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.system import KILLED, Exit
@@ -37,7 +38,7 @@ ACCEPT_S_MAX = 1.0
 class Processes:
     """The capability to start, kill, pause and resume simulated programs.
 
-    The cluster's `create` sets `nodes` and the programs' `environment`. `allowed_failure(node)` returns a reason if a
+    The cluster's `create` sets `nodes`, `path` and `view`. `allowed_failure(node)` returns a reason if a
     fault may keep the node from starting, and None otherwise.
     """
 
@@ -45,7 +46,8 @@ class Processes:
         self._control = control
         self.allowed_failure: Callable[[str], str | None] = lambda node: None
         self.nodes: Mapping[str, Node] = {}
-        self.environment: Mapping[str, str] = {}
+        self.path = PATH
+        self.view = View()
         self.now: Callable[[], int] = time.monotonic_ns
         self._kills: Counter[str] = Counter()
         self._starts: Counter[str] = Counter()
@@ -107,19 +109,14 @@ class Processes:
 
     def description(self, node: Node, daemon: Daemon) -> dict[str, Any]:
         """Returns the fields of the supervisor command that starts a daemon."""
-        is_on_host = node.described.container is None
-        env = {**self.environment, "HOME": str(node.data), **daemon.env} if is_on_host else dict(daemon.env)
+        fields = launch(node, daemon, self.path, self.view)
         self._starts[node.name] += 1
-        env |= sdk_output.variables(str(node.sdk), daemon.name, self._starts[node.name])
-        directory = daemon.directory or (str(node.data) if is_on_host else "/")
-        program = _absolute(daemon.argv[0], env.get("PATH", ""), directory) if is_on_host else daemon.argv[0]
+        fields["env"] |= sdk_output.variables(self.view.inside(str(node.sdk)), daemon.name, self._starts[node.name])
         user = user_of(daemon)
         return {
             "node": node.name,
             "name": node.program(daemon),
-            "argv": (program, *daemon.argv[1:]),
-            "env": env,
-            "directory": directory,
+            **fields,
             "log": str(node.log(daemon)),
             **({"user": user[0], "group": user[1]} if user else {}),
         }
@@ -153,9 +150,9 @@ class Processes:
         kills = self._kills[node.name]
         self._collect_exits()
         for daemon in node.daemons:
-            node.write_files(daemon.files)
+            node.write_files({name: self.view.inside(text) for name, text in daemon.files.items()})
             description = self.description(node, daemon)
-            if not description["argv"][0].startswith("/"):
+            if node.described.container is None and not description["argv"][0].startswith("/"):
                 raise NodeError(f"{node.name} cannot start: there is no program {daemon.argv[0]} in its PATH")
             self._control.ask("start", **description)
             self._started[node.program(daemon)] = node, daemon
@@ -221,11 +218,6 @@ class Processes:
 
     def _named(self, nodes: Sequence[str]) -> list[Node]:
         return [self.nodes[node] for node in check_nodes(self.nodes, nodes)]
-
-
-def _absolute(program: str, path: str, directory: str) -> str:
-    """Returns the absolute path of a program, or `program` itself if the program is not on `path`."""
-    return str(Path(directory, program)) if "/" in program else shutil.which(program, path=path) or program
 
 
 async def _accepts(address: str, port: int) -> bool:

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import ctypes
-import time
 from pathlib import Path
 
-from splitbrain.harness.clusters.supervised.configuration import EPOCH_S
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.running.execution.gc_tuning import collect_rarely, keep_the_rest
 from splitbrain.harness.running.execution.lifecycle import run_on_cluster
@@ -14,32 +11,11 @@ from splitbrain.harness.running.execution.streaming import ending
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import load
 from splitbrain.harness.running.run_directory import RunFolder
-from splitbrain.harness.running.supervised import events, module_path
+from splitbrain.harness.running.supervised import events
 
 PLAN = Path("plan.yaml")
 RUN = Path("run")
 """The plan and the run directory, relative to the simulation directory in which this program starts."""
-
-BEGIN_S = EPOCH_S + 2
-"""The fixed start time of the run on the simulation's clock.
-
-The time that imports take depends on the installed packages. This start time is late enough for all imports to have
-finished.
-"""
-
-
-class _Time(ctypes.Structure):
-    _fields_ = (("seconds", ctypes.c_long), ("nanoseconds", ctypes.c_long))
-
-
-def _sleep_until(clock_s: int) -> None:
-    """Sleeps until an exact time.
-
-    `time.sleep` is not used because it takes a float, and the rounding error of that float would depend on the current
-    time.
-    """
-    absolute = 1
-    ctypes.CDLL(None).clock_nanosleep(time.CLOCK_REALTIME, absolute, ctypes.byref(_Time(clock_s, 0)), None)
 
 
 def main() -> None:
@@ -49,8 +25,6 @@ def main() -> None:
         try:
             experiment = resolve(load(PLAN))
             watched = ending(experiment) if experiment.plan.stop_on_violation else {}
-            module_path.list_folders()
-            _sleep_until(BEGIN_S)
             writer.end(run_on_cluster(experiment, RunFolder(RUN), writer, watched))
         except SplitbrainError as problem:
             writer.failed(problem)

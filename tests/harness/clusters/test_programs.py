@@ -13,8 +13,7 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness import _core
-from splitbrain.harness.clusters.supervised import folder
+from splitbrain.harness.clusters.supervised import folder, machine
 from splitbrain.harness.clusters.supervised.clocks import Clocks
 from splitbrain.harness.clusters.supervised.cluster import ProgramsCluster
 from splitbrain.harness.clusters.supervised.control import Control
@@ -236,7 +235,7 @@ def test_programs_run_as_programs_and_classes_as_either() -> None:
 
 
 def test_a_machine_that_cannot_is_told_what_can(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_core, "probe_supervisor", lambda: "it needs Linux 5.19", raising=False)
+    monkeypatch.setattr(machine, "support", lambda: machine.Support("it needs Linux 5.19"))
     with pytest.raises(Unsupported, match=r"sim cannot be used here: it needs Linux 5\.19; --cluster process and"):
         admit(resolve(Plan.build({"target": "etcd"})))
 

@@ -5,7 +5,7 @@ pub mod table;
 mod descriptors;
 mod files;
 mod host;
-mod processes;
+pub mod processes;
 mod refusals;
 
 pub use files::Files;

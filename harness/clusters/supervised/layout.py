@@ -1,0 +1,55 @@
+"""The file systems of simulated nodes, as fields of the supervisor's configuration."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.clusters.supervised import machine
+from splitbrain.harness.clusters.supervised.launching import host_launch
+from splitbrain.harness.clusters.supervised.nodes import Node
+from splitbrain.harness.clusters.supervised.view import DATA, SDK, View
+from splitbrain.harness.contracts.errors import Unsupported
+from splitbrain.harness.contracts.files import cache
+from splitbrain.harness.images import node_roots
+
+
+def lay_out(home: Path, nodes: Sequence[Node], path: str, *, disks: bool, folders: Iterable[Path] = ()) -> list[Node]:
+    """Creates the nodes' directories and the view in `home`, and returns the nodes with their mounts.
+
+    `path` is the nodes' PATH variable, and `folders` are host directories that later commands may name. If `disks` is
+    true, the nodes' disks are simulated. Raises `ClusterError`, or `Unsupported` if an image cannot be mounted here.
+    """
+    for node in nodes:
+        node.make_folders()
+    containers = {node.name: node.described.container for node in nodes if node.described.container}
+    if not machine.support().isolated:
+        if containers:
+            raise Unsupported(f"the simulator needs namespaces to run images: {machine.namespaces_remedy()}")
+        View().save(home)
+        return list(nodes)
+    own = {str(host): seen for node in nodes for host, seen in ((node.data, DATA), (node.sdk, SDK))}
+    texts = [
+        *(text for node in nodes if node.name not in containers for text in _texts(node, path)),
+        *map(str, folders),
+    ]
+    modules = sys.path if sys.executable in texts else ()
+    view = View.of(own, texts, cache=cache(), visible=filter(None, modules))
+    view.save(home)
+    images = node_roots.lay_out(home / "images", containers) if containers else {}
+    return [replace(node, settings={**node.settings, **_fields(node, view, images, disks)}) for node in nodes]
+
+
+def _texts(node: Node, path: str) -> Iterator[str]:
+    for daemon in node.daemons:
+        launch = host_launch(node, daemon, path)
+        yield from (*launch["argv"], *launch["env"].values(), launch["directory"], *daemon.files.values())
+
+
+def _fields(node: Node, view: View, images: Mapping[str, Mapping[str, Any]], disks: bool) -> dict[str, Any]:
+    fields = images.get(node.name) or {"mounts": [*view.mounts, {"at": DATA, "from": str(node.data)}], "disk": [DATA]}
+    mounts = [*fields["mounts"], {"at": SDK, "from": str(node.sdk)}]
+    return {**fields, "mounts": mounts, "disk": fields["disk"] if disks else []}

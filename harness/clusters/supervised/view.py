@@ -1,0 +1,152 @@
+"""The paths at which simulated nodes see the host's files.
+
+A path is stored in a program's memory, where it can change the order of a hash table or the time of a garbage
+collection. Nodes therefore see fixed paths, whatever the user, the installation and the simulation's directory.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+from typing import Any
+
+FILE = "view.json"
+"""The file in the simulation's directory that holds the view."""
+
+DATA = "/splitbrain/data"
+SDK = "/splitbrain/sdk"
+CACHE = "/splitbrain/cache"
+FILES = "/splitbrain/files"
+"""The directory whose numbered entries are the host directories that the nodes' commands name."""
+
+TEMPORARY = ("/tmp", "/var/tmp")
+"""The directories that are private to each node."""
+
+_SYSTEM = ("/bin", "/dev", "/etc", "/lib", "/lib64", "/nix", "/proc", "/run", "/sbin", "/snap", "/sys", "/usr", "/var")
+"""The directories whose paths are the same on all machines."""
+
+_PATH = re.compile(r"""(?<![\w.])/[^\s:,;='"`()<>|&]+""")
+_COMPILED = (b"\x7fELF", b"PK\x03\x04")
+"""The first bytes of an executable and of a Java archive."""
+
+
+@dataclass(frozen=True, slots=True)
+class View:
+    """A translation from host paths to node paths.
+
+    `own` maps each node's own directories, and `paths` maps the directories that all nodes share. `mounts` provides the
+    latter, in the supervisor's format. Without namespaces (`isolated` is false), nodes see the host's paths.
+    """
+
+    isolated: bool = False
+    own: Mapping[str, str] = field(default_factory=dict)
+    paths: Mapping[str, str] = field(default_factory=dict)
+    mounts: Sequence[Mapping[str, Any]] = ()
+
+    @classmethod
+    def of(cls, own: Mapping[str, str], texts: Iterable[str], *, cache: Path, visible: Iterable[str] = ()) -> View:
+        """Creates the view for nodes whose arguments, variables and files are `texts`.
+
+        `cache` is the directory of downloaded programs. The paths in `visible` only need to stay accessible.
+        """
+        texts = map(cls(True, own).inside, dict.fromkeys(texts))
+        named = list(dict.fromkeys(path for text in texts for path in _named_paths(text)))
+        mounts: list[Mapping[str, Any]] = [{"at": path} for path in TEMPORARY if Path(path).is_dir()]
+        mounts += _keep_visible([*named, *map(Path, visible)])
+        paths = {}
+        if any(path.is_relative_to(cache) for path in named):
+            paths[str(cache)] = CACHE
+            mounts.append({"at": CACHE, "from": str(cache)})
+        roots = _roots([path for path in named if not path.is_relative_to(cache)])
+        for number, (root, files) in enumerate(roots.items()):
+            paths[str(root)] = at = f"{FILES}/{number}"
+            mounts.append({"at": at, "from" if _is_self_contained(root, files) else "link": str(root)})
+        return cls(True, own, paths, mounts)
+
+    @classmethod
+    def load(cls, home: Path) -> View:
+        """Reads the view of the simulation in the directory `home`."""
+        return cls(**json.loads((home / FILE).read_text(encoding="utf-8")))
+
+    def save(self, home: Path) -> None:
+        (home / FILE).write_text(json.dumps(asdict(self)), encoding="utf-8")
+
+    def inside(self, text: str) -> str:
+        """Replaces the host paths in `text` with the paths that nodes see. A path with `..` stays unchanged."""
+        places = {**self.own, **self.paths}
+        present = sorted((path for path in places if path in text), key=len, reverse=True)
+        if not present:
+            return text
+        starts = [re.escape(path) if path in self.own else rf"(?<![\w.]){re.escape(path)}" for path in present]
+        return re.sub(rf"(?:{'|'.join(starts)})(?![\w.-]|/\.\.)", lambda match: places[match[0]], text)
+
+    def outside(self, path: str) -> str:
+        """Returns the host path of a file that all nodes share."""
+        for host, seen in self.paths.items():
+            if Path(path).is_relative_to(seen):
+                return host + path.removeprefix(seen)
+        return path
+
+
+def _named_paths(text: str) -> list[Path]:
+    """Returns what may be absolute paths in `text`. A path with spaces is found if it ends the text or a list item."""
+    items = (item.rpartition("=")[2] for item in text.split(":") if " " in item)
+    spaced = [item for item in items if item.startswith("/") and os.path.exists(item)]  # noqa: PTH110
+    for item in spaced:
+        text = text.replace(item, "")
+    return [Path(os.path.normpath(f"/{path.lstrip('/')}")) for path in (*spaced, *_PATH.findall(text))]
+
+
+def _keep_visible(paths: Sequence[Path]) -> list[dict[str, str]]:
+    """Returns the mounts that keep those of `paths` accessible that are in the host's temporary directories."""
+    tops = {
+        str(Path(temporary, path.relative_to(temporary).parts[0]))
+        for given in paths
+        for path in (given, Path(os.path.realpath(given)))
+        for temporary in TEMPORARY
+        if Path(temporary) in path.parents
+    }
+    return [{"at": top, "from": top} for top in sorted(tops) if os.path.exists(top)]  # noqa: PTH110
+
+
+def _roots(paths: Sequence[Path]) -> dict[Path, list[Path]]:
+    """Groups the paths that differ between installations by the directory to relocate, in order of appearance."""
+    roots: dict[Path, list[Path]] = {}
+    for path in paths:
+        if not os.path.exists(path) or any(map(path.is_relative_to, _SYSTEM)):  # noqa: PTH110
+            continue
+        root = path if path.is_dir() else path.parent
+        root = root.parent if root.name in ("bin", "sbin") else root
+        if len(root.parts) > 2:  # a top-level name, such as /data, is more likely a key or a URL's path
+            roots.setdefault(root, []).append(path)
+    return roots
+
+
+def _is_self_contained(root: Path, files: Sequence[Path]) -> bool:
+    """Returns whether a directory can be mounted elsewhere. Otherwise it needs a link, which reveals its real path.
+
+    Scripts often refer to their parent directories, which a mount would hide.
+    """
+    starts = [_first_bytes(file) for file in files if file.resolve().is_relative_to(root.resolve())]
+    has_script = any(file.suffix in (".py", ".js", ".rb", ".sh") for file in files) or b"#!" in (s[:2] for s in starts)
+    return len(starts) == len(files) and not has_script and any(start in _COMPILED for start in starts)
+
+
+def _first_bytes(path: Path) -> bytes:
+    try:
+        if not path.is_file():
+            return b""
+        with path.open("rb") as file:
+            return file.read(4)
+    except OSError:
+        return b""
+
+
+def is_native(program: str) -> bool:
+    """Returns whether `program` is a compiled program that is not Python or a shell."""
+    is_interpreter = Path(program).name.startswith(("python", "pypy")) or Path(program).name in ("sh", "bash", "env")
+    return _first_bytes(Path(program)) == _COMPILED[0] and not is_interpreter
