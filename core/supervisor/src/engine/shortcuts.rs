@@ -3,7 +3,6 @@ use super::clock::shortcuts::{BUFFERED, NO_DATA, NO_EVENTS};
 use super::clock::MILLISECOND;
 use super::syscalls::Caller;
 use super::world::object::Kind;
-use super::world::stream::Stage;
 use super::Engine;
 
 /// The maximum virtual time for which a polling program may skip system calls.
@@ -41,17 +40,11 @@ impl Engine {
     /// Sets a hint if `object` has no more data or events. The hint lets the calling thread skip its next read or poll
     /// of the object.
     pub(super) fn hint_if_empty(&mut self, c: Caller, object: usize) {
-        let target = self.world.object(object);
-        let what = match &mut target.kind {
-            Kind::Stream(stream) if target.is_nonblocking => {
-                let may_come =
-                    stream.stage == Stage::Connected && !stream.is_ended && stream.error == 0 && stream.reads;
-                if may_come && stream.received.is_empty() {
-                    NO_DATA
-                } else {
-                    0
-                }
-            }
+        let Some(target) = self.world.find(object) else { return };
+        let is_empty_pipe = || self.world.pipe_end(object).is_some_and(|(end, pipe)| end.reads && pipe.is_empty());
+        let what = match &target.kind {
+            Kind::Stream(stream) if target.is_nonblocking && stream.is_empty() => NO_DATA,
+            Kind::PipeEnd(_) if target.is_nonblocking && is_empty_pipe() => NO_DATA,
             Kind::Epoll(poll) if poll.ready().next().is_none() => NO_EVENTS,
             _ => 0,
         };
@@ -73,7 +66,7 @@ impl Engine {
         let Some(process) = self.threads.get(&tid).map(|thread| &mut self.processes[thread.process]) else { return };
         process.sysmon.wrote(tid);
         if let Some((_, output)) = self.world.maelstrom_stdio(process.node) {
-            self.world.transmit(output, bytes, false, false);
+            self.world.put(output, bytes, Default::default());
         }
     }
 

@@ -5,19 +5,29 @@ use std::net::Ipv6Addr;
 /// An IPv4 address and a port.
 pub type Address = (u32, u16);
 
+#[derive(Debug, Clone, PartialEq)]
+pub enum SocketAddress {
+    /// An IP address and port. The flag is `true` if the address is encoded as IPv6.
+    Inet(Address, bool),
+    Netlink(u32),
+    /// A path, an abstract name with its leading null byte, or nothing for an unnamed socket.
+    Unix(Vec<u8>),
+}
+
 const WILDCARD: u32 = 0;
-const WILDCARD_V6: u32 = 0x7fff_fffd;
+pub const WILDCARD_V6: u32 = 0x7fff_fffd;
 pub const LOOPBACK: u32 = 0x7f00_0001;
 pub const LOOPBACK_V6: u32 = 0x7fff_fffe;
 
 /// The socket options that affect binding and address matching.
 #[derive(Clone, Copy, Default, PartialEq, Debug)]
 pub struct Addressing {
-    pub is_v6: bool,
     /// Whether the socket rejects IPv4 traffic (`IPV6_V6ONLY`).
     pub only_v6: bool,
     /// Whether other sockets may bind the same port (`SO_REUSEPORT`).
     pub shares_port: bool,
+    /// Whether other sockets may bind the same port unless this one listens (`SO_REUSEADDR`).
+    pub reuses_address: bool,
 }
 
 pub fn is_loopback(ip: u32) -> bool {

@@ -1,57 +1,65 @@
 //! Datagram sockets: UDP, Unix and netlink.
-use super::address::{is_loopback, is_wildcard, source, target, Address, Addressing};
+use super::address::{is_loopback, is_wildcard, source, target, Address, SocketAddress, LOOPBACK_V6, WILDCARD_V6};
+use super::ancillary::{Ancillary, Delivery, IpFields};
 use super::interfaces::answer_netlink;
-use super::links::{Message, Packet};
+use super::links::{Link, Packet};
 use super::maelstrom;
-use super::object::Kind;
+use super::object::{when, Kind, ERROR, HANG_UP, IN, OUT, PEER_SHUT};
 use super::ports::Protocol;
+use super::socket::{charge, Socket};
 use super::World;
+use libc::*;
 use std::collections::VecDeque;
 
-/// The size of a socket's receive buffer. Datagrams that do not fit are dropped.
-const BUFFER_MAX: usize = 212_992;
-pub const DATAGRAM_MAX: usize = 65_507;
-
-#[derive(Clone, Copy, PartialEq, Debug)]
-pub enum Transport {
-    Udp,
-    Unix,
-    /// A netlink socket with this port ID. It supports only the listing of network interfaces.
-    Netlink(u32),
+/// A UDP datagram in flight.
+#[derive(Clone)]
+pub struct Datagram {
+    pub socket: usize,
+    pub from: Address,
+    pub to: Address,
+    pub bytes: Vec<u8>,
+    pub ip: IpFields,
 }
 
 pub struct Datagrams {
-    pub node: usize,
-    pub transport: Transport,
-    pub local: Address,
-    /// The address that was passed to `bind`. On disconnect, an automatically assigned IP address or port in `local`
-    /// reverts to this address.
+    pub socket: Socket,
+    /// The address that was passed to `bind`. On disconnect, an automatically assigned IP address or port reverts to
+    /// this address.
     pub bound: Address,
     /// The address that was passed to `connect`: the default destination, and the only accepted source.
     pub remote: Option<Address>,
-    /// The name of a Unix socket.
-    pub path: String,
-    /// The other end of a Unix socket.
+    /// The socket to which a Unix socket is connected.
     pub peer: Option<usize>,
-    pub received: VecDeque<(Address, Vec<u8>)>,
-    pub error: i32,
-    pub addressing: Addressing,
+    /// The unread messages, each with the socket whose buffer it occupies. That is the receiver for UDP, which drops
+    /// what does not fit, and the sender for Unix sockets, which block instead.
+    pub received: VecDeque<(usize, Delivery)>,
+    /// The buffer space that is charged to this socket.
+    pub charged: usize,
+    pub is_ended: bool,
+    pub is_shut: bool,
 }
 
 impl Datagrams {
-    pub fn new(node: usize, transport: Transport) -> Self {
-        let (path, received) = (String::new(), VecDeque::new());
-        Datagrams {
-            node,
-            transport,
-            local: (0, 0),
-            bound: (0, 0),
-            remote: None,
-            path,
-            peer: None,
-            received,
-            error: 0,
-            addressing: Addressing::default(),
+    pub fn new(socket: Socket) -> Self {
+        let (bound, remote, peer, received, charged, is_ended, is_shut) = Default::default();
+        Datagrams { socket, bound, remote, peer, received, charged, is_ended, is_shut }
+    }
+    fn is_writable(&self) -> bool {
+        self.socket.family != AF_UNIX || 4 * self.charged <= self.socket.send_buffer()
+    }
+    pub(super) fn readiness(&self) -> u32 {
+        when(self.is_writable(), OUT)
+            | when(!self.received.is_empty(), IN)
+            | when(self.is_ended, IN | PEER_SHUT)
+            | when(self.is_ended && self.is_shut, HANG_UP)
+            | when(self.socket.error != 0, ERROR)
+    }
+    /// Returns the size of the largest message that the socket can send.
+    pub fn message_max(&self) -> usize {
+        match self.socket.family {
+            AF_INET => 65_507,
+            AF_INET6 => 65_527,
+            _ => self.socket.send_buffer() - 32,
         }
     }
 }
@@ -64,70 +72,159 @@ impl World {
         }
     }
 
-    pub fn send_datagram(&mut self, object: usize, to: Option<Address>, bytes: Vec<u8>) -> Result<(), i32> {
-        let socket = self.datagrams(object).ok_or(libc::EINVAL)?;
-        if socket.error != 0 {
-            return Err(std::mem::take(&mut socket.error));
-        }
-        if let Some(peer) = socket.peer {
-            return self.take_datagram(peer, (0, 0), bytes).map_err(|()| libc::ECONNREFUSED);
-        }
-        match socket.transport {
-            Transport::Unix => return Err(libc::ENOTCONN),
-            Transport::Netlink(port) => {
-                let node = socket.node;
-                let ip = self.nodes[node].ip;
-                for answer in answer_netlink(&bytes, port, ip) {
-                    let _ = self.take_datagram(object, (0, 0), answer);
-                }
-                return Ok(());
-            }
-            Transport::Udp => {}
-        }
-        let to = to.or(socket.remote).ok_or(libc::EDESTADDRREQ)?;
-        let (node, mut from) = (socket.node, socket.local);
+    /// Sets the default destination of a UDP socket.
+    pub fn connect_udp(&mut self, object: usize, to: Address) -> Result<(), i32> {
         let to = (target(to.0), to.1);
-        if from.1 == 0 {
-            let port = self.ports.choose(node, Protocol::Udp);
-            self.ports.take((node, Protocol::Udp, port), 0, object, Addressing::default());
-            from = (0, port);
-            self.datagrams(object).ok_or(libc::EINVAL)?.local = from;
-        }
-        if is_wildcard(from.0) {
-            from.0 = source(to.0, self.nodes[node].ip);
-        }
-        // A datagram to an address that no node has is dropped.
-        let other = if is_loopback(to.0) { Some(node) } else { self.node_at(to.0) };
-        let Some(other) = other else { return Ok(()) };
-        self.send((node, other), Packet::Datagram { socket: object, from, to, bytes });
+        let from = self.udp_source(object, to)?;
+        let datagrams = self.datagrams(object).ok_or(ENOTSOCK)?;
+        (datagrams.socket.local, datagrams.remote) = (from, Some(to));
         Ok(())
+    }
+    pub fn disconnect_datagrams(&mut self, object: usize) {
+        let Some(datagrams) = self.datagrams(object) else { return };
+        (datagrams.remote, datagrams.peer) = (None, None);
+        if datagrams.socket.is_inet() {
+            datagrams.socket.local.0 = datagrams.bound.0;
+            if datagrams.bound.1 == 0 {
+                datagrams.socket.local.1 = 0;
+                self.ports.remove(object);
+            }
+        }
+    }
+    /// Returns the address from which a UDP socket sends to `to`. Binds the socket if it has no port.
+    fn udp_source(&mut self, object: usize, to: Address) -> Result<Address, i32> {
+        let socket = self.socket(object).ok_or(ENOTSOCK)?;
+        let (node, (ip, mut port), addressing) = (socket.node, socket.local, socket.addressing());
+        if port == 0 {
+            let wildcard = if socket.is_v6() { WILDCARD_V6 } else { 0 };
+            port = self.choose_port(node, Protocol::Udp, to.0);
+            self.ports.take((node, Protocol::Udp, port), wildcard, object, addressing);
+            self.socket(object).ok_or(ENOTSOCK)?.local.1 = port;
+        }
+        Ok((if is_wildcard(ip) { source(to.0, self.nodes[node].ip) } else { ip }, port))
     }
 
-    pub(super) fn datagram_arrived(&mut self, message: Message) {
-        let Packet::Datagram { socket, from, to, bytes } = message.packet else { return };
-        if to.1 == maelstrom::PORT {
-            return self.line_arrived(message.link, &bytes);
+    pub fn send_udp(&mut self, object: usize, to: Address, bytes: Vec<u8>, ip: IpFields) -> Result<(), i32> {
+        let socket = self.socket(object).ok_or(EINVAL)?;
+        let to = (target(to.0), to.1);
+        if to.1 == 0 {
+            return Err(EINVAL);
         }
-        let mut owners = self.ports.owners((message.link.1, Protocol::Udp, to.1), to.0);
-        owners.retain(|owner| self.datagrams(*owner).is_some_and(|o| o.remote.is_none_or(|only| only == from)));
-        match owners.first() {
-            Some(owner) => drop(self.take_datagram(*owner, from, bytes)),
-            None => self.send((message.link.1, message.link.0), Packet::Unreachable { socket }),
-        }
-    }
-    pub fn take_datagram(&mut self, object: usize, from: Address, bytes: Vec<u8>) -> Result<(), ()> {
-        let socket = self.datagrams(object).ok_or(())?;
-        if socket.received.iter().map(|(_, bytes)| bytes.len() + 64).sum::<usize>() + bytes.len() <= BUFFER_MAX {
-            socket.received.push_back((from, bytes));
-            self.notify(object);
+        let (hop_limit, class) = match to.0 {
+            LOOPBACK_V6 => ((IPPROTO_IPV6, IPV6_UNICAST_HOPS), (IPPROTO_IPV6, IPV6_TCLASS)),
+            _ => ((IPPROTO_IP, IP_TTL), (IPPROTO_IP, IP_TOS)),
+        };
+        let ip = IpFields {
+            hop_limit: ip.hop_limit.or(Some(socket.options.number(hop_limit) as u8)),
+            traffic_class: ip.traffic_class.or(Some(socket.options.number(class) as u8)),
+            destination: to.0,
+            ..ip
+        };
+        let node = socket.node;
+        let from = self.udp_source(object, to)?;
+        let from = (ip.source.unwrap_or(from.0), from.1);
+        // A datagram to an address that no node has is dropped.
+        if let Some(other) = if is_loopback(to.0) { Some(node) } else { self.node_at(to.0) } {
+            self.send((node, other), Packet::Datagram(Datagram { socket: object, from, to, bytes, ip }));
         }
         Ok(())
+    }
+    pub(super) fn datagram_arrived(&mut self, link: Link, datagram: Datagram) {
+        let Datagram { socket, from, to, bytes, ip } = datagram;
+        if to.1 == maelstrom::PORT {
+            return self.line_arrived(link, &bytes);
+        }
+        let remote_of = |owner: usize| match &self.find(owner)?.kind {
+            Kind::Datagrams(datagrams) => datagrams.remote,
+            _ => None,
+        };
+        let accepts = |owner| remote_of(owner).is_none_or(|only| only == from);
+        let owners = self.ports.owners((link.1, Protocol::Udp, to.1), to.0, accepts);
+        // A connected socket takes precedence, and then the socket that was bound last.
+        let Some(owner) = owners.into_iter().max_by_key(|owner| remote_of(*owner).is_some()) else {
+            return self.send((link.1, link.0), Packet::Unreachable { socket });
+        };
+        let Some(receiver) = self.datagrams(owner).filter(|to| to.charged < to.socket.receive_buffer()) else { return };
+        let from = Some(SocketAddress::Inet(from, receiver.socket.is_v6()));
+        self.enqueue(
+            owner,
+            owner,
+            Delivery { from, ancillary: Ancillary { ip, ..Ancillary::default() }, ..bytes.into() },
+        );
     }
     /// Reports an ICMP port unreachable error to a socket. Does nothing if the socket is not connected.
     pub(super) fn unreachable(&mut self, object: usize) {
-        if let Some(socket) = self.datagrams(object).filter(|socket| socket.remote.is_some()) {
-            socket.error = libc::ECONNREFUSED;
+        if let Some(datagrams) = self.datagrams(object).filter(|datagrams| datagrams.remote.is_some()) {
+            datagrams.socket.error = ECONNREFUSED;
             self.notify(object);
+        }
+    }
+
+    /// Checks that a Unix socket can send to `receiver` now. Fails with `EAGAIN` if the sender's buffer is full.
+    pub fn check_unix_datagram(&mut self, object: usize, receiver: usize) -> Result<(), i32> {
+        let found = self.datagrams(receiver).map(|receiver| (receiver.peer, receiver.is_ended));
+        let sender = self.datagrams(object).ok_or(EINVAL)?;
+        match found {
+            None => {
+                sender.peer = None;
+                Err(ECONNREFUSED)
+            }
+            Some((Some(only), _)) if only != object => Err(EPERM),
+            Some((_, true)) => Err(EPIPE),
+            _ if sender.charged >= sender.socket.send_buffer() => Err(EAGAIN),
+            _ => Ok(()),
+        }
+    }
+    pub fn send_unix_datagram(&mut self, object: usize, receiver: usize, bytes: Vec<u8>, ancillary: Ancillary) {
+        let name = self.socket(object).map(|socket| socket.name.clone()).filter(|name| !name.is_empty());
+        self.enqueue(receiver, object, Delivery { from: name.map(SocketAddress::Unix), ancillary, ..bytes.into() });
+    }
+    /// Answers a netlink request. Only the listing of network interfaces is supported.
+    pub fn send_netlink(&mut self, object: usize, request: &[u8]) {
+        let Some((node, port)) = self.socket(object).map(|socket| (socket.node, socket.local.0)) else { return };
+        for answer in answer_netlink(request, port, self.nodes[node].ip) {
+            self.enqueue(object, object, Delivery { from: Some(SocketAddress::Netlink(0)), ..answer.into() });
+        }
+    }
+
+    fn enqueue(&mut self, receiver: usize, payer: usize, message: Delivery) {
+        if let Some(payer) = self.datagrams(payer) {
+            payer.charged += charge(message.bytes.len());
+        }
+        if let Some(datagrams) = self.datagrams(receiver) {
+            datagrams.received.push_back((payer, message));
+            self.notify(receiver);
+        }
+    }
+    fn refund(&mut self, payer: usize, length: usize) {
+        let Some(datagrams) = self.datagrams(payer) else { return };
+        let was_writable = datagrams.is_writable();
+        datagrams.charged -= charge(length);
+        if !was_writable {
+            self.notify(payer);
+        }
+    }
+    /// Receives the next datagram, and truncates it to `count_max` bytes.
+    pub(super) fn read_datagram(&mut self, object: usize, count_max: usize, is_peek: bool) -> Result<Delivery, i32> {
+        let datagrams = self.datagrams(object).ok_or(EINVAL)?;
+        datagrams.socket.take_error()?;
+        let next = if is_peek { datagrams.received.front().cloned() } else { datagrams.received.pop_front() };
+        let Some((payer, mut message)) = next else {
+            return if datagrams.is_ended { Ok(Delivery::default()) } else { Err(EAGAIN) };
+        };
+        match is_peek {
+            true => self.hold_passed(&message.ancillary.descriptors),
+            false => self.refund(payer, message.bytes.len()),
+        }
+        message.cut = message.bytes.len().saturating_sub(count_max);
+        message.bytes.truncate(count_max);
+        Ok(message)
+    }
+    pub(super) fn close_datagrams(&mut self, object: usize) {
+        let unread = self.datagrams(object).map(|datagrams| std::mem::take(&mut datagrams.received));
+        for (payer, message) in unread.unwrap_or_default() {
+            self.refund(payer, message.bytes.len());
+            self.drop_passed(message.ancillary.descriptors);
         }
     }
 }

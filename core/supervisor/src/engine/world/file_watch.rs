@@ -26,7 +26,7 @@ impl FileWatch {
     pub fn new() -> Result<Self, i32> {
         Ok(FileWatch { kernel: sys::inotify().map_err(|_| libc::EMFILE)?, waiting: 0, last_cookie: (0, 0) })
     }
-    fn unread_bytes(&self) -> i32 {
+    pub fn unread_bytes(&self) -> i32 {
         let mut bytes = 0;
         // SAFETY: `FIONREAD` writes one `c_int`, which `bytes` is.
         unsafe { libc::ioctl(self.kernel.as_raw_fd(), libc::FIONREAD, &mut bytes) };

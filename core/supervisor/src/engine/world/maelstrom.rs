@@ -4,11 +4,13 @@
 //! Between nodes, messages travel as datagrams, so they can be lost or reordered. Every output line that is not a
 //! message to a node goes to the harness, prefixed with the sender's name. Client names start with `c`. Messages to and
 //! from clients have no latency, because such a delay would hide anomalies.
+use super::ancillary::IpFields;
+use super::control_connection::complete_lines;
+use super::datagram::Datagram;
 use super::envelope::envelope;
 use super::leader_detection::LeaderDetector;
 use super::links::{Link, Message, Packet};
-use super::object::Kind;
-use super::stream::{Family, Stage, Stream};
+use super::pipe::{Pipe, Side};
 use super::World;
 use crate::engine::clock::MILLISECOND;
 use std::collections::BTreeMap;
@@ -19,6 +21,11 @@ pub const PORT: u16 = 0;
 /// The latency from which arrival times are rounded up to a whole millisecond. With rounding, a program that receives
 /// the same broadcast from two neighbors wakes only once. This halves the cost of a broadcast among many nodes.
 pub const SLOW: u64 = 10 * MILLISECOND;
+
+/// The maximum length of an output line. Of a longer line, only the first `SHOWN` bytes are kept, and the harness reports
+/// them as an invalid message.
+const LINE_MAX: usize = 16 << 20;
+const SHOWN: usize = 2000;
 
 #[derive(Default)]
 pub struct Router {
@@ -38,8 +45,10 @@ pub struct Router {
 struct Stdio {
     input: usize,
     output: usize,
-    /// The supervisor's end of the program's standard output.
-    sink: usize,
+    /// The pipe of `input`.
+    input_pipe: usize,
+    /// The output since the last newline.
+    unfinished: Vec<u8>,
     /// Whether the program has written its first line. Until then, the program may not have received its node name, so
     /// messages from other nodes are buffered in `early`.
     has_written: bool,
@@ -49,16 +58,15 @@ struct Stdio {
 impl World {
     /// Creates the standard input and output of a Maelstrom program that is about to start on `node`.
     pub fn add_maelstrom_stdio(&mut self, node: usize) {
-        let sink = self.add(Kind::MaelstromOutput { node, text: vec![] }, false);
-        let end = |reads| {
-            let stream = Stream { stage: Stage::Connected, reads, writes: !reads, ..Stream::new(node, Family::Pipe) };
-            Kind::Stream(Box::new(match reads {
-                true => Stream { is_line_limited: true, ..stream },
-                false => Stream { peer: Some(sink), ..stream },
-            }))
-        };
-        let (input, output) = (self.add(end(true), false), self.add(end(false), false));
-        self.maelstrom.programs.insert(node, Stdio { input, output, sink, has_written: false, early: vec![] });
+        // The supervisor holds the other side of both pipes.
+        let held = Side { open: 1, opened: 1 };
+        let (mut input, mut output) = (Pipe::new(None), Pipe::new(None));
+        (input.writers, input.is_line_limited, output.readers, output.output_of) = (held, true, held, Some(node));
+        let (input_pipe, output_pipe) = (self.add_pipe(input), self.add_pipe(output));
+        let input = self.open_pipe(input_pipe, true, false, false);
+        let output = self.open_pipe(output_pipe, false, true, false);
+        let stdio = Stdio { input, output, input_pipe, unfinished: vec![], has_written: false, early: vec![] };
+        self.maelstrom.programs.insert(node, stdio);
     }
     /// Returns the standard input and output of the node's Maelstrom program, or `None` if the node has no such
     /// program.
@@ -67,24 +75,17 @@ impl World {
     }
     /// Returns the output that the node's program has written since its last newline, or `None` if there is none.
     pub fn unfinished_line(&self, node: usize) -> Option<&[u8]> {
-        match &self.find(self.maelstrom.programs.get(&node)?.sink)?.kind {
-            Kind::MaelstromOutput { text, .. } if !text.is_empty() => Some(text),
-            _ => None,
-        }
+        Some(&self.maelstrom.programs.get(&node)?.unfinished[..]).filter(|text| !text.is_empty())
     }
 
     /// Appends `bytes` to a program's output, and routes every complete line.
-    pub(super) fn handle_output(&mut self, sink: usize, bytes: &[u8]) {
-        let Some(Kind::MaelstromOutput { node, text }) = self.find_mut(sink).map(|object| &mut object.kind) else {
-            return;
-        };
-        let node = *node;
-        text.extend_from_slice(bytes);
-        let Some(end) = text.iter().rposition(|byte| *byte == b'\n') else { return };
-        let rest = text.split_off(end + 1);
-        let whole = std::mem::replace(text, rest);
-        if let Some(stdio) = self.maelstrom.programs.get_mut(&node).filter(|stdio| !stdio.has_written) {
-            stdio.has_written = true;
+    pub(super) fn handle_output(&mut self, node: usize, bytes: &[u8]) {
+        let Some(stdio) = self.maelstrom.programs.get_mut(&node) else { return };
+        let whole = complete_lines(&mut stdio.unfinished, bytes);
+        if stdio.unfinished.len() > LINE_MAX {
+            stdio.unfinished.truncate(SHOWN);
+        }
+        if !whole.is_empty() && !std::mem::replace(&mut stdio.has_written, true) {
             let early = std::mem::take(&mut stdio.early);
             self.write_stdin(node, &early);
         }
@@ -95,13 +96,13 @@ impl World {
 
     /// Routes a message that the harness sent on behalf of a client or a service.
     pub(super) fn post_from_harness(&mut self, hub: usize, line: &[u8]) {
-        if let Some(node) = self.stream(hub).map(|stream| stream.node) {
+        if let Some(node) = self.stream(hub).map(|stream| stream.socket.node) {
             self.post(node, line);
         }
     }
 
     fn post(&mut self, node: usize, line: &[u8]) {
-        let hub = self.maelstrom.hub.and_then(|hub| self.stream(hub)).map(|stream| stream.node);
+        let hub = self.maelstrom.hub.and_then(|hub| self.stream(hub)).map(|stream| stream.socket.node);
         let is_harness = hub == Some(node);
         // A node may forward a client's request with the client still named as its source.
         let is_known = |name: &str| name.starts_with('c') || self.nodes.iter().any(|node| node.name == name);
@@ -116,7 +117,8 @@ impl World {
         let numbered = dest.map(|_| message.numbered(self.maelstrom.last_id));
         let line = numbered.as_deref().unwrap_or(line);
         let (from, to) = ((self.nodes[node].ip, PORT), (self.nodes[other].ip, PORT));
-        let packet = Packet::Datagram { socket: usize::MAX, from, to, bytes: line.to_vec() };
+        let datagram = Datagram { socket: usize::MAX, from, to, bytes: line.to_vec(), ip: IpFields::default() };
+        let packet = Packet::Datagram(datagram);
         self.maelstrom.sent += u64::from(!from_client && !to_client);
         if !is_harness && dest.is_some() {
             self.maelstrom.direct += 1;
@@ -125,7 +127,9 @@ impl World {
         if to_client || (from_client && is_harness) {
             let number = self.log_message((node, other), &packet, "sent");
             if number > 0 {
-                self.log_arrival(&Message { link: (node, other), packet, number });
+                let mut message = Message::new((node, other), packet);
+                message.number = number;
+                self.log_arrival(&message);
             }
             self.line_arrived((node, other), line);
         } else {
@@ -146,10 +150,8 @@ impl World {
     }
     /// Appends `text` to the standard input of the node's program. The text is dropped if the program has exited.
     fn write_stdin(&mut self, node: usize, text: &[u8]) {
-        let Some(input) = self.maelstrom.programs.get(&node).map(|stdio| stdio.input) else { return };
-        if let Some(stream) = self.stream(input).filter(|_| !text.is_empty()) {
-            stream.received.extend(text);
-            self.notify(input);
+        if let Some(stdio) = self.maelstrom.programs.get(&node) {
+            self.write_pipe(stdio.input_pipe, text);
         }
     }
     fn send_to_harness(&mut self, node: usize, line: &[u8]) {

@@ -1,6 +1,8 @@
 //! The message log, a JSON Lines file of the traffic between nodes. The harness builds reports from this log.
 use super::address::Address;
+use super::datagram::Datagram;
 use super::links::{Link, Message, Packet};
+use super::tcp::Segment;
 use super::World;
 use crate::engine::clock::START;
 use serde_json::json;
@@ -18,18 +20,20 @@ impl World {
     /// Logs the sending of a packet, and returns the packet's number in the log. `fate` is `sent`, `dropped` or
     /// `rejected`. Logs nothing and returns 0 if the packet carries no data or logging is off.
     pub fn log_message(&mut self, link: Link, packet: &Packet, fate: &str) -> u64 {
-        let Some(file) = &mut self.messages else { return 0 };
         let (from, to, bytes, ends) = match packet {
-            Packet::Data { from, bytes, is_end, .. } => match self.objects.get(*from).and_then(Option::as_ref) {
-                Some(object) => match &object.kind {
-                    super::object::Kind::Stream(stream) => (stream.local, stream.remote, bytes, *is_end),
-                    _ => return 0,
-                },
+            _ if self.messages.is_none() => return 0,
+            Packet::Data(Segment { from, bytes, is_end, .. }) => match self.find_stream(*from) {
+                Some(stream) => (stream.socket.local, stream.remote, &bytes[..], *is_end),
                 None => return 0,
             },
-            Packet::Datagram { from, to, bytes, .. } => (*from, *to, bytes, false),
+            Packet::Reset { socket } => match self.find_stream(*socket) {
+                Some(stream) => (stream.remote, stream.socket.local, &[][..], true),
+                None => return 0,
+            },
+            Packet::Datagram(Datagram { from, to, bytes, .. }) => (*from, *to, &bytes[..], false),
             _ => return 0,
         };
+        let Some(file) = &mut self.messages else { return 0 };
         let number = self.links.messages;
         let line = json!({
             "number": number,
@@ -51,7 +55,7 @@ impl World {
     /// Logs the arrival of a packet, and whether its destination socket still exists.
     pub fn log_arrival(&mut self, message: &Message) {
         let is_taken = match message.packet {
-            Packet::Data { to, .. } => self.find(to).is_some(),
+            Packet::Data(Segment { to, .. }) => self.find(to).is_some(),
             _ => true,
         };
         let Some(file) = &mut self.messages else { return };

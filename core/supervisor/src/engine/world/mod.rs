@@ -1,13 +1,15 @@
 //! The simulated kernel objects (sockets, pipes, epoll instances and timers) and the network between nodes.
 //!
 //! Each simulated descriptor is backed by an otherwise unused kernel descriptor of the same type. The kernel therefore
-//! handles descriptor numbers, `fstat`, socket options, `fork` and close-on-exec without emulation.
+//! handles descriptor numbers, `fstat`, `fork` and close-on-exec without emulation.
 pub mod address;
+pub mod ancillary;
+mod bytes;
+mod control_connection;
 pub mod datagram;
 pub mod envelope;
 pub mod epoll;
 pub mod event_queue;
-pub mod fd_passing;
 pub mod file_watch;
 pub mod interfaces;
 mod leader_detection;
@@ -15,9 +17,13 @@ pub mod links;
 pub mod maelstrom;
 pub mod message_log;
 pub mod object;
+pub mod options;
+pub mod pipe;
 pub mod ports;
+pub mod socket;
 pub mod stream;
 pub mod tcp;
+mod unix;
 
 use super::clock::Clock;
 use address::Address;
@@ -25,7 +31,11 @@ use event_queue::EventQueue;
 use links::Links;
 use maelstrom::Router;
 use object::{Kind, Object, Watch};
+use pipe::Fifos;
 use ports::Ports;
+use std::collections::BTreeMap;
+use std::os::fd::OwnedFd;
+use tcp::timers::Stall;
 
 pub struct Node {
     pub name: String,
@@ -41,6 +51,12 @@ pub struct World {
     pub nodes: Vec<Node>,
     pub links: Links,
     pub ports: Ports,
+    /// The TCP sockets that are retransmitting, including those that have been closed.
+    pub stalls: BTreeMap<usize, Stall>,
+    pub fifos: Fifos,
+    /// The descriptors whose placeholder is replaced until the next call of their process. Each entry holds the process,
+    /// the descriptor's number, and the other end of the replacement if that is a pipe.
+    pub replaced: Vec<(usize, i32, Option<OwnedFd>)>,
     /// The address on which the supervisor accepts control connections.
     pub control: Address,
     /// The threads to wake because an awaited object has changed. Each entry holds a thread ID and the sequence number
@@ -62,6 +78,9 @@ impl World {
             nodes,
             links,
             ports: Ports::default(),
+            stalls: BTreeMap::new(),
+            fifos: Fifos::default(),
+            replaced: vec![],
             control,
             woken: vec![],
             messages: None,
@@ -114,29 +133,37 @@ impl World {
             return;
         }
         let (hints, watchers) = (std::mem::take(&mut released.hints), std::mem::take(&mut released.watchers));
+        // On Linux, a call that is blocked on the object keeps waiting after another thread has closed the descriptor.
+        // Only `connect` waits on an object that its caller does not hold, namely a listening socket.
+        if !matches!(&released.kind, Kind::Stream(stream) if stream.is_backlog_full()) {
+            released.waiters.clear();
+        }
         for Watch { epoll, key } in watchers {
             if let Some(poll) = self.epoll(epoll) {
                 poll.remove(key);
             }
         }
         hints.into_iter().for_each(|hint| self.clock.forget(hint));
-        self.ports.remove(object);
-        self.file_watches.retain(|watch| *watch != object);
-        if let Some(stream) = self.stream(object) {
-            let untaken = stream.passed.empty();
-            self.drop_passed(untaken);
-        }
-        let orphans = self.close_stream(object);
-        if let Some(poll) = self.epoll(object) {
-            for watched in poll.objects() {
-                if let Some(watched) = self.find_mut(watched) {
-                    watched.watchers.retain(|watch| watch.epoll != object);
+        match &self.object(object).kind {
+            Kind::Stream(_) => {
+                self.close_stream(object);
+                self.ports.remove(object);
+            }
+            Kind::Datagrams(_) => {
+                self.close_datagrams(object);
+                self.ports.remove(object);
+            }
+            &Kind::PipeEnd(end) => self.close_pipe_end(object, end),
+            Kind::Files(_) => self.file_watches.retain(|watch| *watch != object),
+            Kind::Epoll(poll) => {
+                for watched in poll.objects() {
+                    if let Some(watched) = self.find_mut(watched) {
+                        watched.watchers.retain(|watch| watch.epoll != object);
+                    }
                 }
             }
+            _ => {}
         }
         self.objects[object] = None;
-        for orphan in orphans {
-            self.release(orphan);
-        }
     }
 }

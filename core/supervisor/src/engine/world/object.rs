@@ -2,10 +2,12 @@
 use super::datagram::Datagrams;
 use super::epoll::{Epoll, Key};
 use super::file_watch::FileWatch;
+use super::pipe::{Pipe, PipeEnd};
 use super::stream::Stream;
 use super::World;
 use crate::engine::clock::shortcuts::Hint;
 use crate::engine::kernel::procfs::Status;
+use std::collections::VecDeque;
 
 pub const IN: u32 = libc::EPOLLIN as u32;
 pub const OUT: u32 = libc::EPOLLOUT as u32;
@@ -19,6 +21,8 @@ pub const COUNTER_MAX: u64 = u64::MAX - 1;
 pub enum Kind {
     Stream(Box<Stream>),
     Datagrams(Box<Datagrams>),
+    Pipe(Box<Pipe>),
+    PipeEnd(PipeEnd),
     Epoll(Epoll),
     Counter {
         value: u64,
@@ -45,11 +49,6 @@ pub enum Kind {
         text: Vec<u8>,
         /// Whether the connection carries Maelstrom messages instead of commands.
         is_hub: bool,
-    },
-    /// The supervisor's end of a Maelstrom program's standard output. `text` is the incomplete line received so far.
-    MaelstromOutput {
-        node: usize,
-        text: Vec<u8>,
     },
 }
 
@@ -79,34 +78,40 @@ pub struct Object {
     pub waiters: Vec<(i32, u64)>,
     /// The hints that let programs skip calls on this object. The hints are cleared when the object changes.
     pub hints: Vec<Hint>,
-    /// The timeout of a blocking receive (`SO_RCVTIMEO`), or 0 for none. `send_timeout` is the same for `SO_SNDTIMEO`.
-    pub receive_timeout: u64,
-    pub send_timeout: u64,
 }
 
 impl Object {
     pub fn new(kind: Kind, is_nonblocking: bool) -> Self {
-        Object {
-            kind,
-            references: 0,
-            is_nonblocking,
-            watchers: vec![],
-            waiters: vec![],
-            hints: vec![],
-            receive_timeout: 0,
-            send_timeout: 0,
-        }
+        Object { kind, references: 0, is_nonblocking, watchers: vec![], waiters: vec![], hints: vec![] }
     }
+}
+
+/// Returns `events` if `condition` holds, and no events otherwise.
+pub(super) fn when(condition: bool, events: u32) -> u32 {
+    if condition {
+        events
+    } else {
+        0
+    }
+}
+/// Adds the events that sockets and pipes report together with `IN` and `OUT`.
+fn with_synonyms(events: u32) -> u32 {
+    events | when(events & IN != 0, libc::EPOLLRDNORM as u32) | when(events & OUT != 0, libc::EPOLLWRNORM as u32)
+}
+/// Returns a copy of the first `count` bytes of `queue`, or of all its bytes if there are fewer.
+pub(super) fn front(queue: &VecDeque<u8>, count: usize) -> Vec<u8> {
+    let ((first, second), count) = (queue.as_slices(), count.min(queue.len()));
+    [&first[..count.min(first.len())], &second[..count.saturating_sub(first.len())]].concat()
 }
 
 impl World {
     /// Returns the poll events for which `object` is ready.
     pub fn readiness(&self, object: usize) -> u32 {
-        let Some(object) = self.find(object) else { return 0 };
-        let when = |condition: bool, events: u32| if condition { events } else { 0 };
-        match &object.kind {
-            Kind::Stream(stream) => self.stream_readiness(stream),
-            Kind::Datagrams(socket) => OUT | when(!socket.received.is_empty(), IN) | when(socket.error != 0, ERROR),
+        let Some(found) = self.find(object) else { return 0 };
+        match &found.kind {
+            Kind::Stream(stream) => with_synonyms(self.stream_readiness(stream)),
+            Kind::Datagrams(datagrams) => with_synonyms(datagrams.readiness()),
+            Kind::PipeEnd(_) => with_synonyms(self.pipe_readiness(object)),
             Kind::Epoll(poll) => when(poll.ready().any(|(key, events)| self.readiness(key.1) & events != 0), IN),
             Kind::Counter { value, .. } => when(*value < COUNTER_MAX, OUT) | when(*value > 0, IN),
             Kind::Timer(timer) => when(timer.next != 0 && timer.next <= self.clock.now(), IN),
@@ -117,7 +122,7 @@ impl World {
             }
             Kind::Files(watch) => when(watch.is_ready(), IN),
             Kind::Process { has_exited, .. } => when(*has_exited, IN),
-            Kind::Control { .. } | Kind::MaelstromOutput { .. } => OUT,
+            Kind::Control { .. } | Kind::Pipe(_) => 0,
         }
     }
 }

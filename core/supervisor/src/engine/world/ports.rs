@@ -1,6 +1,8 @@
 //! The table of bound ports and Unix socket names on each node.
 use super::address::{accepted_addresses, is_wildcard, wildcard_like, Addressing};
+use super::World;
 use std::collections::BTreeMap;
+use std::fs::File;
 
 const EPHEMERAL: std::ops::Range<u16> = 32768..61000;
 
@@ -13,60 +15,111 @@ pub enum Protocol {
 /// A node, a protocol and a port number.
 type Place = (usize, Protocol, u16);
 
+/// The identity of a bound Unix socket within its node.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum UnixName {
+    /// The device and inode of the socket's file.
+    File(u64, u64),
+    /// The type and name of a socket in the abstract namespace.
+    Abstract(i32, Vec<u8>),
+}
+
+struct Owner {
+    ip: u32,
+    socket: usize,
+    addressing: Addressing,
+    is_listening: bool,
+}
+
+impl Owner {
+    /// Returns whether this owner prevents `new` from using the same port.
+    fn excludes(&self, new: &Owner) -> bool {
+        let (a, b) = (self.ip, new.ip);
+        let overlaps = a == b || (is_wildcard(a) || is_wildcard(b)) && wildcard_like(a) == wildcard_like(b);
+        let shares = self.addressing.shares_port && new.addressing.shares_port;
+        let reuses = self.addressing.reuses_address && new.addressing.reuses_address && !self.is_listening;
+        overlaps && self.socket != new.socket && !shares && !reuses
+    }
+}
+
 #[derive(Default)]
 pub struct Ports {
-    /// The addresses that are bound on each port, with their sockets.
-    taken: BTreeMap<Place, Vec<(u32, usize)>>,
-    /// The ephemeral port that was last allocated on each node.
-    last: BTreeMap<usize, u16>,
-    /// Unix sockets, by node and name.
-    names: BTreeMap<(usize, String), usize>,
+    taken: BTreeMap<Place, Vec<Owner>>,
+    /// The port of each bound socket.
+    places: BTreeMap<usize, Place>,
+    /// The ephemeral port that was last allocated, by node, protocol and whether it was for another node.
+    last: BTreeMap<(usize, Protocol, bool), u16>,
+    /// Unix sockets, by node and name. The file stays open so that its inode is not reused.
+    names: BTreeMap<(usize, UnixName), (usize, Option<File>)>,
 }
 
 impl Ports {
-    /// Binds `socket` to a port. Returns `false` if the address is in use and the socket does not set `SO_REUSEPORT`.
+    /// Binds `socket` to a port. Returns `false` if the address is in use.
     pub fn take(&mut self, place: Place, ip: u32, socket: usize, addressing: Addressing) -> bool {
         let owners = self.taken.entry(place).or_default();
-        let ips = accepted_addresses(ip, addressing);
-        let clashes =
-            |a: u32, b: u32| a == b || (is_wildcard(a) || is_wildcard(b)) && wildcard_like(a) == wildcard_like(b);
-        let is_taken = owners.iter().any(|(other, _)| ips.iter().any(|ip| clashes(*ip, *other)));
-        if is_taken && !addressing.shares_port {
+        let owner = |ip| Owner { ip, socket, addressing, is_listening: false };
+        let new: Vec<Owner> = accepted_addresses(ip, addressing).into_iter().map(owner).collect();
+        if owners.iter().any(|old| new.iter().any(|new| old.excludes(new))) {
             return false;
         }
-        owners.extend(ips.into_iter().map(|ip| (ip, socket)));
+        owners.extend(new);
+        self.places.insert(socket, place);
         true
     }
-    /// Returns the next unused ephemeral port.
-    pub fn choose(&mut self, node: usize, protocol: Protocol) -> u16 {
-        let last = self.last.entry(node).or_insert(EPHEMERAL.start - 1);
-        for _ in EPHEMERAL {
-            *last = if *last + 1 >= EPHEMERAL.end { EPHEMERAL.start } else { *last + 1 };
+    /// Records whether `socket` listens. Returns `false` if it cannot, because another socket listens on its address.
+    pub fn set_listening(&mut self, socket: usize, is_listening: bool) -> bool {
+        let Some(owners) = self.places.get(&socket).and_then(|place| self.taken.get_mut(place)) else { return true };
+        let is_excluded = |own: &Owner| owners.iter().any(|other| other.is_listening && other.excludes(own));
+        if is_listening && owners.iter().any(|owner| owner.socket == socket && is_excluded(owner)) {
+            return false;
+        }
+        owners.iter_mut().filter(|owner| owner.socket == socket).for_each(|owner| owner.is_listening = is_listening);
+        true
+    }
+    /// Returns the next unused ephemeral port. Traffic to other nodes gets the even ports, and everything else the odd
+    /// ones. The ports that other nodes see therefore do not depend on the sockets that a node uses internally.
+    pub fn choose(&mut self, node: usize, protocol: Protocol, is_for_other_node: bool) -> u16 {
+        let first = EPHEMERAL.start + u16::from(!is_for_other_node);
+        let last = self.last.entry((node, protocol, is_for_other_node)).or_insert(first - 2);
+        for _ in EPHEMERAL.step_by(2) {
+            *last = if *last + 2 >= EPHEMERAL.end { first } else { *last + 2 };
             if !self.taken.contains_key(&(node, protocol, *last)) {
                 break;
             }
         }
         *last
     }
-    /// Returns the sockets that receive traffic for `ip`. These are the sockets bound to exactly that address or, if
-    /// there are none, the sockets bound to the wildcard address.
-    pub fn owners(&self, place: Place, ip: u32) -> Vec<usize> {
+    /// Returns the sockets that receive traffic for `ip`, among those that `accepts` selects. These are the sockets
+    /// bound to exactly that address or, if there are none, the sockets bound to the wildcard address.
+    pub fn owners(&self, place: Place, ip: u32, accepts: impl Fn(usize) -> bool) -> Vec<usize> {
         let owners = self.taken.get(&place).map_or(&[][..], Vec::as_slice);
-        let of = |ip| owners.iter().filter(|owner| owner.0 == ip).map(|owner| owner.1).collect::<Vec<_>>();
+        let of = |ip| -> Vec<usize> {
+            owners.iter().filter(|owner| owner.ip == ip && accepts(owner.socket)).map(|owner| owner.socket).collect()
+        };
         Some(of(ip)).filter(|exact| !exact.is_empty()).unwrap_or_else(|| of(wildcard_like(ip)))
     }
-    pub fn name(&mut self, node: usize, name: &str, socket: usize) {
-        self.names.insert((node, name.into()), socket);
+    pub fn name(&mut self, node: usize, name: UnixName, socket: usize, file: Option<File>) {
+        self.names.insert((node, name), (socket, file));
     }
-    pub fn named(&self, node: usize, name: &str) -> Option<usize> {
-        self.names.get(&(node, name.into())).copied()
+    pub fn named(&self, node: usize, name: UnixName) -> Option<usize> {
+        self.names.get(&(node, name)).map(|(socket, _)| *socket)
     }
     pub fn remove(&mut self, socket: usize) {
-        self.names.retain(|_, named| *named != socket);
-        self.taken.retain(|_, owners| {
-            owners.retain(|owner| owner.1 != socket);
-            !owners.is_empty()
-        });
+        self.names.retain(|_, (named, _)| *named != socket);
+        let Some(place) = self.places.remove(&socket) else { return };
+        let owners = self.taken.entry(place).or_default();
+        owners.retain(|owner| owner.socket != socket);
+        if owners.is_empty() {
+            self.taken.remove(&place);
+        }
+    }
+}
+
+impl World {
+    /// Returns an ephemeral port for traffic from `node` to the address `to`.
+    pub(super) fn choose_port(&mut self, node: usize, protocol: Protocol, to: u32) -> u16 {
+        let is_for_other_node = self.node_at(to).is_some_and(|other| other != node);
+        self.ports.choose(node, protocol, is_for_other_node)
     }
 }
 
@@ -81,11 +134,11 @@ mod tests {
         assert!(ports.take(place, 5, 10, usual));
         assert!(!ports.take(place, 0, 11, usual));
         assert!(ports.take(place, 6, 12, usual));
-        assert_eq!(ports.owners(place, 6), [12]);
-        assert!(ports.owners(place, 7).is_empty());
+        assert_eq!(ports.owners(place, 6, |_| true), [12]);
+        assert!(ports.owners(place, 7, |_| true).is_empty());
         ports.remove(10);
         ports.remove(12);
         assert!(ports.take(place, 0, 13, usual));
-        assert_eq!(ports.owners(place, 7), [13]);
+        assert_eq!(ports.owners(place, 7, |_| true), [13]);
     }
 }

@@ -1,108 +1,105 @@
 //! Encoding and decoding of socket addresses in tracee memory.
+use super::buffers::Buffer;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::world::address::{from_v6, to_v6, Address};
-use crate::engine::world::datagram::Transport;
+use crate::engine::world::address::{from_v6, to_v6, SocketAddress, LOOPBACK_V6, WILDCARD_V6};
 use crate::engine::world::object::Kind;
-use crate::engine::world::stream::{Family, Stage};
+use crate::engine::world::socket::Socket;
+use crate::engine::world::stream::Stage;
 use crate::engine::Engine;
 use libc::*;
 
-#[derive(Debug, Clone, PartialEq)]
-pub enum SocketAddress {
-    /// An IP address and port. The flag is `true` if the address is encoded as IPv6.
-    Inet(Address, bool),
-    Netlink(u32),
-    /// A socket path. For abstract names, `@` replaces the leading null byte.
-    Unix(String),
+/// Decodes an address for `socket`. Fails with `ENETUNREACH` for an IPv6 address that no node can have.
+fn decode(socket: &Socket, bytes: &[u8]) -> Result<SocketAddress, i32> {
+    let family = i32::from(u16::from_le_bytes(*bytes.first_chunk().ok_or(EINVAL)?));
+    let port = (memory::u32_at(bytes, 0).swap_bytes() & 0xffff) as u16;
+    let only_v6 = socket.addressing().only_v6;
+    match (socket.family, family) {
+        (AF_INET | AF_INET6, _) if bytes.len() < size_of::<sockaddr_in>() => Err(EINVAL),
+        (AF_INET6, AF_INET) if socket.is_tcp() => Err(EINVAL),
+        (AF_INET | AF_INET6, AF_INET) if !only_v6 => {
+            Ok(SocketAddress::Inet((memory::u32_at(bytes, 4).swap_bytes(), port), false))
+        }
+        (AF_INET6, AF_INET6) => {
+            let ip = from_v6(*bytes[8..].first_chunk().ok_or(EINVAL)?);
+            let ip = ip.filter(|ip| !only_v6 || matches!(*ip, LOOPBACK_V6 | WILDCARD_V6)).ok_or(ENETUNREACH)?;
+            Ok(SocketAddress::Inet((ip, port), true))
+        }
+        (AF_UNIX, AF_UNIX) if bytes.len() <= size_of::<sockaddr_un>() => Ok(SocketAddress::Unix(match &bytes[2..] {
+            name @ [0, ..] => name.to_vec(),
+            path => path.iter().copied().take_while(|byte| *byte != 0).collect(),
+        })),
+        (AF_NETLINK, AF_NETLINK) => Ok(SocketAddress::Netlink(memory::u32_at(bytes, 4))),
+        (AF_INET | AF_INET6, _) => Err(EAFNOSUPPORT),
+        _ => Err(EINVAL),
+    }
+}
+
+fn encode(address: &SocketAddress) -> Vec<u8> {
+    let family = |family: i32| (family as u16).to_le_bytes();
+    match address {
+        SocketAddress::Inet((ip, port), true) => {
+            [&family(AF_INET6)[..], &port.to_be_bytes(), &[0; 4], &to_v6(*ip), &[0; 4]].concat()
+        }
+        SocketAddress::Inet((ip, port), false) => {
+            [&family(AF_INET)[..], &port.to_be_bytes(), &ip.to_be_bytes(), &[0; 8]].concat()
+        }
+        SocketAddress::Netlink(port) => [&family(AF_NETLINK)[..], &[0; 2], &port.to_le_bytes(), &[0; 4]].concat(),
+        SocketAddress::Unix(name) => {
+            let terminator: &[u8] = if name.first().is_some_and(|first| *first != 0) { &[0] } else { &[] };
+            [&family(AF_UNIX)[..], name, terminator].concat()
+        }
+    }
+}
+
+fn own_address(socket: &Socket) -> SocketAddress {
+    match socket.family {
+        AF_UNIX => SocketAddress::Unix(socket.name.clone()),
+        AF_NETLINK => SocketAddress::Netlink(socket.local.0),
+        _ => SocketAddress::Inet(socket.local, socket.is_v6()),
+    }
 }
 
 impl Engine {
-    /// Reads a socket address from the caller's memory.
-    pub(crate) fn address_at(&self, c: Caller, address: u64, length: u64) -> Result<SocketAddress, i32> {
-        let bytes = memory::read(c.tid, address, length.min(128) as usize);
-        let family = bytes.get(..2).map(|family| i32::from(u16::from_le_bytes([family[0], family[1]])));
-        match (family, &bytes[..]) {
-            (Some(AF_INET), [_, _, high, low, a, b, c, d, ..]) => {
-                let address = (u32::from_be_bytes([*a, *b, *c, *d]), u16::from_be_bytes([*high, *low]));
-                Ok(SocketAddress::Inet(address, false))
-            }
-            (Some(AF_INET6), [_, _, high, low, _, _, _, _, rest @ ..]) if rest.len() >= 16 => {
-                let ip = rest[..16].try_into().ok().and_then(from_v6).ok_or(ENETUNREACH)?;
-                Ok(SocketAddress::Inet((ip, u16::from_be_bytes([*high, *low])), true))
-            }
-            (Some(AF_UNIX), [_, _, 0, name @ ..]) => {
-                Ok(SocketAddress::Unix(format!("@{}", String::from_utf8_lossy(name))))
-            }
-            (Some(AF_UNIX), [_, _, path @ ..]) => {
-                let end = path.iter().position(|byte| *byte == 0).unwrap_or(path.len());
-                let path = String::from_utf8_lossy(&path[..end]).into_owned();
-                let is_relative = !path.is_empty() && !path.starts_with('/');
-                let folder = if is_relative { std::fs::read_link(format!("/proc/{}/cwd", c.tid)).ok() } else { None };
-                Ok(SocketAddress::Unix(folder.map_or(path.clone(), |folder| folder.join(path).display().to_string())))
-            }
-            (Some(AF_NETLINK), _) => Ok(SocketAddress::Netlink(memory::u32_at(&bytes, 4))),
-            (Some(AF_INET | AF_INET6 | AF_UNIX), _) => Err(EINVAL),
-            _ => Err(EAFNOSUPPORT),
+    /// Reads an address for the socket `object` from the caller's memory.
+    pub(super) fn address_for(&mut self, c: Caller, object: usize, (at, length): Buffer) -> Result<SocketAddress, i32> {
+        let length = Some(length as u32 as usize).filter(|length| *length <= size_of::<sockaddr_storage>());
+        let bytes = memory::read(c.tid, at, length.ok_or(EINVAL)?);
+        if Some(bytes.len()) != length {
+            return Err(EFAULT);
         }
+        decode(self.world.socket(object).ok_or(ENOTSOCK)?, &bytes)
     }
-    /// Writes a socket address to the caller's memory. `place` holds a pointer to the destination buffer and a pointer
-    /// to the buffer's length.
-    pub(crate) fn put_address(&self, c: Caller, address: &SocketAddress, place: (u64, u64)) {
-        if place.0 == 0 || place.1 == 0 {
-            return;
+    /// Writes a socket address, or an empty one, to the caller's memory. `place` holds a pointer to the destination
+    /// buffer and a pointer to the buffer's length.
+    pub(super) fn put_address(&self, c: Caller, address: Option<&SocketAddress>, place: (u64, u64)) -> Result<(), i32> {
+        if place.0 == 0 {
+            return Ok(());
         }
-        let mut bytes = vec![];
-        match address {
-            SocketAddress::Inet((ip, port), true) => {
-                bytes.extend((AF_INET6 as u16).to_le_bytes());
-                bytes.extend(port.to_be_bytes());
-                bytes.extend([0; 4]);
-                bytes.extend(to_v6(*ip));
-                bytes.extend([0; 4]);
-            }
-            SocketAddress::Inet((ip, port), false) => {
-                bytes.extend((AF_INET as u16).to_le_bytes());
-                bytes.extend(port.to_be_bytes());
-                bytes.extend(ip.to_be_bytes());
-                bytes.extend([0; 8]);
-            }
-            SocketAddress::Netlink(port) => {
-                bytes.extend((AF_NETLINK as u32).to_le_bytes());
-                bytes.extend(port.to_le_bytes());
-                bytes.extend([0; 4]);
-            }
-            SocketAddress::Unix(path) => {
-                bytes.extend((AF_UNIX as u16).to_le_bytes());
-                bytes.extend(path.replace('@', "\0").bytes());
-                bytes.extend((path.starts_with('/')).then_some(0));
-            }
-        }
-        let room = memory::read_u32(c.tid, place.1).unwrap_or(0) as usize;
-        memory::write(c.tid, place.0, &bytes[..bytes.len().min(room)]);
-        memory::write(c.tid, place.1, &(bytes.len() as u32).to_le_bytes());
+        let bytes = address.map(encode).unwrap_or_default();
+        let room = memory::read_u32(c.tid, place.1).ok_or(EFAULT)? as usize;
+        let is_written = memory::write(c.tid, place.0, &bytes[..bytes.len().min(room)])
+            && memory::write(c.tid, place.1, &(bytes.len() as u32).to_le_bytes());
+        is_written.then_some(()).ok_or(EFAULT)
     }
 
     pub(crate) fn socket_name(&mut self, c: Caller) -> Answer {
         let object = self.socket_object(c)?;
-        let is_own = c.number == SYS_getsockname;
         let name = match &self.world.object(object).kind {
-            Kind::Stream(stream) if !is_own && stream.stage != Stage::Connected => return Err(ENOTCONN),
-            Kind::Stream(stream) if stream.family == Family::Inet => {
-                SocketAddress::Inet(if is_own { stream.local } else { stream.remote }, stream.addressing.is_v6)
+            _ if c.number == SYS_getsockname => self.world.socket(object).map(|socket| own_address(socket)),
+            Kind::Stream(stream) if stream.stage == Stage::Connected && !stream.tcp.is_aborted => {
+                Some(stream.remote_address())
             }
-            Kind::Stream(stream) => SocketAddress::Unix(if is_own { stream.path.clone() } else { String::new() }),
-            Kind::Datagrams(socket) => match socket.transport {
-                Transport::Udp => {
-                    let address = if is_own { socket.local } else { socket.remote.ok_or(ENOTCONN)? };
-                    SocketAddress::Inet(address, socket.addressing.is_v6)
+            Kind::Datagrams(datagrams) => match (datagrams.remote, datagrams.peer) {
+                (Some(remote), _) => Some(SocketAddress::Inet(remote, datagrams.socket.is_v6())),
+                (_, Some(peer)) => {
+                    Some(self.world.socket(peer).map_or(SocketAddress::Unix(vec![]), |peer| own_address(peer)))
                 }
-                Transport::Unix => SocketAddress::Unix(if is_own { socket.path.clone() } else { String::new() }),
-                Transport::Netlink(port) => SocketAddress::Netlink(if is_own { port } else { 0 }),
+                _ => (datagrams.socket.family == AF_NETLINK).then_some(SocketAddress::Netlink(0)),
             },
-            _ => return Err(ENOTSOCK),
+            _ => None,
         };
-        self.put_address(c, &name, (c.args[1], c.args[2]));
+        self.put_address(c, Some(&name.ok_or(ENOTCONN)?), (c.args[1], c.args[2]))?;
         Ok(Return(0))
     }
 }

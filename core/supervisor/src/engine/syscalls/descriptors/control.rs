@@ -1,10 +1,19 @@
 //! System calls that duplicate, close and configure file descriptors.
 use crate::engine::kernel::memory;
-use crate::engine::record::Record;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::object::Kind;
+use crate::engine::world::stream::Stage;
 use crate::engine::Engine;
 use libc::*;
+
+/// The range of the `ioctl` requests for terminals.
+const TERMINAL_REQUESTS: std::ops::RangeInclusive<u64> = TCGETS..=0x5460;
+const SIOCOUTQ: u64 = TIOCOUTQ;
+const SIOCATMARK: u64 = 0x8905;
+const SIOCOUTQNSD: u64 = 0x894b;
+/// The requests whose results depend on the host's file system: `FICLONE`, `FICLONERANGE`, `FIDEDUPERANGE` and
+/// `FS_IOC_FIEMAP`.
+const EXTENT_REQUESTS: [u64; 4] = [0x4004_9409, 0x4020_940d, 0xc018_9436, 0xc020_660b];
 
 impl Engine {
     /// Discards the supervisor's state for a descriptor that is being closed or replaced.
@@ -58,7 +67,7 @@ impl Engine {
             }
             None => {
                 // If `from` is not open, the kernel leaves `to` open.
-                if std::fs::symlink_metadata(format!("/proc/{}/fd/{}", c.tid, from as i32)).is_ok() {
+                if self.has_descriptor(c, from as i32) {
                     self.closed(c, to as i32);
                 }
                 Ok(Kernel)
@@ -69,39 +78,54 @@ impl Engine {
     pub(crate) fn fcntl(&mut self, c: Caller) -> Answer {
         let (number, command, value) = (c.args[0] as i32, c.args[1] as i32, c.args[2] as i32);
         let Some(object) = self.object(c, c.args[0]) else {
-            return if command == F_SETLKW { self.wait_for_record_lock(c) } else { Ok(Kernel) };
+            return if matches!(command, F_SETLKW | F_OFD_SETLKW) { self.wait_for_record_lock(c) } else { Ok(Kernel) };
         };
         match command {
             F_GETFL => {
                 let object = self.world.object(object);
                 let mode = match &object.kind {
-                    Kind::Stream(end) if !end.writes => O_RDONLY,
-                    Kind::Stream(end) if !end.reads => O_WRONLY,
+                    Kind::PipeEnd(end) if !end.writes => O_RDONLY,
+                    Kind::PipeEnd(end) if !end.reads => O_WRONLY,
                     _ => O_RDWR,
                 };
                 Ok(Return(i64::from(mode | if object.is_nonblocking { O_NONBLOCK } else { 0 })))
             }
             F_SETFL => {
+                self.refuse_signals(c, value & O_ASYNC != 0);
                 self.world.object(object).is_nonblocking = value & O_NONBLOCK != 0;
                 self.clock.forget((self.processes[c.process].hints, number));
                 Ok(Return(0))
             }
             // These commands need the lowest free descriptor at or above `value`. When the supervisor adds a
             // descriptor, the kernel can only search from 0.
+            F_DUPFD | F_DUPFD_CLOEXEC if value < 0 => Err(EINVAL),
             F_DUPFD | F_DUPFD_CLOEXEC => {
                 let place = if value > 0 { Some(self.free_number(c, value)) } else { None };
-                self.answer_with(c, object, place, command == F_DUPFD_CLOEXEC)
+                self.answer_with(c, object, place, command == F_DUPFD_CLOEXEC).map_err(|error| {
+                    if error == EBADF {
+                        EINVAL
+                    } else {
+                        error
+                    }
+                })
             }
             F_SETFD => {
                 self.set_close_on_exec(c, number, value & FD_CLOEXEC != 0);
                 Ok(Kernel)
             }
+            F_GETPIPE_SZ | F_SETPIPE_SZ => self.pipe_size(object, (command == F_SETPIPE_SZ).then_some(value as u32)),
             _ => Ok(Kernel),
         }
     }
+    /// Records a request for `SIGIO`. The request succeeds, because servers such as nginx make it and work without the
+    /// signal.
+    fn refuse_signals(&mut self, c: Caller, is_requested: bool) {
+        if is_requested {
+            self.refused(c, "signal-driven I/O (O_ASYNC)");
+        }
+    }
     fn free_number(&self, c: Caller, from: i32) -> i32 {
-        let is_taken = |number: &i32| std::fs::symlink_metadata(format!("/proc/{}/fd/{number}", c.tid)).is_ok();
-        (from..).find(|number| !is_taken(number)).unwrap_or(from)
+        (from..i32::MAX).find(|number| !self.has_descriptor(c, *number)).unwrap_or(from)
     }
     fn set_close_on_exec(&mut self, c: Caller, number: i32, close_on_exec: bool) {
         if let Some(descriptor) = self.processes[c.process].descriptors.get_mut(&number) {
@@ -110,33 +134,54 @@ impl Engine {
     }
 
     pub(crate) fn ioctl(&mut self, c: Caller) -> Answer {
-        let Some(object) = self.object(c, c.args[0]) else { return Ok(Kernel) };
-        let (number, address) = (c.args[0] as i32, c.args[2]);
-        match c.args[1] {
+        // The kernel ignores the upper half of the request, which some C libraries fill with the sign.
+        let (number, request, address) = (c.args[0] as i32, u64::from(c.args[1] as u32), c.args[2]);
+        let Some(object) = self.object(c, c.args[0]) else {
+            return if EXTENT_REQUESTS.contains(&request) { Err(EOPNOTSUPP) } else { Ok(Kernel) };
+        };
+        match request {
             FIONBIO => {
                 self.world.object(object).is_nonblocking = memory::read_u32(c.tid, address).ok_or(EFAULT)? != 0;
                 self.clock.forget((self.processes[c.process].hints, number));
                 Ok(Return(0))
             }
-            FIONREAD => {
-                let waiting = match &self.world.object(object).kind {
-                    Kind::Stream(stream) => stream.received.len(),
-                    Kind::Datagrams(socket) => socket.received.front().map_or(0, |(_, bytes)| bytes.len()),
-                    _ => return Err(ENOTTY),
-                };
-                memory::write(c.tid, address, &(waiting as u32).to_le_bytes());
+            FIOASYNC => {
+                self.refuse_signals(c, memory::read_u32(c.tid, address).ok_or(EFAULT)? != 0);
                 Ok(Return(0))
             }
-            request @ (FIOCLEX | FIONCLEX) => {
+            FIONREAD | SIOCOUTQ | SIOCOUTQNSD | SIOCATMARK => {
+                let count = self.queue_length(object, request)? as u32;
+                memory::write(c.tid, address, &count.to_le_bytes()).then_some(Return(0)).ok_or(EFAULT)
+            }
+            FIOCLEX | FIONCLEX => {
                 self.set_close_on_exec(c, number, request == FIOCLEX);
                 Ok(Kernel)
             }
-            TCGETS => Err(ENOTTY),
+            _ if TERMINAL_REQUESTS.contains(&request) || self.world.socket(object).is_none() => Err(ENOTTY),
             // Never forward other requests: the kernel would list, or even modify, the host's interfaces.
-            other => self.interface_ioctl(c).unwrap_or_else(|| {
-                Record::count(&mut self.record.refused, format!("ioctl {other:#x}"));
+            _ => self.interface_ioctl(c).unwrap_or_else(|| {
+                self.refused(c, format!("ioctl {request:#x}"));
                 Err(ENOTTY)
             }),
+        }
+    }
+    /// Returns the number of bytes that `object` has received (`FIONREAD`), that its peer has not accepted
+    /// (`SIOCOUTQ`), or that it has not sent (`SIOCOUTQNSD`). `SIOCATMARK` yields 0, because there is no urgent data.
+    fn queue_length(&self, object: usize, request: u64) -> Result<usize, i32> {
+        match (&self.world.find(object).ok_or(EBADF)?.kind, request) {
+            (Kind::Stream(_), SIOCATMARK) => Ok(0),
+            (Kind::Stream(stream), _) if stream.stage == Stage::Listening => Err(EINVAL),
+            (Kind::Stream(stream), FIONREAD) => Ok(stream.received.len()),
+            (Kind::Stream(stream), _) => {
+                let (unread, capacity) = self.world.unread_and_capacity(stream);
+                let unsent = unread.saturating_sub(capacity - stream.socket.send_buffer());
+                Ok(if request == SIOCOUTQ { unsent.max(stream.tcp.in_flight) } else { unsent })
+            }
+            (Kind::Datagrams(socket), FIONREAD) => Ok(socket.received.front().map_or(0, |(_, next)| next.bytes.len())),
+            (Kind::Datagrams(socket), SIOCOUTQ) => Ok(if socket.socket.family == AF_UNIX { socket.charged } else { 0 }),
+            (Kind::PipeEnd(_), FIONREAD) => Ok(self.world.pipe_end(object).map_or(0, |(_, pipe)| pipe.data.len())),
+            (Kind::Files(watch), FIONREAD) => Ok(watch.unread_bytes() as usize),
+            _ => Err(ENOTTY),
         }
     }
 }

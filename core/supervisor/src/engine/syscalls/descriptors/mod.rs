@@ -1,18 +1,24 @@
 //! System calls on descriptors, and on the simulated sockets, pipes and timers behind them.
 mod addresses;
+mod ancillary;
+mod binding;
+mod buffers;
 mod control;
 mod epoll;
 mod event_fds;
-mod fd_passing;
+mod event_transfer;
 mod interfaces;
 mod maelstrom_stdio;
 mod messages;
 mod named_pipes;
+mod node_files;
 mod objects;
 mod pipes;
 mod polls;
 mod socket_options;
 mod sockets;
+mod splice;
+mod tcp_info;
 mod transfer;
 
 use super::table::{calls, Emulation};
@@ -27,12 +33,13 @@ pub(super) static CALLS: &[Emulation] = calls! {
     Engine::ioctl => SYS_ioctl;
     Engine::read => SYS_read SYS_readv SYS_recvfrom;
     Engine::write => SYS_write SYS_writev SYS_sendto;
-    Engine::copy_between => SYS_sendfile SYS_splice;
+    Engine::sendfile => SYS_sendfile;
+    Engine::splice => SYS_splice;
     Engine::recvmsg => SYS_recvmsg;
     Engine::sendmsg => SYS_sendmsg;
     Engine::recvmmsg => SYS_recvmmsg;
     Engine::sendmmsg => SYS_sendmmsg;
-    Engine::pair => SYS_pipe SYS_pipe2 SYS_socketpair;
+    Engine::pipe => SYS_pipe SYS_pipe2;
     Engine::eventfd => SYS_eventfd SYS_eventfd2;
     Engine::signalfd => SYS_signalfd SYS_signalfd4;
     Engine::inotify_init => SYS_inotify_init SYS_inotify_init1;
@@ -45,6 +52,7 @@ pub(super) static CALLS: &[Emulation] = calls! {
     Engine::poll => SYS_poll SYS_ppoll;
     Engine::select => SYS_select SYS_pselect6;
     Engine::socket => SYS_socket;
+    Engine::socketpair => SYS_socketpair;
     Engine::bind => SYS_bind;
     Engine::listen_at => SYS_listen;
     Engine::accept => SYS_accept SYS_accept4;

@@ -1,18 +1,114 @@
-//! Pipes that programs open by name.
-#![allow(dead_code)]
-use crate::engine::syscalls::{Answer, Caller};
+//! Pipes that programs open by name: FIFOs, and the links to descriptors such as `/dev/stdin` and `/dev/fd/3`.
+use super::node_files::split_path;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
+use crate::engine::threads::{State, WaitFor};
+use crate::engine::world::pipe::Pipe;
 use crate::engine::Engine;
+use libc::*;
+use std::fs::File;
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+
+const LINKS_MAX: usize = 40;
+
+/// Returns the descriptor that `path` is a link to, and the ID of its process unless that is the caller's.
+fn linked_descriptor(path: &[u8]) -> Option<(Option<i32>, i32)> {
+    if !path.starts_with(b"/dev/") && !path.starts_with(b"/proc/") {
+        return None;
+    }
+    let parts: Vec<&str> = std::str::from_utf8(path).ok()?.split('/').filter(|part| !part.is_empty()).collect();
+    match parts[..] {
+        ["dev", name] => Some((None, ["stdin", "stdout", "stderr"].iter().position(|known| *known == name)? as i32)),
+        ["dev", "fd", number] | ["proc", "self" | "thread-self", "fd", number] => Some((None, number.parse().ok()?)),
+        ["proc", process, "fd", number] => Some((Some(process.parse().ok()?), number.parse().ok()?)),
+        _ => None,
+    }
+}
+
+/// Returns the target of a symbolic link that was opened with `O_PATH`.
+fn link_target(link: &File) -> Option<Vec<u8>> {
+    let mut target = vec![0u8; PATH_MAX as usize];
+    // SAFETY: the path is null-terminated, and the call writes at most `target.len()` bytes to `target`.
+    let length = unsafe { readlinkat(link.as_raw_fd(), c"".as_ptr(), target.as_mut_ptr().cast(), target.len()) };
+    target.truncate(length.try_into().ok()?);
+    Some(target)
+}
 
 impl Engine {
-    /// Opens a pipe by name. Returns `None` if `name` is not a pipe.
+    /// Handles an `open` call for a pipe. Returns `None` if `name` is not a pipe.
     pub(in crate::engine::syscalls) fn open_pipe_by_name(
         &mut self,
-        _: Caller,
-        _: i32,
-        _: &str,
-        _: i32,
+        c: Caller,
+        directory: i32,
+        name: &str,
+        flags: i32,
     ) -> Option<Answer> {
+        self.cancel_interrupted_openings();
+        if let Some(end) = self.world.fifos.opening.remove(&(c.tid, c.id)) {
+            return Some(self.finish_opening(c, end, flags));
+        }
+        if flags & (O_PATH | O_DIRECTORY) != 0 || flags & (O_CREAT | O_EXCL) == O_CREAT | O_EXCL {
+            return None;
+        }
+        let pipe = self.find_pipe(c, directory, name, flags & O_NOFOLLOW == 0)?;
+        let (reads, writes) = (flags & O_ACCMODE != O_WRONLY, flags & O_ACCMODE != O_RDONLY);
+        let end = self.world.open_pipe(pipe, reads, writes, flags & O_NONBLOCK != 0);
+        self.world.object(end).references += 1;
+        Some(self.finish_opening(c, end, flags))
+    }
+    /// Returns a descriptor for `end` once the other side of its FIFO has been opened. Takes over one reference.
+    fn finish_opening(&mut self, c: Caller, end: usize, flags: i32) -> Answer {
+        let is_alone = self.world.pipe_end(end).is_some_and(|(end, pipe)| !end.has_met_partner(pipe));
+        let answer = match flags & (O_ACCMODE | O_NONBLOCK) {
+            O_RDONLY | O_WRONLY if is_alone => {
+                self.world.fifos.opening.insert((c.tid, c.id), end);
+                return Ok(Wait(WaitFor::Objects(vec![end]), None));
+            }
+            _ if is_alone && flags & O_ACCMODE == O_WRONLY => Err(ENXIO),
+            _ => {
+                self.wake();
+                self.answer_with(c, end, None, flags & O_CLOEXEC != 0)
+            }
+        };
+        self.world.release(end);
+        answer
+    }
+    /// Closes the ends of the `open` calls that were interrupted by a signal or a kill. Only another `open` can observe
+    /// such an end, so it need not be closed earlier.
+    fn cancel_interrupted_openings(&mut self) {
+        for ((tid, id), end) in std::mem::take(&mut self.world.fifos.opening) {
+            let thread = self.threads.get(&tid).filter(|thread| thread.call.id == id);
+            match thread.map(|thread| thread.state) {
+                Some(State::Waiting | State::Called) => drop(self.world.fifos.opening.insert((tid, id), end)),
+                _ => self.world.release(end),
+            }
+        }
+    }
+
+    /// Returns the pipe that `name` leads to. Creates the pipe of a FIFO that is not open.
+    fn find_pipe(&mut self, c: Caller, directory: i32, name: &str, follows_links: bool) -> Option<usize> {
+        let mut path = self.path_in_node(c, directory, name.as_bytes()).ok()?;
+        for _ in 0..LINKS_MAX {
+            if let Some((id, number)) = linked_descriptor(&path).filter(|_| follows_links) {
+                let mut alive = self.pids.values().map(|process| &self.processes[*process]);
+                let process = match id {
+                    Some(id) => alive.find(|process| process.node == c.node && process.inner_id == id)?,
+                    None => &self.processes[c.process],
+                };
+                return Some(self.world.pipe_end(process.descriptors.get(&number)?.object)?.0.pipe);
+            }
+            let file = self.root(c.node).open(&path, O_PATH | O_NOFOLLOW).ok()?;
+            let metadata = file.metadata().ok()?;
+            if metadata.file_type().is_fifo() {
+                let identity = (c.node, metadata.dev(), metadata.ino());
+                let known = self.world.fifos.pipes.get(&identity).copied();
+                let pipe = known.unwrap_or_else(|| self.world.add_pipe(Pipe::new(Some(file))));
+                self.world.fifos.pipes.insert(identity, pipe);
+                return Some(pipe);
+            }
+            let target = (metadata.is_symlink() && follows_links).then(|| link_target(&file))??;
+            path = if target.starts_with(b"/") { target } else { [split_path(&path).0, &target].concat() };
+        }
         None
     }
-    pub(in crate::engine::syscalls) fn restore_placeholder(&mut self, _: Caller) {}
 }

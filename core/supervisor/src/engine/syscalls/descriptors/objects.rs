@@ -1,9 +1,11 @@
 //! The link between a program's descriptors and the simulated objects behind them.
+use super::node_files::{own_link, reopen};
 use crate::engine::kernel::listener::Place;
 use crate::engine::kernel::sys;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::Descriptor;
 use crate::engine::world::object::Kind;
+use crate::engine::world::World;
 use crate::engine::Engine;
 use libc::*;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -14,9 +16,22 @@ impl Engine {
         Some(self.processes[c.process].descriptors.get(&(descriptor as i32))?.object)
     }
 
+    /// Returns whether the caller has a descriptor with this number, simulated or not.
+    pub(crate) fn has_descriptor(&self, c: Caller, number: i32) -> bool {
+        std::fs::symlink_metadata(format!("/proc/{}/fd/{number}", c.tid)).is_ok()
+    }
+    /// Returns the socket behind the call's first argument.
+    pub(crate) fn socket_object(&mut self, c: Caller) -> Result<usize, i32> {
+        match self.object(c, c.args[0]).filter(|object| self.world.socket(*object).is_some()) {
+            Some(object) => Ok(object),
+            None if self.has_descriptor(c, c.args[0] as i32) => Err(ENOTSOCK),
+            None => Err(EBADF),
+        }
+    }
+
     /// Installs a descriptor for `object` in the calling process, and returns the descriptor's number.
     pub(crate) fn install_descriptor(&mut self, c: Caller, object: usize, place: Place) -> Result<i32, i32> {
-        let placeholder = placeholder(&self.world.object(object).kind).map_err(|_| EMFILE)?;
+        let placeholder = placeholder(&self.world, object).map_err(|_| EMFILE)?;
         let number = self.listener.add_descriptor(c.id, placeholder.as_raw_fd(), place)?;
         self.world.object(object).references += 1;
         let descriptor = Descriptor { object, close_on_exec: place.close_on_exec };
@@ -51,23 +66,15 @@ impl Engine {
 
 /// Creates a real kernel descriptor of the same type as a simulated object. The real descriptor reserves a number in
 /// the program's descriptor table.
-fn placeholder(kind: &Kind) -> std::io::Result<OwnedFd> {
-    use crate::engine::world::{address::Addressing, datagram::Transport, stream::Family};
-    let inet = |addressing: Addressing| if addressing.is_v6 { AF_INET6 } else { AF_INET };
-    match kind {
-        Kind::Stream(stream) if stream.family == Family::Pipe => {
-            sys::pipe().map(|(read, write)| if stream.writes { write } else { read })
-        }
-        Kind::Stream(stream) if stream.family == Family::Unix => sys::socket(AF_UNIX, SOCK_STREAM),
-        Kind::Stream(stream) => sys::socket(inet(stream.addressing), SOCK_STREAM),
-        Kind::Datagrams(datagrams) => {
-            let family = match datagrams.transport {
-                Transport::Udp => inet(datagrams.addressing),
-                Transport::Unix => AF_UNIX,
-                Transport::Netlink(_) => AF_NETLINK,
-            };
-            sys::socket(family, SOCK_DGRAM)
-        }
+pub(super) fn placeholder(world: &World, object: usize) -> std::io::Result<OwnedFd> {
+    match &world.find(object).ok_or(std::io::ErrorKind::NotFound)?.kind {
+        Kind::PipeEnd(end) => match world.pipe_end(object).and_then(|(_, pipe)| pipe.fifo.as_ref()) {
+            // A FIFO that is opened for both directions does not block.
+            Some(fifo) => reopen(&own_link(fifo), O_RDWR).map(OwnedFd::from).or_else(|_| Ok(sys::pipe()?.0)),
+            None => sys::pipe().map(|(read, write)| if end.writes { write } else { read }),
+        },
+        // Only `fstat` reaches the placeholder of a socket, so its family does not matter.
+        Kind::Stream(_) | Kind::Datagrams(_) => sys::socket(AF_UNIX, SOCK_STREAM),
         // Programs do read from this placeholder, so that each reader dequeues its own signals.
         Kind::Signals { mask, .. } => sys::signalfd(*mask),
         Kind::Files(watch) => watch.kernel.try_clone().map(OwnedFd::from),

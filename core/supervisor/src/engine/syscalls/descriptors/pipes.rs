@@ -1,53 +1,53 @@
-//! The `pipe` and `socketpair` system calls.
+//! The creation of anonymous pipes, and the size of a pipe.
+use super::ancillary::words;
 use crate::engine::kernel::listener::Place;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::world::datagram::{Datagrams, Transport};
-use crate::engine::world::object::Kind;
-use crate::engine::world::stream::Family;
+use crate::engine::world::pipe::{Pipe, PAGE};
 use crate::engine::Engine;
 use libc::*;
 
+/// The largest capacity that a program can request (`pipe-max-size`).
+const CAPACITY_MAX: usize = 1 << 20;
+
 impl Engine {
-    pub(crate) fn pair(&mut self, c: Caller) -> Answer {
-        let (flags, target) = match c.number {
-            SYS_pipe => (0, c.args[0]),
-            SYS_pipe2 => (c.args[1] as i32, c.args[0]),
-            _ => (c.args[1] as i32, c.args[3]),
-        };
-        let is_nonblocking = flags & O_NONBLOCK != 0;
-        let kind = flags & !(SOCK_NONBLOCK | SOCK_CLOEXEC);
-        let (first, second) = match c.number {
-            SYS_socketpair if c.args[0] as i32 != AF_UNIX => return Err(EOPNOTSUPP),
-            SYS_socketpair if kind != SOCK_STREAM => {
-                let ends = [(); 2].map(|()| {
-                    self.world.add(Kind::Datagrams(Box::new(Datagrams::new(c.node, Transport::Unix))), is_nonblocking)
-                });
-                for (end, other) in [(ends[0], ends[1]), (ends[1], ends[0])] {
-                    if let Some(socket) = self.world.datagrams(end) {
-                        socket.peer = Some(other);
-                    }
-                }
-                ends.into()
-            }
-            SYS_socketpair => {
-                let (first, second) = self.world.pair(c.node, Family::Unix, is_nonblocking);
-                let credentials = self.credentials(c);
-                for end in [first, second] {
-                    if let Some(stream) = self.world.stream(end) {
-                        stream.credentials = credentials;
-                    }
-                }
-                (first, second)
-            }
-            _ => self.world.pair(c.node, Family::Pipe, is_nonblocking),
-        };
-        let place = Place { close_on_exec: flags & O_CLOEXEC != 0, is_answer: false, number: None };
-        let numbers = [self.install_descriptor(c, first, place)?, self.install_descriptor(c, second, place)?];
-        let bytes: Vec<u8> = numbers.iter().flat_map(|number| number.to_le_bytes()).collect();
-        if !memory::write(c.tid, target, &bytes) {
-            return Err(EFAULT);
+    pub(crate) fn pipe(&mut self, c: Caller) -> Answer {
+        let flags = if c.number == SYS_pipe2 { c.args[1] as i32 } else { 0 };
+        if flags & O_DIRECT != 0 {
+            self.refused(c, "pipes in packet mode (O_DIRECT)");
         }
+        if flags & !(O_NONBLOCK | O_CLOEXEC) != 0 {
+            return Err(EINVAL);
+        }
+        let pipe = self.world.add_pipe(Pipe::new(None));
+        let ends = [true, false].map(|reads| self.world.open_pipe(pipe, reads, !reads, flags & O_NONBLOCK != 0));
+        self.answer_with_pair(c, ends, c.args[0], flags & O_CLOEXEC != 0)
+    }
+    /// Completes the call by writing new descriptors for two new objects to the caller's array `target`.
+    pub(super) fn answer_with_pair(&mut self, c: Caller, ends: [usize; 2], target: u64, close_on_exec: bool) -> Answer {
+        let place = Place { close_on_exec, ..Place::default() };
+        let is_writable = memory::write(c.tid, target, &[0xff; 8]);
+        let [first, second] = ends.map(|end| {
+            let number = if is_writable { self.install_descriptor(c, end, place) } else { Err(EFAULT) };
+            number.inspect_err(|_| self.world.release(end))
+        });
+        memory::write(c.tid, target, &words(&[first? as u32, second? as u32]));
         Ok(Return(0))
+    }
+
+    /// Returns the capacity of a pipe, after changing it to at least `wanted` bytes if that is given.
+    pub(super) fn pipe_size(&mut self, end: usize, wanted: Option<u32>) -> Answer {
+        let object = self.world.pipe_end(end).ok_or(EBADF)?.0.pipe;
+        let pipe = self.world.pipe(object).ok_or(EBADF)?;
+        let Some(wanted) = wanted else { return Ok(Return(pipe.capacity as i64)) };
+        let capacity = match (wanted as usize).max(PAGE).next_power_of_two() {
+            capacity if capacity > CAPACITY_MAX => return Err(EPERM),
+            capacity if capacity < pipe.data.len() => return Err(EBUSY),
+            capacity => capacity,
+        };
+        pipe.capacity = capacity;
+        self.world.notify_ends(object, |end| end.writes);
+        self.wake();
+        Ok(Return(capacity as i64))
     }
 }

@@ -1,83 +1,127 @@
-//! Socket options. Most are stored in the kernel socket that backs the simulated socket. Options that involve the
-//! host's network or real time are emulated or rejected.
+//! The `getsockopt` and `setsockopt` system calls. `world::options` lists the options whose value is an integer.
+use super::ancillary::words;
+use crate::engine::clock::{MICROSECOND, SECOND};
 use crate::engine::kernel::memory;
-use crate::engine::kernel::procfs::Status;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::world::object::Kind;
-use crate::engine::world::stream::Family;
+use crate::engine::world::address::is_loopback;
+use crate::engine::world::options::Name;
+use crate::engine::world::socket::Socket;
+use crate::engine::world::stream::Stage;
 use crate::engine::Engine;
 use libc::*;
 
+/// An upper bound on the size of the options that can be set.
+const VALUE_MAX: usize = 16;
+
+/// Returns whether `socket` has the protocol level `level`.
+fn has_level(socket: &Socket, level: i32) -> bool {
+    match level {
+        SOL_SOCKET => true,
+        IPPROTO_IP => socket.is_inet(),
+        IPPROTO_IPV6 => socket.is_v6(),
+        IPPROTO_TCP => socket.is_tcp(),
+        IPPROTO_UDP => socket.is_inet() && !socket.is_tcp(),
+        _ => socket.family == AF_NETLINK && level == SOL_NETLINK,
+    }
+}
+
 impl Engine {
-    pub(crate) fn getsockopt(&mut self, c: Caller) -> Answer {
-        let object = self.socket_object(c)?;
-        let [_, level, option, value, length, _] = c.args;
-        match (level as i32, option as i32) {
-            (SOL_SOCKET, SO_ERROR) => {}
-            (SOL_SOCKET, SO_PEERCRED) => return self.peer_credentials(c, object),
-            _ => return Ok(Kernel),
+    /// Returns the socket and the option that the first three arguments name.
+    fn socket_option(&mut self, c: Caller) -> Result<(usize, Name), i32> {
+        let (object, name) = (self.socket_object(c)?, (c.args[1] as i32, c.args[2] as i32));
+        match self.world.socket(object).ok_or(ENOTSOCK)? {
+            socket if has_level(socket, name.0) => Ok((object, name)),
+            socket if socket.family == AF_UNIX || c.number == SYS_getsockopt => Err(EOPNOTSUPP),
+            _ => Err(ENOPROTOOPT),
         }
-        let error = match &mut self.world.object(object).kind {
-            Kind::Stream(stream) => std::mem::take(&mut stream.error),
-            Kind::Datagrams(socket) => std::mem::take(&mut socket.error),
-            _ => 0,
+    }
+    fn refuse_option(&mut self, c: Caller, (level, option): Name) -> i32 {
+        let level = match level {
+            SOL_SOCKET => "SOL_SOCKET",
+            IPPROTO_IP => "IPPROTO_IP",
+            IPPROTO_IPV6 => "IPPROTO_IPV6",
+            IPPROTO_TCP => "IPPROTO_TCP",
+            IPPROTO_UDP => "IPPROTO_UDP",
+            _ => "SOL_NETLINK",
         };
-        memory::write(c.tid, value, &error.to_le_bytes());
-        memory::write(c.tid, length, &4u32.to_le_bytes());
-        Ok(Return(0))
+        self.refused(c, format!("socket option {option} of {level}"));
+        ENOPROTOOPT
     }
 
-    /// Returns the caller's process, user and group IDs. `SO_PEERCRED` reports these IDs to the peer of a Unix socket.
-    pub(crate) fn credentials(&self, c: Caller) -> [u32; 3] {
-        let status = Status::of(c.tid);
-        [self.processes[c.process].inner_id as u32, status.effective("Uid:"), status.effective("Gid:")]
+    pub(crate) fn getsockopt(&mut self, c: Caller) -> Answer {
+        let ((object, name), [_, _, _, target, length, _]) = (self.socket_option(c)?, c.args);
+        let room = usize::try_from(memory::read_u32(c.tid, length).ok_or(EFAULT)? as i32).map_err(|_| EINVAL)?;
+        let mut value = self.option_value(object, name).ok_or_else(|| self.refuse_option(c, name))?;
+        value.truncate(room);
+        let is_written =
+            memory::write(c.tid, target, &value) && memory::write(c.tid, length, &(value.len() as u32).to_le_bytes());
+        is_written.then_some(Return(0)).ok_or(EFAULT)
     }
-    fn peer_credentials(&mut self, c: Caller, object: usize) -> Answer {
-        let [_, _, _, value, length, _] = c.args;
-        let Some(stream) = self.world.stream(object).filter(|stream| stream.family == Family::Unix) else {
-            return Ok(Kernel);
+    fn option_value(&mut self, object: usize, name: Name) -> Option<Vec<u8>> {
+        let is_listening = self.world.stream(object).is_some_and(|stream| stream.stage == Stage::Listening);
+        let socket = self.world.socket(object)?;
+        let time = |time: u64| Some(memory::pair(time / SECOND, time % SECOND / MICROSECOND).to_vec());
+        let integer = match name {
+            (IPPROTO_TCP, TCP_INFO) => return self.tcp_info(object),
+            (IPPROTO_TCP, TCP_CONGESTION) => return Some(b"cubic\0\0\0\0\0\0\0\0\0\0\0".to_vec()),
+            (SOL_SOCKET, SO_PEERCRED) => return Some(words(&socket.credentials)),
+            (SOL_SOCKET, SO_LINGER) => {
+                return Some(words(&[socket.options.linger.0.into(), socket.options.linger.1 as u32]))
+            }
+            (SOL_SOCKET, SO_RCVTIMEO) => return time(socket.options.receive_timeout),
+            (SOL_SOCKET, SO_SNDTIMEO) => return time(socket.options.send_timeout),
+            (SOL_SOCKET, SO_BINDTODEVICE) => return Some(vec![]),
+            (SOL_SOCKET, SO_ERROR) => std::mem::take(&mut socket.error),
+            (SOL_SOCKET, SO_TYPE) => socket.kind,
+            (SOL_SOCKET, SO_DOMAIN) => socket.family,
+            (SOL_SOCKET, SO_PROTOCOL) if socket.is_tcp() => IPPROTO_TCP,
+            (SOL_SOCKET, SO_PROTOCOL) if socket.is_inet() => IPPROTO_UDP,
+            (SOL_SOCKET, SO_PROTOCOL | SO_MARK) => 0,
+            (SOL_SOCKET, SO_ACCEPTCONN) => is_listening.into(),
+            (SOL_SOCKET, SO_SNDLOWAT) => 1,
+            (SOL_SOCKET, SO_SNDBUF) => socket.send_buffer() as i32,
+            (SOL_SOCKET, SO_RCVBUF) => socket.receive_buffer() as i32,
+            (IPPROTO_IP, IP_OPTIONS) => return Some(vec![]),
+            (IPPROTO_IP, IP_MTU) | (IPPROTO_IPV6, IPV6_MTU) if is_loopback(socket.local.0) => 65535,
+            (IPPROTO_IP, IP_MTU) | (IPPROTO_IPV6, IPV6_MTU) => 1500,
+            _ => socket.options.get(name)?,
         };
-        let [process, user, group] = stream.credentials;
-        let words = [process, self.owner(c, user), self.owner(c, group)];
-        let room = (memory::read_u32(c.tid, length).ok_or(EFAULT)? as usize).min(12);
-        let bytes: Vec<u8> = words.iter().flat_map(|word| word.to_le_bytes()).take(room).collect();
-        memory::write(c.tid, value, &bytes);
-        memory::write(c.tid, length, &(room as u32).to_le_bytes());
-        Ok(Return(0))
+        Some(integer.to_le_bytes().to_vec())
     }
 
-    /// Emulates or rejects the options that involve the host's network or time, and forwards the rest to the kernel.
     pub(crate) fn setsockopt(&mut self, c: Caller) -> Answer {
-        let object = self.socket_object(c)?;
-        let [_, level, option, value, _, _] = c.args;
-        match (level as i32, option as i32) {
-            (SOL_SOCKET, option @ (SO_RCVTIMEO | SO_SNDTIMEO)) => {
-                let time = memory::read_array::<16>(c.tid, value).ok_or(EFAULT)?;
-                let time = memory::timeval_at(&time, 0);
-                let socket = self.world.object(object);
-                *(if option == SO_RCVTIMEO { &mut socket.receive_timeout } else { &mut socket.send_timeout }) = time;
-            }
-            (SOL_SOCKET, SO_REUSEPORT) | (IPPROTO_IPV6, IPV6_V6ONLY) => {
-                let is_on = memory::read_u32(c.tid, value).ok_or(EFAULT)? != 0;
-                let addressing = match &mut self.world.object(object).kind {
-                    Kind::Stream(stream) => &mut stream.addressing,
-                    Kind::Datagrams(socket) => &mut socket.addressing,
-                    _ => return Ok(Kernel),
-                };
-                match level as i32 {
-                    SOL_SOCKET => addressing.shares_port = is_on,
-                    _ => addressing.only_v6 = is_on,
-                }
-            }
-            (IPPROTO_IP, IP_ADD_MEMBERSHIP | IP_ADD_SOURCE_MEMBERSHIP)
-            | (IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP)
-            | (IPPROTO_IP | IPPROTO_IPV6, MCAST_JOIN_GROUP | MCAST_JOIN_SOURCE_GROUP) => {
+        let (object, name) = self.socket_option(c)?;
+        let length = usize::try_from(c.args[4] as i32).map_err(|_| EINVAL)?.min(VALUE_MAX);
+        let value = Some(memory::read(c.tid, c.args[3], length)).filter(|value| value.len() == length).ok_or(EFAULT)?;
+        let (first, second) = (memory::u32_at(&value, 0) as i32, memory::u32_at(&value, 4) as i32);
+        let options = &mut self.world.socket(object).ok_or(ENOTSOCK)?.options;
+        match (name, length) {
+            ((SOL_SOCKET, SO_RCVTIMEO | SO_SNDTIMEO), ..16) | ((SOL_SOCKET, SO_LINGER), ..8) => return Err(EINVAL),
+            ((SOL_SOCKET, SO_RCVTIMEO | SO_SNDTIMEO), _) if memory::u64_at(&value, 8) >= 1_000_000 => return Err(EDOM),
+            ((SOL_SOCKET, SO_RCVTIMEO), _) => options.receive_timeout = memory::timeval_at(&value, 0),
+            ((SOL_SOCKET, SO_SNDTIMEO), _) => options.send_timeout = memory::timeval_at(&value, 0),
+            ((SOL_SOCKET, SO_LINGER), _) => options.linger = (first != 0, second),
+            ((IPPROTO_TCP, TCP_CONGESTION), _) => {}
+            ((IPPROTO_IP, IP_ADD_MEMBERSHIP | IP_ADD_SOURCE_MEMBERSHIP) | (IPPROTO_IPV6, IPV6_ADD_MEMBERSHIP), _)
+            | ((IPPROTO_IP | IPPROTO_IPV6, MCAST_JOIN_GROUP | MCAST_JOIN_SOURCE_GROUP), _) => {
                 self.unsupported("multicast");
                 return Err(ENODEV);
             }
-            (SOL_SOCKET, SO_BINDTODEVICE) => return Err(EPERM),
+            // These options need a capability that programs lack.
+            ((SOL_SOCKET, SO_SNDBUFFORCE | SO_RCVBUFFORCE | SO_MARK), _) => return Err(EPERM),
+            _ if options.get(name).is_none() => return Err(self.refuse_option(c, name)),
+            ((IPPROTO_IP, _), 1..4) => options.set(name, value[0].into())?,
+            (_, ..4) => return Err(EINVAL),
+            _ => options.set(name, first)?,
+        }
+        match name {
+            (SOL_SOCKET, SO_KEEPALIVE) | (IPPROTO_TCP, TCP_KEEPIDLE) => self.world.restart_keepalive(object),
+            (SOL_SOCKET, SO_SNDBUF | SO_RCVLOWAT) => {
+                self.world.notify(object);
+                self.wake();
+            }
             _ => {}
         }
-        Ok(Kernel)
+        Ok(Return(0))
     }
 }

@@ -1,240 +1,182 @@
-//! System calls that create, bind, connect, accept and shut down sockets.
-use super::addresses::SocketAddress;
-use crate::engine::record::Record;
+//! System calls that create, connect, accept and shut down sockets.
+use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::world::address::{is_loopback, is_wildcard, source, Addressing};
-use crate::engine::world::datagram::{Datagrams, Transport};
+use crate::engine::threads::WaitFor;
+use crate::engine::world::address::{SocketAddress, WILDCARD_V6};
+use crate::engine::world::datagram::Datagrams;
 use crate::engine::world::object::Kind;
-use crate::engine::world::ports::Protocol;
-use crate::engine::world::stream::{Family, Stage, Stream};
+use crate::engine::world::socket::Socket;
+use crate::engine::world::stream::{Stage, Stream};
 use crate::engine::Engine;
 use libc::*;
 
-impl Engine {
-    pub(crate) fn socket_object(&self, c: Caller) -> Result<usize, i32> {
-        self.object(c, c.args[0]).ok_or_else(|| self.not_a_socket(c))
-    }
+/// The longest queue of a listening socket (`somaxconn`).
+const BACKLOG_MAX: u32 = 4096;
+const FLAGS: i32 = SOCK_NONBLOCK | SOCK_CLOEXEC;
 
-    pub(crate) fn socket(&mut self, c: Caller) -> Answer {
-        let (family, kind) = (c.args[0] as i32, c.args[1] as i32);
-        let kind_only = kind & !(SOCK_NONBLOCK | SOCK_CLOEXEC);
-        let addressing = Addressing { is_v6: family == AF_INET6, ..Addressing::default() };
-        let new = match (family, kind_only) {
-            (AF_INET | AF_INET6, SOCK_STREAM) => {
-                Kind::Stream(Box::new(Stream { addressing, ..Stream::new(c.node, Family::Inet) }))
+impl Engine {
+    /// Creates the socket that the first three arguments of `socket` or `socketpair` describe.
+    fn new_socket(&mut self, c: Caller) -> Result<Kind, i32> {
+        let (family, kind, protocol) = (c.args[0] as i32, c.args[1] as i32 & !FLAGS, c.args[2] as i32);
+        let socket = Socket::new(c.node, family, kind);
+        let datagrams = |socket| Ok(Kind::Datagrams(Box::new(Datagrams::new(socket))));
+        match (family, kind, protocol) {
+            _ if !(0..=10).contains(&kind) => Err(EINVAL),
+            (AF_INET | AF_INET6, SOCK_STREAM, 0 | IPPROTO_TCP)
+            | (AF_UNIX, SOCK_STREAM | SOCK_SEQPACKET, 0 | PF_UNIX) => Ok(Kind::Stream(Box::new(Stream::new(socket)))),
+            (AF_INET | AF_INET6, SOCK_DGRAM, 0 | IPPROTO_UDP) => datagrams(socket),
+            (AF_UNIX, SOCK_DGRAM | SOCK_RAW, 0 | PF_UNIX) => datagrams(Socket { kind: SOCK_DGRAM, ..socket }),
+            // The address of a netlink socket is the ID of its process.
+            (AF_NETLINK, SOCK_DGRAM | SOCK_RAW, NETLINK_ROUTE) => {
+                datagrams(Socket { local: (self.processes[c.process].inner_id as u32, 0), ..socket })
             }
-            (AF_UNIX, SOCK_STREAM) => Kind::Stream(Box::new(Stream::new(c.node, Family::Unix))),
-            (AF_INET | AF_INET6, SOCK_DGRAM) if matches!(c.args[2] as i32, 0 | IPPROTO_UDP) => {
-                Kind::Datagrams(Box::new(Datagrams { addressing, ..Datagrams::new(c.node, Transport::Udp) }))
-            }
-            (AF_UNIX, SOCK_DGRAM) => Kind::Datagrams(Box::new(Datagrams::new(c.node, Transport::Unix))),
-            (AF_NETLINK, _) if c.args[2] as i32 == NETLINK_ROUTE => {
-                let port = self.processes[c.process].inner_id as u32;
-                Kind::Datagrams(Box::new(Datagrams::new(c.node, Transport::Netlink(port))))
-            }
+            // Go tries Multipath TCP for every listener, and falls back to TCP.
+            (AF_INET | AF_INET6, SOCK_STREAM, IPPROTO_MPTCP) => Err(EPROTONOSUPPORT),
             _ => {
                 // Fail like a kernel that was built without this protocol.
-                Record::count(&mut self.record.refused, format!("socket of family {family}, type {kind_only}"));
-                return Err(if matches!(family, AF_INET | AF_INET6 | AF_UNIX) {
+                self.refused(c, format!("socket of family {family}, type {kind}, protocol {protocol}"));
+                Err(if matches!(family, AF_INET | AF_INET6 | AF_UNIX | AF_NETLINK) {
                     EPROTONOSUPPORT
                 } else {
                     EAFNOSUPPORT
-                });
-            }
-        };
-        self.answer_with_new(c, new, kind & SOCK_NONBLOCK != 0, kind & SOCK_CLOEXEC != 0)
-    }
-
-    pub(crate) fn bind(&mut self, c: Caller) -> Answer {
-        let object = self.socket_object(c)?;
-        match self.address_at(c, c.args[1], c.args[2])? {
-            SocketAddress::Netlink(_) => {}
-            SocketAddress::Unix(path) => {
-                if self.world.ports.named(c.node, &path).is_some()
-                    || path.starts_with('/') && std::fs::metadata(&path).is_ok()
-                {
-                    return Err(EADDRINUSE);
-                }
-                let is_file = path.starts_with('/');
-                self.world.ports.name(c.node, &path, object);
-                match &mut self.world.object(object).kind {
-                    Kind::Stream(stream) => stream.path = path,
-                    Kind::Datagrams(socket) => socket.path = path,
-                    _ => return Err(ENOTSOCK),
-                }
-                if is_file {
-                    // Bind the placeholder too, because programs stat, chmod and unlink the socket file.
-                    return Ok(Kernel);
-                }
-            }
-            SocketAddress::Inet((ip, port), _) => {
-                if !is_wildcard(ip) && !is_loopback(ip) && ip != self.world.nodes[c.node].ip {
-                    return Err(EADDRNOTAVAIL);
-                }
-                let (protocol, addressing) = match &self.world.object(object).kind {
-                    Kind::Stream(stream) => (Protocol::Tcp, stream.addressing),
-                    Kind::Datagrams(socket) => (Protocol::Udp, socket.addressing),
-                    _ => return Err(ENOTSOCK),
-                };
-                let asked = (ip, port);
-                let port = if port == 0 { self.world.ports.choose(c.node, protocol) } else { port };
-                if !self.world.ports.take((c.node, protocol, port), ip, object, addressing) {
-                    return Err(EADDRINUSE);
-                }
-                match &mut self.world.object(object).kind {
-                    Kind::Stream(stream) => stream.local = (ip, port),
-                    Kind::Datagrams(socket) => (socket.local, socket.bound) = ((ip, port), asked),
-                    _ => {}
-                }
+                })
             }
         }
-        Ok(Return(0))
+    }
+    pub(crate) fn socket(&mut self, c: Caller) -> Answer {
+        let (socket, flags) = (self.new_socket(c)?, c.args[1] as i32);
+        self.answer_with_new(c, socket, flags & SOCK_NONBLOCK != 0, flags & SOCK_CLOEXEC != 0)
+    }
+    pub(crate) fn socketpair(&mut self, c: Caller) -> Answer {
+        let (sockets, flags) = ([self.new_socket(c)?, self.new_socket(c)?], c.args[1] as i32);
+        if c.args[0] as i32 != AF_UNIX {
+            return Err(EOPNOTSUPP);
+        }
+        let ends = sockets.map(|socket| self.world.add(socket, flags & SOCK_NONBLOCK != 0));
+        self.world.join_unix(ends[0], ends[1], [self.credentials(c); 2]);
+        self.answer_with_pair(c, ends, c.args[3], flags & SOCK_CLOEXEC != 0)
     }
 
     pub(crate) fn listen_at(&mut self, c: Caller) -> Answer {
         let object = self.socket_object(c)?;
-        let stream = self.world.stream(object).ok_or(EOPNOTSUPP)?;
-        if stream.family == Family::Inet && stream.local.1 == 0 {
-            let port = self.world.ports.choose(c.node, Protocol::Tcp);
-            self.world.ports.take((c.node, Protocol::Tcp, port), 0, object, Addressing::default());
-            self.world.stream(object).ok_or(EOPNOTSUPP)?.local = (0, port);
+        let Stream { socket, stage, .. } = self.world.stream(object).ok_or(EOPNOTSUPP)?;
+        if !matches!(stage, Stage::Fresh | Stage::Listening) || !socket.is_inet() && socket.name.is_empty() {
+            return Err(EINVAL);
+        }
+        if socket.is_inet() && socket.local.1 == 0 {
+            let wildcard = if socket.is_v6() { WILDCARD_V6 } else { 0 };
+            self.bind_inet(c, object, (wildcard, 0))?;
+        }
+        if !self.world.ports.set_listening(object, true) {
+            return Err(EADDRINUSE);
         }
         let credentials = self.credentials(c);
         let stream = self.world.stream(object).ok_or(EOPNOTSUPP)?;
-        (stream.stage, stream.credentials) = (Stage::Listening, credentials);
+        (stream.stage, stream.backlog_max) = (Stage::Listening, (c.args[1] as u32).min(BACKLOG_MAX) as usize);
+        if !stream.socket.is_inet() {
+            stream.socket.credentials = credentials;
+        }
         Ok(Return(0))
     }
 
     pub(crate) fn accept(&mut self, c: Caller) -> Answer {
-        let listener = self.socket_object(c)?;
-        let stream = self.world.stream(listener).filter(|stream| stream.stage == Stage::Listening).ok_or(EINVAL)?;
-        let Some(accepted) = stream.backlog.pop_front() else { return self.block_on(c, listener, 0, true) };
-        let flags = if c.number == SYS_accept4 { c.args[3] as i32 } else { 0 };
-        self.world.object(accepted).is_nonblocking = flags & SOCK_NONBLOCK != 0;
-        if let Some(stream) = self.world.stream(accepted) {
-            let name = match stream.family {
-                Family::Inet => SocketAddress::Inet(stream.remote, stream.addressing.is_v6),
-                _ => SocketAddress::Unix(String::new()),
-            };
-            self.put_address(c, &name, (c.args[1], c.args[2]));
+        let (listener, flags) = (self.socket_object(c)?, if c.number == SYS_accept4 { c.args[3] as i32 } else { 0 });
+        let stream = self.world.stream(listener).ok_or(EOPNOTSUPP)?;
+        if stream.stage != Stage::Listening || flags & !FLAGS != 0 {
+            return Err(EINVAL);
         }
-        self.answer_with(c, accepted, None, flags & SOCK_CLOEXEC != 0)
+        let Some(&accepted) = stream.backlog.front() else { return self.block_on(c, listener, 0, true) };
+        if stream.is_backlog_full() && !stream.socket.is_inet() {
+            self.world.notify(listener); // clients may be blocked in `connect`
+            self.wake();
+        }
+        let name = self.world.stream(accepted).map(|stream| stream.remote_address());
+        self.put_address(c, name.as_ref(), (c.args[1], c.args[2]))?;
+        self.world.object(accepted).is_nonblocking = flags & SOCK_NONBLOCK != 0;
+        // If the caller has no free descriptor, the connection stays in the queue.
+        let answer = self.answer_with(c, accepted, None, flags & SOCK_CLOEXEC != 0)?;
+        self.world.stream(listener).and_then(|stream| stream.backlog.pop_front());
+        self.world.release(accepted);
+        Ok(answer)
     }
 
     pub(crate) fn connect(&mut self, c: Caller) -> Answer {
         let object = self.socket_object(c)?;
-        let to = self.address_at(c, c.args[1], c.args[2]);
-        if self.world.datagrams(object).is_some() {
-            return self.connect_datagrams(c, object, to);
+        let Some(stream) = self.world.stream(object) else { return self.connect_datagrams(c, object) };
+        let (kind, was_fresh) = (stream.socket.kind, stream.stage == Stage::Fresh);
+        if was_fresh {
+            match self.address_for(c, object, (c.args[1], c.args[2] as usize))? {
+                SocketAddress::Unix(name) => return self.connect_unix(c, object, &name, kind),
+                SocketAddress::Inet(to, _) => self.world.connect_tcp(object, to),
+                SocketAddress::Netlink(_) => return Err(EAFNOSUPPORT),
+            }
+            self.wake();
         }
         let is_nonblocking = self.world.object(object).is_nonblocking;
-        let Some(stream) = self.world.stream(object) else { return Err(ENOTSOCK) };
+        let stream = self.world.stream(object).ok_or(ENOTSOCK)?;
         match stream.stage {
-            Stage::Connecting if is_nonblocking => return Err(EALREADY),
-            Stage::Connecting => return self.block_on(c, object, 0, false),
-            Stage::Connected if std::mem::take(&mut stream.connect_is_open) => return Ok(Return(0)),
-            Stage::Connected => return Err(EISCONN),
+            _ if was_fresh && is_nonblocking => Err(EINPROGRESS),
+            Stage::Connecting if is_nonblocking => Err(EALREADY),
+            Stage::Connecting => self.block_on(c, object, 0, false).map_err(|_| EINPROGRESS),
+            Stage::Connected if std::mem::take(&mut stream.tcp.connect_is_open) => Ok(Return(0)),
             Stage::Failed => {
                 stream.stage = Stage::Fresh;
-                return Err(std::mem::take(&mut stream.error).max(1));
+                stream.socket.take_error().and(Err(ECONNABORTED))
             }
-            Stage::Listening => return Err(EISCONN),
-            Stage::Fresh => {}
+            _ => Err(EISCONN),
         }
-        match to? {
-            SocketAddress::Netlink(_) => Err(EAFNOSUPPORT),
-            SocketAddress::Unix(path) => {
-                let is_file = path.starts_with('/') && std::fs::metadata(&path).is_ok();
-                let listener = self.world.ports.named(c.node, &path);
-                let listener = listener.filter(|listener| {
-                    self.world.stream(*listener).is_some_and(|stream| stream.stage == Stage::Listening)
-                });
-                let listener = listener.ok_or(if is_file { ECONNREFUSED } else { ENOENT })?;
-                self.connect_unix(c, object, listener);
-                Ok(Return(0))
-            }
-            SocketAddress::Inet(to, _) => {
-                let own = source(to.0, self.world.nodes[c.node].ip);
-                let port = self.world.ports.choose(c.node, Protocol::Tcp);
-                if let Some(stream) = self.world.stream(object) {
-                    stream.local = (own, if stream.local.1 == 0 { port } else { stream.local.1 });
-                }
-                self.world.connect_tcp(object, to);
-                if is_nonblocking {
-                    return Err(EINPROGRESS);
-                }
-                self.block_on(c, object, 0, false)
+    }
+    fn connect_unix(&mut self, c: Caller, object: usize, name: &[u8], kind: i32) -> Answer {
+        let listener = self.find_unix_socket(c, name, kind)?;
+        match self.world.connect_unix(object, listener, self.credentials(c)) {
+            Err(EAGAIN) => match self.block_on(c, object, 0, false)? {
+                Wait(_, deadline) => Ok(Wait(WaitFor::Objects(vec![listener]), deadline)),
+                other => Ok(other),
+            },
+            result => {
+                self.wake();
+                result.map(|()| Return(0))
             }
         }
     }
-    fn connect_unix(&mut self, c: Caller, client: usize, listener: usize) {
-        let accepted = self.world.add(Kind::Stream(Box::new(Stream::new(c.node, Family::Unix))), false);
-        let credentials = self.world.stream(listener).map_or([0; 3], |stream| stream.credentials);
-        for (end, other, peer) in [(client, accepted, credentials), (accepted, client, self.credentials(c))] {
-            if let Some(stream) = self.world.stream(end) {
-                (stream.stage, stream.peer, stream.credentials) = (Stage::Connected, Some(other), peer);
+    fn connect_datagrams(&mut self, c: Caller, object: usize) -> Answer {
+        if memory::read_array(c.tid, c.args[1]) == Some((AF_UNSPEC as u16).to_le_bytes()) {
+            self.world.disconnect_datagrams(object);
+            return Ok(Return(0));
+        }
+        match self.address_for(c, object, (c.args[1], c.args[2] as usize))? {
+            SocketAddress::Inet(to, _) => self.world.connect_udp(object, to)?,
+            SocketAddress::Unix(name) => {
+                let peer = self.find_unix_socket(c, &name, SOCK_DGRAM)?;
+                self.world.datagrams(object).ok_or(ENOTSOCK)?.peer = Some(peer);
             }
-        }
-        if let Some(stream) = self.world.stream(listener) {
-            stream.backlog.push_back(accepted);
-        }
-        self.world.notify(listener);
-        self.wake();
-    }
-    fn connect_datagrams(&mut self, c: Caller, object: usize, to: Result<SocketAddress, i32>) -> Answer {
-        let (remote, peer) = match to {
-            Ok(SocketAddress::Inet(to, _)) => (Some(to), None),
-            Ok(SocketAddress::Unix(path)) => (None, Some(self.world.ports.named(c.node, &path).ok_or(ENOENT)?)),
-            Ok(SocketAddress::Netlink(_)) => return Ok(Return(0)),
-            Err(EAFNOSUPPORT) => return self.disconnect_datagrams(object), // AF_UNSPEC
-            Err(error) => return Err(error),
-        };
-        let (own, port) = (self.world.nodes[c.node].ip, self.world.ports.choose(c.node, Protocol::Udp));
-        let Some(socket) = self.world.datagrams(object) else { return Err(ENOTSOCK) };
-        (socket.remote, socket.peer) = (remote, peer);
-        let Some(to) = remote else { return Ok(Return(0)) };
-        if is_wildcard(socket.local.0) {
-            socket.local.0 = source(to.0, own);
-        }
-        if socket.local.1 == 0 {
-            socket.local.1 = port;
-            self.world.ports.take((c.node, Protocol::Udp, port), 0, object, Addressing::default());
-        }
-        Ok(Return(0))
-    }
-    fn disconnect_datagrams(&mut self, object: usize) -> Answer {
-        let Some(socket) = self.world.datagrams(object) else { return Err(ENOTSOCK) };
-        (socket.remote, socket.peer) = (None, None);
-        socket.local.0 = socket.bound.0;
-        if socket.bound.1 == 0 && socket.local.1 != 0 {
-            socket.local.1 = 0;
-            self.world.ports.remove(object);
+            SocketAddress::Netlink(_) => {}
         }
         Ok(Return(0))
     }
 
     pub(crate) fn shutdown(&mut self, c: Caller) -> Answer {
-        let object = self.socket_object(c)?;
-        let how = c.args[1] as i32;
-        let Some(stream) = self.world.stream(object) else { return Ok(Return(0)) };
-        match stream.stage {
-            Stage::Connected => {}
-            Stage::Listening => {
-                stream.stage = Stage::Fresh;
+        let (object, how) = (self.socket_object(c)?, c.args[1] as i32);
+        if !(SHUT_RD..=SHUT_RDWR).contains(&how) {
+            return Err(EINVAL);
+        }
+        let (reading, writing) = (how != SHUT_WR, how != SHUT_RD);
+        let result = match self.world.datagrams(object) {
+            Some(datagrams) => {
+                datagrams.is_ended |= reading;
+                datagrams.is_shut |= writing;
+                // The shutdown of an unconnected UDP socket fails, but still wakes its readers.
+                let is_unconnected = datagrams.socket.is_inet() && datagrams.remote.is_none();
                 self.world.notify(object);
-                self.wake();
-                return Ok(Return(0));
+                if is_unconnected {
+                    Err(ENOTCONN)
+                } else {
+                    Ok(())
+                }
             }
-            _ => return Err(ENOTCONN),
-        }
-        stream.is_ended |= how != SHUT_WR;
-        let sends_end = how != SHUT_RD && !stream.is_shut;
-        stream.is_shut |= sends_end;
-        if sends_end {
-            self.world.transmit(object, vec![], true, false);
-        }
-        self.world.notify(object);
+            None => self.world.shut_down(object, reading, writing),
+        };
         self.wake();
-        Ok(Return(0))
+        result.map(|()| Return(0))
     }
 }

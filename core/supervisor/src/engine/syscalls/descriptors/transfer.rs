@@ -1,235 +1,239 @@
-//! The `read` and `write` families, for both regular files and simulated objects.
-use crate::engine::kernel::{
-    memory::{self, TRANSFER_MAX},
-    sys,
-};
+//! The `read` and `write` families, and the transfer of data through pipes and sockets.
+use super::buffers::{after, total, Buffer};
+use crate::engine::kernel::memory::TRANSFER_MAX;
+use crate::engine::kernel::sys;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
-use crate::engine::world::object::{Kind, Timer, COUNTER_MAX};
+use crate::engine::world::address::SocketAddress;
+use crate::engine::world::ancillary::{Ancillary, Delivery};
+use crate::engine::world::object::Kind;
 use crate::engine::Engine;
 use libc::*;
 
-/// The maximum number of buffers in one call (`IOV_MAX`).
-const PIECES_MAX: u64 = 1024;
-
-/// The address and length of a buffer in tracee memory.
-pub type Buffer = (u64, usize);
+/// The arguments of a call that sends data.
+#[derive(Default)]
+pub(super) struct Outgoing {
+    pub buffers: Vec<Buffer>,
+    pub flags: i32,
+    /// The encoded destination address.
+    pub to: Buffer,
+    /// The encoded ancillary data.
+    pub control: Buffer,
+}
 
 impl Engine {
-    /// Reads an array of `count` `iovec`s from the caller's memory.
-    pub(crate) fn buffers(&self, c: Caller, address: u64, count: u64) -> Vec<Buffer> {
-        let list = memory::read(c.tid, address, count.min(PIECES_MAX) as usize * 16);
-        list.chunks_exact(16).map(|piece| (memory::u64_at(piece, 0), memory::u64_at(piece, 8) as usize)).collect()
-    }
-    pub(crate) fn call_buffers(&self, c: Caller) -> Vec<Buffer> {
-        match c.number {
-            SYS_readv | SYS_writev => self.buffers(c, c.args[1], c.args[2]),
-            _ => vec![(c.args[1], c.args[2] as usize)],
-        }
-    }
-    /// Copies `bytes` into the caller's buffers.
-    pub(crate) fn scatter(&self, c: Caller, bytes: &[u8], buffers: &[Buffer]) -> Result<(), i32> {
-        let mut rest = bytes;
-        for (address, length) in buffers {
-            let (piece, after) = rest.split_at(rest.len().min(*length));
-            if !memory::write(c.tid, *address, piece) {
-                return Err(EFAULT);
-            }
-            rest = after;
-        }
-        Ok(())
-    }
-    /// Copies at most `count_max` bytes out of the caller's buffers, starting at offset `skip`.
-    pub(crate) fn gather(
-        &self,
-        c: Caller,
-        buffers: &[Buffer],
-        mut skip: usize,
-        count_max: usize,
-    ) -> Result<Vec<u8>, i32> {
-        let mut bytes = vec![];
-        for (address, length) in buffers {
-            let skipped = skip.min(*length);
-            skip -= skipped;
-            let wanted = (length - skipped).min(count_max - bytes.len());
-            let piece = memory::read(c.tid, address + skipped as u64, wanted);
-            if piece.len() < wanted.min(TRANSFER_MAX) {
-                return Err(EFAULT);
-            }
-            bytes.extend_from_slice(&piece);
-        }
-        Ok(bytes)
-    }
-
     /// Blocks the calling thread until `object` changes. A call that is non-blocking or has timed out returns instead.
     /// Its result is the number of bytes transferred so far, or `EAGAIN` if no bytes were transferred.
     pub(crate) fn block_on(&mut self, c: Caller, object: usize, flags: i32, is_receive: bool) -> Answer {
-        let waited = self.world.object(object);
-        let limit = if is_receive { waited.receive_timeout } else { waited.send_timeout };
+        let options = self.world.socket(object).map(|socket| &socket.options);
+        let limit =
+            options.map_or(0, |options| if is_receive { options.receive_timeout } else { options.send_timeout });
         let thread = &self.threads[&c.tid];
-        if waited.is_nonblocking || flags & MSG_DONTWAIT != 0 || thread.is_timed_out {
+        if self.world.object(object).is_nonblocking || flags & MSG_DONTWAIT != 0 || thread.is_timed_out {
             return match thread.moved {
                 0 => Err(EAGAIN),
                 moved => Ok(Return(moved as i64)),
             };
         }
-        let deadline = thread.deadline.or((limit > 0).then(|| self.clock.now() + limit));
+        let deadline = thread.deadline.or((limit > 0).then(|| self.clock.now().saturating_add(limit)));
         Ok(Wait(WaitFor::Objects(vec![object]), deadline))
+    }
+    /// Records how much the caller's system call has transferred, and returns the previous amount.
+    pub(super) fn replace_moved(&mut self, c: Caller, moved: usize) -> usize {
+        self.threads.get_mut(&c.tid).map_or(0, |thread| std::mem::replace(&mut thread.moved, moved))
+    }
+    fn carries_bytes(&mut self, object: usize) -> bool {
+        matches!(self.world.object(object).kind, Kind::Stream(_) | Kind::Datagrams(_) | Kind::PipeEnd(_))
     }
 
     pub(crate) fn read(&mut self, c: Caller) -> Answer {
-        let Some(object) = self.object(c, c.args[0]) else {
-            return if c.number == SYS_recvfrom { Err(self.not_a_socket(c)) } else { self.read_file(c) };
+        let (object, flags, from) = match self.object(c, c.args[0]) {
+            _ if c.number == SYS_recvfrom => (self.socket_object(c)?, c.args[3] as i32, (c.args[4], c.args[5])),
+            Some(object) => (object, 0, (0, 0)),
+            None => return self.read_file(c),
         };
-        let flags = if c.number == SYS_recvfrom { c.args[3] as i32 } else { 0 };
-        let buffers = self.call_buffers(c);
-        let is_ready = self.world.readiness(object) != 0;
-        match self.world.object(object).kind {
-            Kind::Datagrams(_) => self.receive_datagram(c, object, &buffers, flags, (c.args[4], c.args[5])),
-            Kind::Signals { .. } if !is_ready => self.block_on(c, object, 0, true),
-            Kind::Signals { .. } => Ok(Kernel),
-            _ => {
-                if c.number == SYS_recvfrom && c.args[5] != 0 {
-                    memory::write(c.tid, c.args[5], &[0; 4]);
-                }
-                let answer = self.receive(c, object, &buffers, flags);
-                // `read` has no control buffer, so descriptors that were passed with the data are closed.
-                let untaken = self.world.stream(object).map(|stream| std::mem::take(&mut stream.passed.arrived));
-                self.world.drop_passed(untaken.unwrap_or_default());
-                self.wake();
-                answer
-            }
+        let buffers = self.checked_buffers(c)?;
+        if !self.carries_bytes(object) {
+            return self.read_events(c, object, &buffers);
         }
-    }
-    /// Returns the errno for a socket call on a descriptor that is not a simulated object.
-    pub(crate) fn not_a_socket(&self, c: Caller) -> i32 {
-        let link = format!("/proc/{}/fd/{}", c.tid, c.args[0] as i32);
-        if std::fs::symlink_metadata(link).is_ok() {
-            ENOTSOCK
-        } else {
-            EBADF
+        if c.number != SYS_recvfrom && total(&buffers) == 0 {
+            return Ok(Return(0));
         }
+        // Without a control buffer, descriptors that were passed with the data are closed.
+        self.receive(c, object, &buffers, flags, |engine, delivery| engine.put_address(c, delivery.from.as_ref(), from))
     }
 
-    pub(crate) fn receive(&mut self, c: Caller, object: usize, buffers: &[Buffer], flags: i32) -> Answer {
-        let count_max = buffers.iter().map(|(_, length)| length).sum::<usize>().min(TRANSFER_MAX);
-        let now = self.clock.now();
-        let received = match &mut self.world.object(object).kind {
-            Kind::Counter { .. } | Kind::Timer(_) if count_max < 8 => Err(EINVAL),
-            Kind::Counter { value: 0, .. } => Err(EAGAIN),
-            Kind::Counter { value, is_semaphore } => {
-                let taken = if *is_semaphore { 1 } else { *value };
-                *value -= taken;
-                Ok(taken.to_le_bytes().to_vec())
-            }
-            Kind::Files(watch) => watch.read(count_max),
-            Kind::Timer(timer) => expirations(timer, now).map(|count| count.to_le_bytes().to_vec()),
-            Kind::Stream(stream) => {
-                let count_max =
-                    if self.threads[&c.tid].has_waited { count_max } else { count_max.min(stream.line_max()) };
-                let waits_for_all =
-                    flags & MSG_WAITALL != 0 && flags & MSG_PEEK == 0 && !self.threads[&c.tid].is_timed_out;
-                let least = if waits_for_all { count_max } else { 1 };
-                self.world.receive(object, count_max, least, flags & MSG_PEEK != 0)
-            }
-            _ => Err(EINVAL),
-        };
-        let bytes = match received {
-            Err(EAGAIN) => {
-                self.hint_if_empty(c, object);
-                return self.block_on(c, object, flags, true);
-            }
-            received => received?,
-        };
-        self.hint_if_empty(c, object);
-        if !matches!(self.world.object(object).kind, Kind::Stream(_)) {
-            self.world.notify(object);
+    /// Receives data into `buffers`. Before the call returns a length, `finish` reports the rest of the delivery.
+    pub(super) fn receive(
+        &mut self,
+        c: Caller,
+        object: usize,
+        buffers: &[Buffer],
+        flags: i32,
+        finish: impl FnOnce(&mut Self, &Delivery) -> Result<(), i32>,
+    ) -> Answer {
+        let kind = self.world.socket(object).map(|socket| (socket.kind, socket.is_tcp()));
+        let (is_stream, is_tcp) = (kind.is_none_or(|(kind, _)| kind == SOCK_STREAM), kind.is_some_and(|(_, tcp)| tcp));
+        // There is never urgent data, and the error queue is always empty.
+        match flags {
+            _ if flags & MSG_OOB != 0 && is_stream => return Err(EINVAL),
+            _ if flags & MSG_ERRQUEUE != 0 => return Err(EAGAIN),
+            _ => {}
         }
+        let (thread, is_peek) = (&self.threads[&c.tid], flags & MSG_PEEK != 0);
+        let may_wait = !thread.is_timed_out && flags & MSG_DONTWAIT == 0 && !self.world.object(object).is_nonblocking;
+        let waits_for_all = is_stream && flags & MSG_WAITALL != 0 && may_wait;
+        let line_max = self.world.pipe_end(object).filter(|_| !thread.has_waited).map(|(_, pipe)| pipe.line_max());
+        let (wanted, mut moved) = (total(buffers).min(line_max.unwrap_or(usize::MAX)), thread.moved);
+        let delivery = loop {
+            if moved > 0 && self.world.stream(object).is_some_and(|it| it.socket.error != 0 && it.received.is_empty()) {
+                break Delivery::default(); // the next call reports the error
+            }
+            let least = if waits_for_all && is_peek { wanted } else { 1 };
+            let taken = self.world.take(object, wanted - moved, least, is_peek);
+            self.hint_if_empty(c, object);
+            self.wake();
+            let delivery = match taken {
+                Err(EAGAIN) => match self.block_on(c, object, flags, true)? {
+                    Return(_) => break Delivery::default(),
+                    wait => return Ok(wait),
+                },
+                taken => taken?,
+            };
+            // With `MSG_TRUNC`, TCP discards the data.
+            if !(is_tcp && flags & MSG_TRUNC != 0) {
+                if let Err(error) = self.scatter(c, &delivery.bytes, &after(buffers, moved)) {
+                    self.world.drop_passed(delivery.ancillary.descriptors);
+                    return Err(error);
+                }
+            }
+            self.record.received(&delivery.bytes);
+            moved += delivery.bytes.len();
+            let is_last = delivery.bytes.is_empty() || !delivery.ancillary.descriptors.is_empty();
+            if !waits_for_all || is_peek || is_last || moved == wanted {
+                break delivery;
+            }
+            self.replace_moved(c, moved);
+        };
+        let finished = finish(self, &delivery);
+        self.world.drop_passed(delivery.ancillary.descriptors);
         self.wake();
-        self.scatter(c, &bytes, buffers)?;
-        self.record.received(&bytes);
-        Ok(Return(bytes.len() as i64))
+        finished.map(|()| Return((moved + if flags & MSG_TRUNC != 0 { delivery.cut } else { 0 }) as i64))
     }
 
     pub(crate) fn write(&mut self, c: Caller) -> Answer {
-        let Some(object) = self.object(c, c.args[0]) else {
-            return if c.number == SYS_sendto { Err(self.not_a_socket(c)) } else { self.write_file(c) };
+        let (object, flags, to) = match self.object(c, c.args[0]) {
+            _ if c.number == SYS_sendto => (self.socket_object(c)?, c.args[3] as i32, (c.args[4], c.args[5] as usize)),
+            Some(object) => (object, 0, (0, 0)),
+            None => return self.write_file(c),
         };
-        let flags = if c.number == SYS_sendto { c.args[3] as i32 } else { 0 };
-        let buffers = self.call_buffers(c);
-        if let Kind::Datagrams(_) = self.world.object(object).kind {
-            let to = if c.number == SYS_sendto { (c.args[4], c.args[5]) } else { (0, 0) };
-            return self.send_one(c, object, &buffers, to);
+        let buffers = self.checked_buffers(c)?;
+        match self.carries_bytes(object) {
+            true => self.send(c, object, &Outgoing { buffers, flags, to, ..Outgoing::default() }),
+            false => self.write_events(c, object, &buffers),
         }
-        self.transmit(c, object, &buffers, flags)
     }
 
-    pub(crate) fn transmit(&mut self, c: Caller, object: usize, buffers: &[Buffer], flags: i32) -> Answer {
-        let total: usize = buffers.iter().map(|(_, length)| length).sum();
-        let moved = self.threads[&c.tid].moved;
-        match &mut self.world.object(object).kind {
-            Kind::Counter { value, .. } => {
-                let counted = buffers.first().filter(|_| total >= 8).and_then(|(at, _)| memory::read_u64(c.tid, *at));
-                let Some(added) = counted.filter(|added| *added < u64::MAX) else { return Err(EINVAL) };
-                if added > COUNTER_MAX - *value {
-                    return self.block_on(c, object, flags, false);
-                }
-                *value += added;
-                self.world.notify(object);
-                self.wake();
-                return Ok(Return(8));
-            }
-            Kind::Stream(_) => self.processes[c.process].sysmon.wrote(c.tid),
-            _ => return Err(EINVAL),
+    pub(super) fn send(&mut self, c: Caller, object: usize, message: &Outgoing) -> Answer {
+        let is_datagram = self.world.datagrams(object).is_some();
+        let refusal = match message.flags {
+            flags if flags & MSG_OOB != 0 && is_datagram => return Err(EOPNOTSUPP),
+            flags if flags & MSG_OOB != 0 => Some("urgent data (MSG_OOB)"),
+            flags if flags & MSG_FASTOPEN != 0 => Some("TCP Fast Open"),
+            flags if flags & MSG_MORE != 0 && is_datagram => Some("MSG_MORE for datagrams"),
+            _ => None,
+        };
+        if let Some(feature) = refusal {
+            self.refused(c, feature);
+            return Err(EOPNOTSUPP);
         }
-        match self.world.room(object, total - moved) {
-            Err(EAGAIN) if total > moved => self.block_on(c, object, flags, false),
-            Err(EPIPE) => {
-                if flags & MSG_NOSIGNAL == 0 {
-                    sys::signal_thread(self.processes[c.process].pid, c.tid, SIGPIPE);
-                }
-                Err(EPIPE)
-            }
-            Err(EAGAIN) => Ok(Return(0)),
+        let sent =
+            if is_datagram { self.send_datagram(c, object, message) } else { self.send_bytes(c, object, message) };
+        self.wake();
+        match sent {
+            Ok(count) => Ok(Return(count as i64)),
+            Err(EAGAIN) => self.block_on(c, object, message.flags, false),
+            Err(_) if self.threads[&c.tid].moved > 0 => Ok(Return(self.threads[&c.tid].moved as i64)),
+            Err(EPIPE) if !is_datagram && message.flags & MSG_NOSIGNAL == 0 => Err(self.broken_pipe(c)),
             Err(error) => Err(error),
-            Ok(room) => {
-                let bytes = self.gather(c, buffers, moved, room)?;
-                let moved = moved + bytes.len();
-                self.world.transmit(object, bytes, false, false);
-                self.hint_if_output(c, object);
-                self.wake();
-                let Some(thread) = self.threads.get_mut(&c.tid) else { return Ok(Gone) };
-                thread.moved = moved;
-                // A blocking write returns only after all data has been sent.
-                if moved < total {
-                    return self.block_on(c, object, flags, false);
+        }
+    }
+    /// Sends `SIGPIPE` to the caller, and returns `EPIPE`.
+    pub(super) fn broken_pipe(&self, c: Caller) -> i32 {
+        sys::signal_thread(self.processes[c.process].pid, c.tid, SIGPIPE);
+        EPIPE
+    }
+
+    /// Writes the rest of `message` to a pipe or a stream socket. Fails with `EAGAIN` unless all of it fits.
+    fn send_bytes(&mut self, c: Caller, object: usize, message: &Outgoing) -> Result<usize, i32> {
+        let (total, mut moved) = (total(&message.buffers), self.threads[&c.tid].moved);
+        let peer = self.world.stream(object).and_then(|stream| stream.peer);
+        self.processes[c.process].sysmon.wrote(c.tid);
+        loop {
+            if moved > 0 && self.world.socket(object).is_some_and(|socket| socket.error != 0) {
+                return Ok(moved); // the next call reports the error
+            }
+            let room = self.world.room(object, total - moved)?;
+            let bytes = self.gather(c, &message.buffers, moved, room.min(TRANSFER_MAX))?;
+            let control = if moved == 0 { message.control } else { (0, 0) };
+            let ancillary = self.read_ancillary(c, (object, peer), control)?;
+            moved += bytes.len();
+            self.put_bytes(c, object, bytes, ancillary);
+            self.hint_if_output(c, object);
+            if moved == total {
+                return Ok(moved);
+            }
+            self.replace_moved(c, moved);
+        }
+    }
+    /// Writes to a pipe or a stream socket on behalf of the caller.
+    pub(super) fn put_bytes(&mut self, c: Caller, object: usize, bytes: Vec<u8>, ancillary: Ancillary) {
+        let is_sending = !bytes.is_empty();
+        self.world.put(object, bytes, ancillary);
+        if let Some(stream) = self.world.stream(object).filter(|stream| is_sending && stream.socket.is_inet()) {
+            let to = stream.tcp.remote_node;
+            self.has_sent(c, to);
+        }
+    }
+
+    fn send_datagram(&mut self, c: Caller, object: usize, message: &Outgoing) -> Result<usize, i32> {
+        let datagrams = self.world.datagrams(object).ok_or(EINVAL)?;
+        let (family, peer, remote, length) =
+            (datagrams.socket.family, datagrams.peer, datagrams.remote, total(&message.buffers));
+        if length > datagrams.message_max() {
+            return Err(EMSGSIZE);
+        }
+        datagrams.socket.take_error()?;
+        if datagrams.is_shut {
+            return Err(EPIPE);
+        }
+        let has_address = message.to.0 != 0 && message.to.1 as u32 != 0;
+        let to = has_address.then(|| self.address_for(c, object, message.to)).transpose()?;
+        let bytes = self.gather(c, &message.buffers, 0, length)?;
+        match (family, to) {
+            (AF_NETLINK, _) => self.world.send_netlink(object, &bytes),
+            (AF_UNIX, to) => {
+                let receiver = match to {
+                    Some(SocketAddress::Unix(name)) => self.find_unix_socket(c, &name, SOCK_DGRAM)?,
+                    _ => peer.ok_or(ENOTCONN)?,
+                };
+                self.world.check_unix_datagram(object, receiver)?;
+                let ancillary = self.read_ancillary(c, (object, Some(receiver)), message.control)?;
+                self.world.send_unix_datagram(object, receiver, bytes, ancillary);
+            }
+            (_, to) => {
+                let to = if let Some(SocketAddress::Inet(to, _)) = to { to } else { remote.ok_or(EDESTADDRREQ)? };
+                if to.0 == u32::MAX || to.0 >> 28 == 0xe {
+                    self.refused(c, "broadcast and multicast");
+                    return Err(ENETUNREACH);
                 }
-                Ok(Return(moved as i64))
+                let ip = self.read_ancillary(c, (object, None), message.control)?.ip;
+                self.world.send_udp(object, to, bytes, ip)?;
+                if let Some(node) = self.world.node_at(to.0) {
+                    self.has_sent(c, node);
+                }
             }
         }
+        Ok(length)
     }
-
-    /// Handles `sendfile` and `splice`. Both calls fail with `EINVAL` on a simulated object, such as a socket. Programs
-    /// then fall back to `read` and `write`.
-    pub(crate) fn copy_between(&mut self, c: Caller) -> Answer {
-        let other = if c.number == SYS_splice { c.args[2] } else { c.args[1] };
-        if self.object(c, c.args[0]).is_some() || self.object(c, other).is_some() {
-            return Err(EINVAL);
-        }
-        Ok(Kernel)
-    }
-}
-
-/// Returns the number of times that `timer` has expired since the last read, and resets that count.
-fn expirations(timer: &mut Timer, now: u64) -> Result<u64, i32> {
-    if timer.next == 0 || timer.next > now {
-        return Err(EAGAIN);
-    }
-    if timer.interval == 0 {
-        timer.next = 0;
-        return Ok(1);
-    }
-    let count = 1 + (now - timer.next) / timer.interval;
-    timer.next += count * timer.interval;
-    Ok(count)
 }

@@ -1,2 +1,220 @@
-//! TCP connections.
+//! TCP connections: the handshake, data transfer, closing and resets.
+//!
+//! Acknowledgements are not packets. A segment counts as acknowledged when it arrives, unless the link back to its
+//! sender is cut. `timers` handles everything that is not acknowledged.
 pub mod timers;
+
+use super::address::{is_loopback, is_wildcard, source, target, Address};
+use super::event_queue::Event;
+use super::links::{Link, Message, Packet};
+use super::object::Kind;
+use super::ports::Protocol;
+use super::socket::Socket;
+use super::stream::{Stage, Stream};
+use super::World;
+use crate::engine::clock::{MICROSECOND, SECOND};
+use libc::*;
+
+/// The time after which `connect` fails if no node has the address.
+const NO_SUCH_HOST: u64 = 3 * SECOND;
+
+#[derive(Default)]
+pub struct Connection {
+    pub remote_node: usize,
+    /// Whether the next `connect` returns 0, to report that the attempt in progress has succeeded.
+    pub connect_is_open: bool,
+    /// Whether the connection was reset or has timed out.
+    pub is_aborted: bool,
+    /// The number of bytes that were sent and have not arrived.
+    pub in_flight: usize,
+    pub bytes_sent: u64,
+    pub bytes_received: u64,
+    /// The arrival time of the last segment that is on its way to this socket.
+    pub last_arrival: u64,
+    /// The time at which the peer last sent or acknowledged something.
+    pub last_heard: u64,
+    /// The number of unanswered keepalive probes.
+    pub probes: u64,
+    /// The time of the next keepalive timer. Used to ignore events from an earlier setting.
+    keepalive_due: u64,
+    /// Whether the peer's node no longer knows the connection, and answers any segment with a reset.
+    peer_is_gone: bool,
+    /// Whether a segment was lost for good, so that no later one can be delivered.
+    has_gap: bool,
+}
+
+/// Data from one socket to another. An empty segment with `is_end` only ends the stream.
+pub struct Segment {
+    pub from: usize,
+    pub to: usize,
+    pub bytes: Vec<u8>,
+    pub is_end: bool,
+}
+
+impl World {
+    pub fn connect_tcp(&mut self, socket: usize, to: Address) {
+        let Some((node, (ip, port))) = self.socket(socket).map(|socket| (socket.node, socket.local)) else { return };
+        let (to, now) = ((target(to.0), to.1), self.clock.now());
+        let ip = if is_wildcard(ip) { source(to.0, self.nodes[node].ip) } else { ip };
+        let port = if port == 0 { self.choose_port(node, Protocol::Tcp, to.0) } else { port };
+        let other = if is_loopback(to.0) || to == self.control { Some(node) } else { self.node_at(to.0) };
+        let Some(stream) = self.stream(socket) else { return };
+        (stream.stage, stream.socket.local, stream.remote) = (Stage::Connecting, (ip, port), to);
+        stream.tcp = Connection { remote_node: other.unwrap_or(node), connect_is_open: true, ..Connection::default() };
+        match other {
+            _ if to == self.control => {
+                let control = self.add(Kind::Control { client: socket, text: vec![], is_hub: false }, true);
+                self.object(control).references = 1;
+                let message = Message::new((node, node), Packet::Opened { socket, peer: control });
+                self.events.add(now + MICROSECOND, Event::Arrival(message));
+            }
+            Some(other) => self.send((node, other), Packet::Open { socket, to }),
+            None => self.events.add(now + NO_SUCH_HOST, Event::ConnectFailure { socket, error: EHOSTUNREACH }),
+        }
+    }
+    pub fn fail_connect(&mut self, socket: usize, error: i32) {
+        if let Some(stream) = self.stream(socket).filter(|stream| stream.stage == Stage::Connecting) {
+            (stream.stage, stream.socket.error) = (Stage::Failed, error);
+            self.stalls.remove(&socket);
+            self.notify(socket);
+        }
+    }
+
+    /// Handles a connection request from `socket` that has arrived at the destination node of `link`.
+    pub(super) fn open(&mut self, link: Link, socket: usize, to: Address) {
+        let (back, now) = ((link.1, link.0), self.clock.now());
+        let Some(client) = self.stream(socket).filter(|client| client.stage == Stage::Connecting) else { return };
+        let remote = client.socket.local;
+        let listens = |owner| self.find_stream(owner).is_some_and(|stream| stream.stage == Stage::Listening);
+        let listener = match self.ports.owners((link.1, Protocol::Tcp, to.1), to.0, listens)[..] {
+            [] => None,
+            [only] => Some(only),
+            ref all => Some(all[self.links.random(link).within((0, all.len() as u64)) as usize]),
+        };
+        let is_full = listener.and_then(|listener| self.find_stream(listener)).is_some_and(Stream::is_backlog_full);
+        if is_full || self.links.blocks_reply(back) {
+            return self.stall(Message::new(link, Packet::Open { socket, to }));
+        }
+        let Some((listener, inherited)) = listener.and_then(|owner| Some((owner, self.socket(owner)?.clone()))) else {
+            return self.send(back, Packet::Refused { socket });
+        };
+        let stream = Stream {
+            stage: Stage::Connected,
+            remote,
+            peer: Some(socket),
+            tcp: Connection { remote_node: link.0, last_heard: now, ..Connection::default() },
+            ..Stream::new(Socket { local: to, ..inherited })
+        };
+        let peer = self.queue_connection(listener, stream);
+        self.restart_keepalive(peer);
+        self.send(back, Packet::Opened { socket, peer });
+    }
+    pub(super) fn opened(&mut self, link: Link, socket: usize, peer: usize) {
+        let now = self.clock.now();
+        match self.stream(socket) {
+            Some(client) if client.stage == Stage::Connecting => {
+                (client.stage, client.peer, client.tcp.last_heard) = (Stage::Connected, Some(peer), now);
+                self.stalls.remove(&socket);
+                self.restart_keepalive(socket);
+                self.notify(socket);
+            }
+            _ => self.send_reset((link.1, link.0), peer),
+        }
+    }
+
+    /// Sends `bytes` to the peer, followed by the end of the stream if `is_end` is true.
+    pub(super) fn send_segment(&mut self, object: usize, bytes: Vec<u8>, is_end: bool) {
+        let control = self.control;
+        let Some(stream) = self.stream(object) else { return };
+        let (Some(to), link) = (stream.peer, (stream.socket.node, stream.tcp.remote_node)) else { return };
+        if stream.remote == control {
+            return self.control_received(to, &bytes, is_end);
+        }
+        stream.tcp.in_flight += bytes.len();
+        stream.tcp.bytes_sent += bytes.len() as u64;
+        self.send(link, Packet::Data(Segment { from: object, to, bytes, is_end }));
+    }
+    pub(super) fn segment_arrived(&mut self, link: Link, Segment { from, to, bytes, is_end }: Segment) {
+        let now = self.clock.now();
+        let mut is_unknown = !bytes.is_empty();
+        if let Some(sender) = self.stream(from) {
+            sender.tcp.in_flight = sender.tcp.in_flight.saturating_sub(bytes.len());
+            is_unknown |= sender.tcp.peer_is_gone;
+        }
+        self.acknowledge(link, from, to);
+        match self.stream(to).filter(|receiver| !receiver.tcp.is_aborted) {
+            Some(receiver) if receiver.tcp.has_gap => {}
+            Some(receiver) => {
+                receiver.tcp.bytes_received += bytes.len() as u64;
+                (receiver.tcp.last_heard, receiver.tcp.probes) = (now, 0);
+                receiver.received.extend(bytes);
+                receiver.is_ended |= is_end;
+                self.notify(to);
+            }
+            None if is_unknown => {
+                self.stalls.remove(&to);
+                self.send_reset((link.1, link.0), from);
+            }
+            None => {}
+        }
+    }
+
+    /// Sends a reset to `socket`. A reset is not retransmitted, but the socket's next segment causes another one.
+    fn send_reset(&mut self, link: Link, socket: usize) {
+        self.abandon(socket);
+        self.send(link, Packet::Reset { socket });
+    }
+    /// Records that the peer of `socket` has forgotten the connection.
+    fn abandon(&mut self, socket: usize) {
+        if let Some(stream) = self.stream(socket) {
+            stream.tcp.peer_is_gone = true;
+        }
+    }
+    /// Handles a packet that will never arrive, because its sender or its receiver has lost power.
+    pub(super) fn lose(&mut self, packet: &Packet) {
+        match *packet {
+            Packet::Opened { peer, .. } => self.abandon(peer),
+            Packet::Data(Segment { to, .. }) => {
+                if let Some(stream) = self.stream(to) {
+                    (stream.tcp.peer_is_gone, stream.tcp.has_gap) = (true, true);
+                }
+            }
+            _ => {}
+        }
+    }
+    pub(super) fn reset_arrived(&mut self, socket: usize) {
+        let is_half_closed = self.stream(socket).is_some_and(|stream| stream.is_ended && !stream.is_shut);
+        self.abort(socket, if is_half_closed { EPIPE } else { ECONNRESET });
+    }
+    /// Ends a connection with `error`, and discards the data that awaits retransmission.
+    fn abort(&mut self, socket: usize, error: i32) {
+        if let Some(peer) = self.stalls.remove(&socket).and_then(|stall| stall.peer) {
+            self.abandon(peer);
+        }
+        self.fail_connect(socket, error);
+        let is_live = |stream: &&mut Stream| stream.stage == Stage::Connected && !stream.tcp.is_aborted;
+        let Some(stream) = self.stream(socket).filter(is_live) else { return };
+        (stream.socket.error, stream.tcp.is_aborted, stream.is_ended, stream.is_shut) = (error, true, true, true);
+        if let Some(peer) = stream.peer {
+            self.abandon(peer);
+        }
+        self.notify(socket);
+    }
+
+    pub(super) fn close_tcp(&mut self, object: usize) {
+        let Some(stream) = self.find_stream(object) else { return };
+        let link = (stream.socket.node, stream.tcp.remote_node);
+        let resets = !stream.received.is_empty() || stream.socket.options.linger == (true, 0);
+        match stream.peer {
+            Some(_) if stream.remote == self.control => self.send_segment(object, vec![], true),
+            Some(_) if stream.tcp.is_aborted => {}
+            Some(peer) if resets || self.nodes[link.0].is_off => {
+                self.stalls.remove(&object);
+                self.send_reset(link, peer);
+            }
+            Some(_) if stream.is_shut => {}
+            Some(_) => self.send_segment(object, vec![], true),
+            None => drop(self.stalls.remove(&object)),
+        }
+    }
+}

@@ -1,0 +1,215 @@
+//! The `sendfile` and `splice` system calls.
+//!
+//! Only the kernel can move the offset of a program's file, or write through its descriptor. For such a call, the
+//! supervisor transfers the data to or from the simulated object, and replaces the object's placeholder with a real pipe
+//! or `/dev/null`. The kernel then executes the call on that, and moves the same number of bytes.
+use super::node_files::reopen;
+use super::objects::placeholder;
+use crate::engine::kernel::listener::Place;
+use crate::engine::kernel::memory::{self, TRANSFER_MAX};
+use crate::engine::kernel::{procfs, sys};
+use crate::engine::syscalls::{Answer, Caller, Outcome, Outcome::*};
+use crate::engine::world::pipe::PAGE;
+use crate::engine::Engine;
+use libc::*;
+use std::fs::File;
+use std::io::Write;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::fs::FileExt;
+
+/// The most that `sendfile` takes from a file's own offset. It is accepted as a whole, even if it exceeds the buffer.
+const SENDFILE_MAX: usize = 64 << 20;
+/// The most that surely fits in a new pipe, at any offset within a page.
+const SPLICE_MAX: usize = 15 * PAGE;
+
+/// One side of a transfer.
+#[derive(Clone, Copy)]
+struct Side {
+    number: i32,
+    object: Option<usize>,
+    /// The address of the file offset, or 0 to use the descriptor's own.
+    offset_at: u64,
+}
+
+#[derive(Clone, Copy)]
+struct Transfer {
+    from: Side,
+    to: Side,
+    count: usize,
+    /// The flags for `block_on`.
+    flags: i32,
+}
+
+impl Engine {
+    fn side(&self, c: Caller, number: u64, offset_at: u64) -> Side {
+        Side { number: number as i32, object: self.object(c, number), offset_at }
+    }
+    fn is_pipe(&self, side: Side) -> bool {
+        side.object.is_some_and(|object| self.world.pipe_end(object).is_some())
+    }
+
+    pub(crate) fn sendfile(&mut self, c: Caller) -> Answer {
+        let (from, to) = (self.side(c, c.args[1], c.args[2]), self.side(c, c.args[0], 0));
+        if from.object.is_some() && (self.is_pipe(from) || !self.is_pipe(to)) {
+            return Err(EINVAL);
+        }
+        match to.object {
+            Some(object) => self.transfer_to(c, object, Transfer { from, to, count: c.args[3] as usize, flags: 0 }),
+            None => self.copy_to_file(c),
+        }
+    }
+    pub(crate) fn splice(&mut self, c: Caller) -> Answer {
+        let (from, to) = (self.side(c, c.args[0], c.args[1]), self.side(c, c.args[2], c.args[3]));
+        let flags = if c.args[5] as u32 & SPLICE_F_NONBLOCK != 0 { MSG_DONTWAIT } else { 0 };
+        let transfer = Transfer { from, to, count: c.args[4] as usize, flags };
+        match (from.object, to.object) {
+            (None, None) => Ok(Kernel),
+            _ if !self.is_pipe(from) && !self.is_pipe(to) => Err(EINVAL),
+            _ if to.object.is_some() && to.offset_at != 0 => Err(ESPIPE),
+            (_, Some(object)) => self.transfer_to(c, object, transfer),
+            (Some(object), None) => self.pipe_to_file(c, object, transfer),
+        }
+    }
+
+    fn transfer_to(&mut self, c: Caller, target: usize, transfer: Transfer) -> Answer {
+        let is_stream = self.world.socket(target).is_some_and(|socket| socket.kind == SOCK_STREAM);
+        if !is_stream && !self.is_pipe(transfer.to) {
+            self.refused(c, "sendfile and splice to a socket that is not a stream");
+            return Err(EINVAL);
+        }
+        let room = match self.world.room(target, transfer.count) {
+            Err(EAGAIN) => return self.wait_to_transfer(c, target, transfer, false),
+            Err(EPIPE) => return Err(self.broken_pipe(c)),
+            room => room?.min(TRANSFER_MAX),
+        };
+        let (outcome, bytes) = match transfer.from.object {
+            Some(source) => match self.take_for_transfer(source, transfer, room, false) {
+                Err(EAGAIN) => return self.wait_to_transfer(c, source, transfer, true),
+                taken => taken.map(|bytes| (Return(bytes.len() as i64), bytes))?,
+            },
+            None => self.read_for_transfer(c, transfer, room)?,
+        };
+        let peer = self.world.stream(target).and_then(|stream| stream.peer);
+        let ancillary = self.read_ancillary(c, (target, peer), (0, 0))?;
+        self.processes[c.process].sysmon.wrote(c.tid);
+        self.put_bytes(c, target, bytes, ancillary);
+        self.wake();
+        Ok(outcome)
+    }
+    /// Blocks until `object` changes. `SPLICE_F_NONBLOCK` applies only to pipes.
+    fn wait_to_transfer(&mut self, c: Caller, object: usize, transfer: Transfer, is_receive: bool) -> Answer {
+        let flags = if self.world.pipe_end(object).is_some() { transfer.flags } else { 0 };
+        self.block_on(c, object, flags, is_receive)
+    }
+    fn take_for_transfer(
+        &mut self,
+        source: usize,
+        transfer: Transfer,
+        count: usize,
+        is_peek: bool,
+    ) -> Result<Vec<u8>, i32> {
+        if transfer.from.offset_at != 0 {
+            return Err(ESPIPE);
+        }
+        let delivery = self.world.take(source, count, 1, is_peek)?;
+        self.world.drop_passed(delivery.ancillary.descriptors);
+        Ok(delivery.bytes)
+    }
+
+    /// Reads the source file of a transfer. Returns the outcome that advances the offset of the file, and the data.
+    fn read_for_transfer(&mut self, c: Caller, transfer: Transfer, room: usize) -> Result<(Outcome, Vec<u8>), i32> {
+        let Transfer { from, to, count, .. } = transfer;
+        let (own_offset, flags) = procfs::descriptor(c.tid, from.number);
+        if flags & O_ACCMODE == O_WRONLY || flags & O_PATH != 0 || !self.has_descriptor(c, from.number) {
+            return Err(EBADF);
+        }
+        let link = format!("/proc/{}/fd/{}", c.tid, from.number);
+        let metadata = std::fs::metadata(&link).ok().filter(|metadata| metadata.is_file());
+        let Some((size, file)) = metadata.and_then(|metadata| Some((metadata.len(), reopen(&link, O_RDONLY).ok()?)))
+        else {
+            self.refused(c, "sendfile and splice from a file that is not a regular file");
+            return Err(EINVAL);
+        };
+        let offset =
+            if from.offset_at == 0 { own_offset } else { memory::read_u64(c.tid, from.offset_at).ok_or(EFAULT)? };
+        let left = count.min(size.saturating_sub(offset) as usize);
+        let read = |count: usize| {
+            let mut bytes = vec![0; count];
+            file.read_exact_at(&mut bytes, offset).map(|()| bytes).map_err(|_| EINVAL)
+        };
+        match from.offset_at {
+            _ if offset > i64::MAX as u64 => Err(EINVAL),
+            // The files in `/proc` report a size of zero. Programs fall back to `read`.
+            _ if size == 0 && file.read_at(&mut [0], 0).is_ok_and(|count| count > 0) => Err(EINVAL),
+            _ if left == 0 => Ok((Return(0), vec![])),
+            0 if left > if c.number == SYS_sendfile { SENDFILE_MAX } else { SPLICE_MAX } => {
+                self.refused(c, "large sendfile and splice without an offset argument");
+                Err(EINVAL)
+            }
+            0 => {
+                let bytes = read(left)?;
+                let (other, sink) = match c.number {
+                    SYS_sendfile => sys::open(c"/dev/null", O_WRONLY).map(|sink| (None, sink.into())),
+                    _ => sys::pipe().map(|(read, write)| (Some(read), write)),
+                }
+                .map_err(|_| ENOMEM)?;
+                self.replace_placeholder(c, to.number, &sink, other)?;
+                Ok((Kernel, bytes))
+            }
+            at => {
+                let count = left.min(room);
+                let bytes = read(count)?;
+                memory::write(c.tid, at, &(offset + count as u64).to_le_bytes());
+                Ok((Return(count as i64), bytes))
+            }
+        }
+    }
+
+    fn pipe_to_file(&mut self, c: Caller, source: usize, transfer: Transfer) -> Answer {
+        let Transfer { from, to, count, .. } = transfer;
+        match procfs::descriptor(c.tid, to.number).1 {
+            flags if flags & O_ACCMODE == O_RDONLY => return Err(EBADF),
+            flags if flags & O_APPEND != 0 => return Err(EINVAL),
+            _ => {}
+        }
+        // Every pipe has room for two pages, even if its owner has exceeded the host's limit on pipe buffers.
+        let bytes = match self.take_for_transfer(source, transfer, count.min(2 * PAGE), true) {
+            Err(EAGAIN) => return self.wait_to_transfer(c, source, transfer, true),
+            bytes => bytes?,
+        };
+        let (read, write) = sys::pipe().map_err(|_| ENOMEM)?;
+        File::from(write).write_all(&bytes).map_err(|_| ENOMEM)?;
+        self.replace_placeholder(c, from.number, &read, None)?;
+        self.take_for_transfer(source, transfer, bytes.len(), false)?;
+        self.record.received(&bytes);
+        self.wake();
+        Ok(Kernel)
+    }
+
+    /// Puts `file` behind the caller's simulated descriptor `number` until the process's next call. `other` stays open
+    /// for that long.
+    fn replace_placeholder(
+        &mut self,
+        c: Caller,
+        number: i32,
+        file: &OwnedFd,
+        other: Option<OwnedFd>,
+    ) -> Result<(), i32> {
+        let close_on_exec = self.processes[c.process].descriptors.get(&number).ok_or(EBADF)?.close_on_exec;
+        let place = Place { number: Some(number), close_on_exec, is_answer: false };
+        self.listener.add_descriptor(c.id, file.as_raw_fd(), place)?;
+        self.world.replaced.push((c.process, number, other));
+        Ok(())
+    }
+    /// Restores the placeholder that the previous call of the caller's process has replaced, if any.
+    pub(in crate::engine::syscalls) fn restore_placeholder(&mut self, c: Caller) {
+        let Some(entry) = self.world.replaced.iter().position(|(process, ..)| *process == c.process) else { return };
+        let (_, number, _) = self.world.replaced.swap_remove(entry);
+        let Some(descriptor) = self.processes[c.process].descriptors.get(&number) else { return };
+        let place = Place { number: Some(number), close_on_exec: descriptor.close_on_exec, is_answer: false };
+        // If this fails, only `fstat` can tell the difference.
+        if let Ok(file) = placeholder(&self.world, descriptor.object) {
+            let _ = self.listener.add_descriptor(c.id, file.as_raw_fd(), place);
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! The values of socket options. Defaults and limits are fixed, so that they do not depend on the host's settings.
+use libc::*;
+
+/// The level and number of a socket option.
+pub type Name = (i32, i32);
+
+/// The default size of a socket buffer, which is also the largest size that a program can request.
+pub const BUFFER_DEFAULT: i32 = 212_992;
+
+/// The values that an integer option accepts.
+enum Values {
+    Flag,
+    Within(i32, i32),
+    /// One byte, or -1 for the default.
+    Byte,
+    /// A buffer size with this minimum. Linux doubles the requested size.
+    Buffer(i32),
+}
+
+/// Returns the default and the accepted values of an integer option, or `None` if the option is not emulated.
+#[rustfmt::skip]
+fn rule(name: Name) -> Option<(i32, Values)> {
+    use Values::*;
+    let count = Within(0, i32::MAX);
+    Some(match name {
+        (SOL_SOCKET, SO_REUSEADDR | SO_REUSEPORT | SO_KEEPALIVE | SO_PASSCRED | SO_BROADCAST) => (0, Flag),
+        (SOL_SOCKET, SO_SNDBUF) => (BUFFER_DEFAULT, Buffer(4608)),
+        (SOL_SOCKET, SO_RCVBUF) => (BUFFER_DEFAULT, Buffer(2304)),
+        (SOL_SOCKET, SO_RCVLOWAT) => (1, count),
+        (IPPROTO_TCP, TCP_KEEPIDLE) => (7200, Within(1, 32767)),
+        (IPPROTO_TCP, TCP_KEEPINTVL) => (75, Within(1, 32767)),
+        (IPPROTO_TCP, TCP_KEEPCNT) => (9, Within(1, 127)),
+        (IPPROTO_TCP, TCP_SYNCNT) => (6, Within(1, 127)),
+        (IPPROTO_TCP, TCP_USER_TIMEOUT) => (0, count),
+        (IPPROTO_IP, IP_PKTINFO | IP_RECVTTL | IP_RECVTOS) => (0, Flag),
+        (IPPROTO_IPV6, IPV6_V6ONLY | IPV6_RECVPKTINFO | IPV6_RECVHOPLIMIT | IPV6_RECVTCLASS) => (0, Flag),
+        (IPPROTO_IP, IP_TTL) | (IPPROTO_IPV6, IPV6_UNICAST_HOPS) => (64, Byte),
+        (IPPROTO_IP, IP_TOS) | (IPPROTO_IPV6, IPV6_TCLASS) => (0, Byte),
+
+        // These options tune performance, or configure a feature whose use is refused elsewhere. They are only stored.
+        (SOL_SOCKET, SO_DONTROUTE | SO_OOBINLINE | SO_NO_CHECK) => (0, Flag),
+        (SOL_SOCKET, SO_PRIORITY | SO_BUSY_POLL | SO_INCOMING_CPU) => (0, count),
+        (IPPROTO_TCP, TCP_NODELAY | TCP_CORK | TCP_FASTOPEN_CONNECT | TCP_THIN_LINEAR_TIMEOUTS) => (0, Flag),
+        (IPPROTO_TCP, TCP_QUICKACK) => (1, Flag),
+        (IPPROTO_TCP, TCP_MAXSEG) => (1448, Within(0, 32767)),
+        (IPPROTO_TCP, TCP_LINGER2) => (60, Within(i32::MIN, i32::MAX)),
+        (IPPROTO_TCP, TCP_DEFER_ACCEPT | TCP_FASTOPEN | TCP_WINDOW_CLAMP | TCP_NOTSENT_LOWAT) => (0, count),
+        (IPPROTO_IP, IP_RECVERR | IP_BIND_ADDRESS_NO_PORT) => (0, Flag),
+        (IPPROTO_IPV6, IPV6_RECVERR | IPV6_DONTFRAG) => (0, Flag),
+        (IPPROTO_IP, IP_MTU_DISCOVER) | (IPPROTO_IPV6, IPV6_MTU_DISCOVER) => (1, Within(0, 5)),
+        (IPPROTO_IP, IP_MULTICAST_TTL) | (IPPROTO_IPV6, IPV6_MULTICAST_HOPS) => (1, Byte),
+        (IPPROTO_IP, IP_MULTICAST_LOOP | IP_MULTICAST_ALL) => (1, Flag),
+        (IPPROTO_IPV6, IPV6_MULTICAST_LOOP | IPV6_MULTICAST_ALL) => (1, Flag),
+        (IPPROTO_IP, IP_MULTICAST_IF) | (IPPROTO_IPV6, IPV6_MULTICAST_IF) => (0, Within(i32::MIN, i32::MAX)),
+        (SOL_NETLINK, NETLINK_EXT_ACK | NETLINK_CAP_ACK | NETLINK_GET_STRICT_CHK) => (0, Flag),
+        _ => return None,
+    })
+}
+
+#[derive(Clone, Default)]
+pub struct Options {
+    integers: Vec<(Name, i32)>,
+    /// Whether `SO_LINGER` is on, and its time in seconds.
+    pub linger: (bool, i32),
+    /// The timeout of a blocking receive (`SO_RCVTIMEO`), or 0 for none. `send_timeout` is the same for `SO_SNDTIMEO`.
+    pub receive_timeout: u64,
+    pub send_timeout: u64,
+}
+
+impl Options {
+    /// Returns the value of an integer option if the program has set it.
+    pub fn given(&self, name: Name) -> Option<i32> {
+        self.integers.iter().find(|(other, _)| *other == name).map(|(_, value)| *value)
+    }
+    /// Returns the value of an integer option, or `None` if the option is not emulated.
+    pub fn get(&self, name: Name) -> Option<i32> {
+        self.given(name).or_else(|| rule(name).map(|(default, _)| default))
+    }
+    /// Returns the value of an option that is never negative.
+    pub fn number(&self, name: Name) -> u64 {
+        self.get(name).unwrap_or(0) as u64
+    }
+    /// Returns whether the program has turned on a flag that is off by default.
+    pub fn is_on(&self, name: Name) -> bool {
+        self.given(name) == Some(1)
+    }
+    /// Sets an integer option. Fails with `ENOPROTOOPT` if the option is not emulated.
+    pub fn set(&mut self, name: Name, value: i32) -> Result<(), i32> {
+        let value = match rule(name).ok_or(ENOPROTOOPT)? {
+            (_, Values::Flag) => i32::from(value != 0),
+            (_, Values::Within(least, most)) if (least..=most).contains(&value) => value,
+            (_, Values::Byte) if (0..=255).contains(&value) => value,
+            (default, Values::Byte) if value == -1 => default,
+            (_, Values::Buffer(least)) => (2 * (value as u32).min(BUFFER_DEFAULT as u32) as i32).max(least),
+            _ => return Err(EINVAL),
+        };
+        self.integers.retain(|(other, _)| *other != name);
+        self.integers.push((name, value));
+        Ok(())
+    }
+}

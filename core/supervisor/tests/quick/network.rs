@@ -1,0 +1,135 @@
+//! Tests of sockets and pipes: their behaviour on one node, and TCP connections under faults.
+use crate::support::{is_possible, python, Folder, Simulation};
+
+/// Python helpers for the program on `harness`. `connect` opens a connection to a server on `n1`, and `at` evaluates an
+/// expression there, in which `s` is the server's end of the latest connection.
+const CLIENT: &str = r#"
+import json, time
+from socket import *
+control = create_connection(("10.0.0.254", 1)).makefile("rw")
+def ask(link, line): link.write(line + "\n"); link.flush(); return link.readline()
+def do(command, **more): return json.loads(ask(control, json.dumps({"do": command, **more})))
+def cut(*links): do("cut", fault="f", links=links or [["n1", "harness"], ["harness", "n1"]])
+def mend(): do("mend", fault="f")
+def at(code): return eval(ask(commands, code))
+def connect(**options):
+    global commands
+    mend(); do("start", name="server"); time.sleep(1)
+    commands = create_connection(("n1", 80)).makefile("rw")
+    c = create_connection(("n1", 80))
+    for name, value in options.items():
+        c.setsockopt(SOL_SOCKET if name.startswith("SO_") else IPPROTO_TCP, globals()[name], value)
+    at("0")
+    return c
+def show(call):
+    start = time.monotonic()
+    try: result = call()
+    except OSError as error: result = error.strerror or "nothing"
+    print(result, round(time.monotonic() - start))
+KEEPALIVE = dict(SO_KEEPALIVE=1, TCP_KEEPIDLE=10, TCP_KEEPINTVL=2, TCP_KEEPCNT=3)
+"#;
+
+const SERVER: &str = r#"
+import threading
+from socket import *
+def serve(commands, s):
+    for line in commands.makefile("r"): commands.sendall(b"%r\n" % (eval(line),))
+listener = create_server(("", 80))
+while True: threading.Thread(target=serve, args=(listener.accept()[0], listener.accept()[0])).start()
+"#;
+
+/// Runs `script` after `CLIENT`, and asserts that it prints `expected`.
+fn check(name: &str, script: &str, expected: &str) {
+    let Some(python) = python().filter(|_| is_possible()) else { return };
+    let (folder, script) = (Folder::new(&format!("network-{name}")), CLIENT.to_string() + script);
+    let (report, text) = Simulation { programs: vec![], ..Simulation::of(&folder, 1, &[]) }
+        .and("server", "n1", 0, &[&python, "-BIS", "-c", SERVER])
+        .and("main", "harness", 0, &[&python, "-BIS", "-c", &script])
+        .run();
+    assert_eq!(text, expected, "{report}\n{}", folder.read("server.log"));
+}
+
+#[test]
+fn a_silent_peer_times_out() {
+    let script = r#"
+c = connect(**KEEPALIVE); c.settimeout(100); show(lambda: c.recv(1))
+c = connect(**KEEPALIVE); cut(); show(lambda: c.recv(1))
+c = connect(**KEEPALIVE, TCP_USER_TIMEOUT=30_000); cut(); show(lambda: c.recv(1))
+c = connect(TCP_USER_TIMEOUT=5000); cut(); c.send(b"x"); show(lambda: c.recv(1)); show(lambda: c.send(b"x"))
+c = connect(); cut(); c.send(b"x"); show(lambda: c.recv(1))
+show(lambda: create_connection(("n1", 80)))
+c = connect(TCP_USER_TIMEOUT=5000); do("shape", fault="f", links=[["harness", "n1"]], loss=1); c.send(b"x")
+show(lambda: c.recv(1))
+"#;
+    let expected = "nothing 100
+Connection timed out 16
+Connection timed out 30
+Connection timed out 5
+Broken pipe 0
+Connection timed out 925
+Connection timed out 127
+Connection timed out 5
+";
+    check("timeouts", script, expected);
+}
+
+#[test]
+fn a_one_way_cut_loses_acknowledgements() {
+    let script = r#"
+c = connect(TCP_USER_TIMEOUT=5000); cut(["n1", "harness"]); c.send(b"arrives"); show(lambda: c.recv(1))
+mend(); print(at("s.recv(99)"), at("s.send(b'x')")); time.sleep(1); print(at("s.getsockopt(SOL_SOCKET, SO_ERROR)"))
+c = connect(TCP_USER_TIMEOUT=5000); cut(["n1", "harness"]); c.send(b"x"); time.sleep(2); mend()
+c.settimeout(60); show(lambda: c.recv(1))
+"#;
+    check("one-way", script, "Connection timed out 5\nb'arrives' 1\n104\nnothing 60\n");
+}
+
+#[test]
+fn a_power_loss_destroys_what_was_not_transmitted() {
+    let script = r#"
+def send_later(): at("threading.Timer(1, s.send, [b'from the dead']).start()")
+for crash in "kill", "power":
+    c = connect(); send_later(); cut(); time.sleep(2); do(crash, node="n1"); time.sleep(30); mend()
+    c.settimeout(300); show(lambda: c.recv(99))
+do("start", name="server"); c.send(b"x"); show(lambda: c.recv(99))
+c = connect(); send_later(); do("shape", fault="f", links=[["n1", "harness"]], rate_kbit=0.1)
+time.sleep(2); do("power", node="n1"); c.settimeout(300); show(lambda: c.recv(99))
+c = connect(**KEEPALIVE); do("power", node="n1"); do("start", name="server"); show(lambda: c.recv(99))
+"#;
+    let expected = "b'from the dead' 20
+nothing 300
+Connection reset by peer 0
+nothing 300
+Connection reset by peer 10
+";
+    check("power", script, expected);
+}
+
+#[test]
+fn a_node_does_not_see_the_internal_sockets_of_another() {
+    let Some(python) = python().filter(|_| is_possible()) else { return };
+    let server = "from socket import *\nprint(create_server(('', 80)).accept()[1])";
+    let seen = |internal: usize| {
+        let client = format!(
+            "from socket import *\nimport time\ntime.sleep(1)\nlistener = create_server(('', 0))
+kept = [create_connection(listener.getsockname()) for _ in range({internal})]\ncreate_connection(('n1', 80))"
+        );
+        let folder = Folder::new("network-internal");
+        let simulation = Simulation::of(&folder, 1, &[&python, "-BIS", "-c", server]);
+        simulation.and("client", "n2", 0, &[&python, "-BIS", "-c", &client]).run().1
+    };
+    assert_eq!([seen(0), seen(3)], ["('10.0.0.2', 32768)\n"; 2]);
+}
+
+#[test]
+fn refused_features_are_named() {
+    let Some(python) = python().filter(|_| is_possible()) else { return };
+    let script = "from socket import *\nfrom contextlib import suppress
+with suppress(OSError): socketpair()[0].send(b'x', MSG_OOB)
+with suppress(OSError): socket().setsockopt(SOL_SOCKET, 29, 1)";
+    let folder = Folder::new("network-refused");
+    let (report, _) = Simulation::of(&folder, 1, &[&python, "-BIS", "-c", script]).run();
+    for feature in ["urgent data (MSG_OOB)", "socket option 29 of SOL_SOCKET"] {
+        assert_eq!(report["refused"][feature], 1, "{report}");
+    }
+}
