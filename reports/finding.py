@@ -22,7 +22,7 @@ from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.reports.affected_nodes import whom
 from splitbrain.reports.data import FaultRecord, RunData
-from splitbrain.reports.markdown import _fenced as fenced
+from splitbrain.reports.markdown import fenced
 from splitbrain.reports.sentences import sentence
 from splitbrain.reports.text import clean, count
 

@@ -1,0 +1,116 @@
+"""The plan settings that adapt a run to the system: `await_recovery`, `extend` and `infer_leader`."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.batch.shrink import Limits, shrink
+from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning import command_line
+from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run import Outcome, attempt
+from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.targets.toy import Toy
+
+SLOW = {"name": "raft", "election_ms": 1000, "heartbeat_ms": 200}
+"""A store whose elections take much longer than the faults below."""
+
+OUTAGES = {"name": "kill", "targets": "all", "interval": "200ms"}
+ISOLATIONS = {"name": "partition", "targets": "all", "interval": "200ms"}
+
+
+def plan(**fields: Any) -> Plan:
+    usual = {"target": SLOW, "nodes": 3, "workload": {"name": "register", "rate": 30, "keys": 2}, "seed": 1}
+    return Plan.build(usual | {"time": "5s", "timeout": "300ms", "settle": "3s", "expect": ["linearizable"]} | fields)
+
+
+def run(folder: Path, **fields: Any) -> Outcome:
+    return attempt(resolve(plan(**fields)), RunFolder.create(folder, "raft", 1))
+
+
+def writes(outcome: Outcome, from_ns: int, to_ns: int) -> int:
+    events = (op for op in outcome.history or () if from_ns <= op.time <= to_ns and (op.process or 0) >= 0)
+    return sum(op.type is Type.OK and op.f != "read" for op in events)
+
+
+def load_s(outcome: Outcome) -> float:
+    assert outcome.history
+    return phases(outcome.history)["heal"].time / 1e9
+
+
+def test_each_pair_of_crashes_waits_until_the_store_serves_again(tmp_path: Path) -> None:
+    hurried = run(tmp_path, nemeses=[OUTAGES])
+    assert not writes(hurried, hurried.faults[0]["end_ns"], hurried.faults[-1]["start_ns"])
+    paced = run(tmp_path, nemeses=[OUTAGES], await_recovery="10s")
+    first, second, third = paced.faults[:3]
+    assert second["injected_at_ns"] - first["healed_at_ns"] <= 0.3e9, "the second crash interrupts the recovery"
+    assert writes(paced, second["end_ns"], third["start_ns"]) >= 3
+    assert [fault["draw"] for fault in paced.faults] == [fault["draw"] for fault in hurried.faults[: len(paced.faults)]]
+
+
+def test_an_isolated_leader_stays_isolated_until_its_successor_serves(tmp_path: Path) -> None:
+    outcome = run(tmp_path, nemeses=[ISOLATIONS | {"targets": "primaries"}], await_recovery="10s")
+    first = outcome.faults[0]
+    assert first["end_ns"] - first["start_ns"] > 1e9
+    assert writes(outcome, first["start_ns"], first["end_ns"]) >= 3
+    assert outcome.verdict is Verdict.PASS
+
+
+def test_waiting_and_extending_are_bounded_and_do_not_make_a_pass(tmp_path: Path) -> None:
+    outcome = run(tmp_path, nemeses=[ISOLATIONS], await_recovery="1s", time="2s", extend="1s")
+    first = outcome.faults[0]
+    assert 1.1e9 <= first["end_ns"] - first["start_ns"] <= 1.31e9
+    assert load_s(outcome) == pytest.approx(3, abs=0.35)
+    assert outcome.verdict is Verdict.INCONCLUSIVE
+
+
+def test_the_load_is_extended_only_until_the_run_has_coverage(tmp_path: Path) -> None:
+    late = {"nemeses": [{"name": "partition", "targets": ["n1"], "interval": "4s"}], "time": "500ms"}
+    assert run(tmp_path, **late).verdict is Verdict.INCONCLUSIVE
+    longer = run(tmp_path, **late, extend="20s")
+    assert longer.verdict is Verdict.PASS
+    assert 0.8 < load_s(longer) < 8
+
+
+def test_a_run_that_has_coverage_is_not_changed_by_the_extension(tmp_path: Path) -> None:
+    fields = {"nemeses": [{"name": "clock", "interval": "500ms"}], "time": "2s"}
+    assert list(run(tmp_path, **fields).history or ()) == list(run(tmp_path, **fields, extend="9s").history or [None])
+
+
+def test_shrinking_replaces_the_extension_by_a_fixed_duration() -> None:
+    def failing(plans: Any) -> tuple[Plan, list[str]] | None:
+        return next(((one, []) for one in plans if one.time + one.extend >= 7), None)
+
+    smallest = shrink(plan(extend="10s"), failing, Limits(1000, 600))
+    assert smallest.extend == 0 and 7 <= smallest.time < 8.5
+
+
+@pytest.mark.parametrize("setting", [{"extend": "1s"}, {"await_recovery": "1s"}, {"infer_leader": True}])
+def test_a_command_line_does_not_drop_the_settings(setting: dict[str, Any]) -> None:
+    assert "--plan" not in command_line.command(plan(target="raft"))
+    assert "--plan" in command_line.command(plan(target="raft", **setting))
+
+
+class Secretive(Toy):
+    """A store that does not report its leader."""
+
+    async def primaries(self, cluster: Any) -> list[str]:
+        return []
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_the_leader_of_a_store_that_reports_none_is_inferred(tmp_path: Path, seed: int) -> None:
+    fields = {"nemeses": [{"name": "pause", "targets": "primaries", "interval": "1s"}], "time": "1s", "settle": 0}
+    experiment = resolve(plan(**fields, target="raft", nodes=5, seed=seed, infer_leader=True))
+    store = experiment.target
+    hidden = replace(experiment, target=Secretive(store.name, store.service, store.claims))
+    told, inferred = (attempt(one, RunFolder.create(tmp_path, "raft", seed)) for one in (experiment, hidden))
+    assert inferred.faults[0]["resolved"]["nodes"] == told.faults[0]["resolved"]["nodes"]
+    assert inferred.faults[0]["start_ns"] > told.faults[0]["start_ns"]
