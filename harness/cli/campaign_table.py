@@ -36,6 +36,7 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
     if found["claims"]:
         _claims(out, found)
     _coverage(out, found)
+    show.never_hit(out, found["never_hit"])
     _sum(out, found)
 
 

@@ -20,6 +20,7 @@ from splitbrain.harness.batch.campaign.observations import FAULTS_MAX, MOMENTS_M
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.faults import STOPS, Status, family_of, phases
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.observations import assertions
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging.messages import Tapped
 from splitbrain.harness.running.planning.experiment import Experiment
@@ -74,6 +75,7 @@ class Features:
             _messages(self._message_counts),
             _overlaps(faults),
             _logs(outcome.folder.logs),
+            (f"{one.kind} {one.message}" for one in assertions(outcome.history) if one.hit),
         )
         features = tuple(number for kind in kinds for number in _numbers(kind))
         epoch = outcome.folder.epoch()

@@ -13,6 +13,7 @@ Two runs show the same failure if target, claim, anomaly type and workload are e
     problems[]    harness errors in this call: seed, target, why, run
     coverage      workloads {name: runs}, faults {family: {runs, applied}}, nodes {number: runs}, mixes (distinct)
     untried[]     target, family, why
+    never_hit[]   assertions and test commands that no run satisfied: target, kind, message, location
 
 Verdicts and the exit code cover only the current call, so a bug that has since been fixed does not fail a CI job.
 The confidence in a claim is computed from the whole record.
@@ -25,6 +26,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from splitbrain.harness.batch.campaign.reached import never_hit
 from splitbrain.harness.batch.campaign.record import FORMAT, Failure, Record, Run
 from splitbrain.harness.batch.gate.confidence import bound, sentence
 from splitbrain.harness.contracts.verdict import Verdict
@@ -176,6 +178,7 @@ def document(
             for target, families in (missing or {}).items()
             for family, why in families.items()
         ],
+        "never_hit": never_hit(record.runs),
     }
 
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from splitbrain.harness.running.planning.plan import fault_id
 
-FEATURES_MAX = 128
+FEATURES_MAX = 160
 MOMENTS_MAX = 16
 FAULTS_MAX = 64
 TIME_MS_MAX = 1_000_000_000

@@ -22,6 +22,7 @@ from typing import Any, BinaryIO, Self
 
 from splitbrain.harness.batch.campaign.observations import KEPT, Observations
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
+from splitbrain.harness.contracts.observations import Property
 from splitbrain.harness.contracts.verdict import Verdict
 
 FORMAT = 1
@@ -54,6 +55,7 @@ class Run:
     `claims` maps claims to verdicts, and `limits` records whether each known limit occurred. `applied` lists the
     families with at least one applied fault. `folder` is relative to the runs directory, or empty if the run was not
     saved. `at_s` is the end time in Unix seconds. `call` is the zero-based index of the command's invocation.
+    `properties` are the target's assertions and test commands about which this run showed something new.
     """
 
     seed: int
@@ -73,13 +75,16 @@ class Run:
     wall_s: float
     at_s: float
     call: int = 0
+    properties: tuple[Property, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
         """Returns the run as a JSON object.
 
         Omits `call`, because a reader derives `call` from the run's position in the file.
         """
-        return {name: value for name, value in asdict(self).items() if name != "call"}
+        return {
+            name: value for name, value in asdict(self).items() if name != "call" and (value or name != "properties")
+        }
 
     @classmethod
     def from_json(cls, raw: Any, call: int) -> Run | None:
@@ -103,6 +108,7 @@ class Run:
                 _real(raw["wall_s"]),
                 _real(raw["at_s"]),
                 call,
+                tuple(map(_property, _list(raw.get("properties", [])))),
             )
         except (KeyError, TypeError, ValueError, AttributeError):
             return None
@@ -284,6 +290,10 @@ def _admit(head: Mapping[str, Any], file: str) -> None:
 
 
 _FAILURE = ("claim", "anomaly", "message", "fingerprint")
+
+
+def _property(raw: Any) -> Property:
+    return Property(_string(raw["kind"]), _string(raw["message"]), _string(raw["location"]), raw["hit"] is True)
 
 
 def _string(value: Any) -> str:

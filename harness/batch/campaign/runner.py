@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from splitbrain.harness.batch.campaign.guide import Blind, Choice
 from splitbrain.harness.batch.campaign.observations import Derivation, Observations
+from splitbrain.harness.batch.campaign.reached import Reached
 from splitbrain.harness.batch.campaign.record import Failure, Recorder, Run
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
 from splitbrain.harness.batch.gate import judged_run
@@ -80,6 +81,7 @@ def run_campaign(
     width = settings.workers if all(menu.bounds.cluster == "sim" for menu in menus) else 1
     ended: list[Run] = []
     errors = 0
+    reached = Reached()
     with settings.pool(width) as workers:
 
         def begin_next() -> bool:
@@ -105,6 +107,7 @@ def run_campaign(
 
         for done in workers.results(begin_next, lambda: watch(ended, [begun.plan for begun in workers.tags])):
             run = _run(done, settings.runs_root)
+            run = replace(run, properties=reached.news(run.target, done.result.properties if done.result else ()))
             seen = _seen(done)
             recorder.append({"run": run.to_json() | ({"seen": seen.to_json()} if seen else {})})
             search.learn(run.seed, seen)

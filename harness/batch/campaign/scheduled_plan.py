@@ -13,6 +13,7 @@ from typing import Any
 from splitbrain.harness.batch.campaign.schedules import Schedule
 from splitbrain.harness.batch.campaign.search_space import STAYS, SearchSpace
 from splitbrain.harness.contracts.cluster import SupervisedCluster
+from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.randomness import Streams, dealt
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning import swarm
@@ -50,9 +51,13 @@ def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
     workload = dealt("workloads", sorted(menu.regimes), seed)
     regimes = menu.regimes[workload]
     schedule = dealt("schedules", [one for one in menu.schedules if any(map(one.fits, regimes))], seed)
-    faults = schedule.faults(random.choice([one for one in regimes if schedule.fits(one)]), random)
+    nodes = bounds.nodes or random.choice(schedule.nodes)
+    regime = random.choice([one for one in regimes if schedule.fits(one)])
+    # A larger cluster costs more, so it is not enlarged for a fault that the schedule can do without.
+    usable = [family for family in regime if family != "membership" or nodes > STAYS]
+    faults = schedule.faults(usable if usable and schedule.fits(usable) else regime, random)
     families = {one.name for one in faults}
-    nodes = bounds.nodes or (STAYS + 2 if "membership" in families else random.choice(schedule.nodes))
+    nodes = bounds.nodes or (STAYS + 2 if "membership" in families else nodes)
     is_timed = any(timed >= families for timed in menu.timed.get(workload, ()))
     scale_s = menu.recovery_s or random.choice(RECOVERIES_S)
     timing = _timing(menu, scale_s, is_timed, random)
@@ -71,6 +76,8 @@ def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
         "infer_leader": bounds.cluster == "sim",
         "seed": seed,
     }
+    if workload == COMMANDS:  # the target's own commands set the load, and their exits say nothing about recovery
+        return Plan.build(fields | timing | {"workload": workload, "await_recovery": 0})
     return Plan.build(fields | timing | _load(menu, workload, schedule, is_timed, random))
 
 

@@ -44,9 +44,9 @@ class Schedule:
 
     name: str
     parts: Sequence[Alternatives]
-    others: float = 0.2
+    others: float = 0.15
     paces: Sequence[float] = RECOVERIES
-    nodes: Sequence[int] = (3, 3, 5)
+    nodes: Sequence[int] = (3, 3, 3, 5)
     crowds: float = 0.25
 
     def only(self, is_possible: Callable[[PluginSpec], bool]) -> Schedule:
@@ -88,7 +88,7 @@ _ACKNOWLEDGED = [
 ]
 _WRITING = ["before-sync", "during-sync", "after-sync", "before-rename", "after-rename"]
 
-SWARM = Schedule("swarm", (), others=0.4)
+SWARM = Schedule("swarm", (), others=0.4, nodes=(3, 5))
 """A random subset of the faults. This schedule fits every target."""
 
 SCHEDULES = (
