@@ -439,6 +439,10 @@ def scan_lines(files: list[str], patterns: list[str], *, seconds: float, told_ma
 def plain_copy(body: dict[str, Any], /) -> dict[str, Any] | None:
     """Returns a deep copy, or None unless the body has only scalars, lists and string-keyed dicts, at most 100 deep."""
 
+# --- the native library of the Antithesis SDKs (core/python/voidstar/lib.rs) ---
+
+VOIDSTAR: bytes
+
 # --- simulated programs (core/python/src/supervisor.rs) ---
 
 def supervise(configuration: str, /) -> str:

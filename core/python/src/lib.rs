@@ -24,6 +24,7 @@ mod supervisor;
 #[pymodule]
 fn _core(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add("__version__", env!("CARGO_PKG_VERSION"))?;
+    module.add("VOIDSTAR", include_bytes!(concat!(env!("OUT_DIR"), "/libvoidstar.so")).as_slice())?;
     budget::register(module)?;
     history::register(module)?;
     checkers::register(module)?;
