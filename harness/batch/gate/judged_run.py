@@ -52,11 +52,15 @@ class Keep(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """A violation: the anomaly type, a description, and the operations that prove it as lines of text."""
+    """A violation: the anomaly type, a description, and the operations that prove it as lines of text.
+
+    `subject` is the text of a violated assertion or the name of a failed command, which is equal across runs.
+    """
 
     anomaly: str
     message: str
     witness: tuple[str, ...]
+    subject: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,10 +165,14 @@ def run_and_judge(
 
 def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
     sightings = tuple(
-        Violation(anomaly.type, anomaly.message, _witness(outcome, anomaly))
+        Violation(anomaly.type, anomaly.message, _witness(outcome, anomaly), _subject(anomaly))
         for anomaly in claim.anomalies[:ANOMALIES_MAX]
     )
     return Judged(claim.id, negated, claim.verdict, claim.why, sightings)
+
+
+def _subject(anomaly: Anomaly) -> str:
+    return str(anomaly.details.get("message") or anomaly.details.get("command") or "")
 
 
 def _witness(outcome: Outcome, anomaly: Anomaly) -> tuple[str, ...]:
