@@ -19,8 +19,8 @@
 //! | --- | --- |
 //! | `seed` | The integer from which all randomness is derived. |
 //! | `directory` | The default working directory of programs, and the default location of their logs. |
-//! | `nodes` | `[{"name": "n1", "address": "10.0.0.1", "disk": "/a/dir", "stalls": true}, ...]`. Without `disk`, the node's files survive a power loss. With `stalls`, its threads are occasionally suspended. |
-//! | `programs` | `[{"name": "n1.etcd", "node": "n1", "argv": ["/usr/bin/etcd", ...], "env": {"HOME": "/x"}, "directory": "/x", "log": "/x/log", "at_ms": 0}, ...]`. `argv[0]` must be an absolute path. `"log": null` sends output to the supervisor's own. `"talks": true` marks a Maelstrom program (see below). `"user": 65534` is for programs such as PostgreSQL that refuse to run as root: if the supervisor is root, the program sees this ID in place of root, including as the owner of files. If user namespaces are unavailable, the report says so under `refused`. |
+//! | `nodes` | The nodes; see below. |
+//! | `programs` | `[{"name": "n1.etcd", "node": "n1", "argv": ["etcd", ...], "env": {"PATH": "/bin"}, "directory": "/x", "log": "/x/log", "at_ms": 0}, ...]`. A bare `argv[0]` is looked up in the program's `PATH`, and a missing `directory` is created. `log` is a path on the host; `null` sends output to the supervisor's own. `"talks": true` marks a Maelstrom program (see below). `user` and `group` are the IDs that the program sees. Default: 1000. |
 //! | `until` | The name of the program whose exit ends the simulation. |
 //! | `limit_ms` | The maximum virtual time. Default: one hour. |
 //! | `control` | The address on which the supervisor accepts commands. Default: `"10.0.0.254:1"`. |
@@ -36,6 +36,21 @@
 //! | `messages` | The path of a JSON Lines log of the messages between nodes. Sending logs `{"number", "ns", "from", "to", "source", "target", "fate", "end", "data"}`, where `data` is Latin-1 and `fate` is `sent`, `dropped` or `rejected`. Delivery logs `{"number", "ns", "fate"}`, where `fate` is `arrived`, or `refused` if the socket is closed. Dropped TCP data is delivered after the link heals. |
 //! | `copy` | `{"at_ms": 12500, "folders": [["n1", "/to"], ...]}`: copies directories at the given virtual time. Source paths may be relative to `directory`. |
 //!
+//! Each node is an object with these fields, of which the first two are required.
+//!
+//! | Field | Description |
+//! | --- | --- |
+//! | `name`, `address` | The node's name and IPv4 address. |
+//! | `hostname`, `aliases` | The node's own name for itself, and its other names in `/etc/hosts`. |
+//! | `disk` | The directories that lose unsynced data at a power loss, as the node sees them. |
+//! | `stalls` | Whether the node's threads are occasionally suspended. |
+//! | `harness` | If `true`, the node's programs take no virtual time, stay out of the report's `hash`, and keep the supervisor's user and files. |
+//! | `image` | `{"layers": ["/a", ...], "upper": "/b", "work": "/c"}`: the root file system, as an overlay of host directories. By default the root holds the host's directories. |
+//! | `mounts` | `[{"at": "/data", "from": "/host/path", "read_only": false}, ...]`, applied in order. Without `from`, the mount is an empty directory in memory. `"merge": true` adds the files of `from` to those at `at`, read-only. `{"at": "/a", "link": "/b"}` is a symbolic link. |
+//!
+//! Every node except the harness has its own PID, mount and IPC namespaces. Where namespaces are unavailable, `image`
+//! and `mounts` are errors, and the report says under `chance` that nodes share the host's namespaces.
+//!
 //! # Commands
 //!
 //! A simulated program connects to `control` over TCP and sends one JSON object per line. Each reply is one line, either
@@ -49,6 +64,7 @@
 //! | `{"do": "programs"}` | Returns the report's `programs` field, with `cpu_s` set to null. |
 //! | `{"do": "start", ...}` | Starts a program, specified as in the configuration. Given only a `name`, restarts that program. |
 //! | `{"do": "kill", "node": "n1"}` | Kills the node's processes and returns `{"killed": 3}`. With `"name": "n1.etcd"` in place of `node`, kills only that program's main process. |
+//! | `{"do": "reap", "name": "command:1", "kill": false}` | Returns `{"status": 0}` and forgets the program if it has exited, or `{"status": null}`. With `kill`, kills the program first. Programs named `command:...` do not count in `state`. |
 //! | `{"do": "pause", "node": "n1"}`, `resume` | Suspends or resumes the node's threads. |
 //! | `{"do": "cut", "fault": "f1", "links": [["n1", "n2"]], "reject": false}` | Drops all traffic from n1 to n2. With `reject`, the sender receives an error. |
 //! | `{"do": "shape", "fault": "f2", "links": [["n1", "n2"]], "delay_ms": 9, "jitter_ms": 3, "loss": 0.1, "duplicate": 0.1, "reorder": 0.1, "rate_kbit": 100}` | Degrades the links. Every numeric parameter is optional. |
@@ -78,7 +94,7 @@
 //! | --- | --- |
 //! | `ended` | `until`, `limit`, `stop`, `deadlock` (every thread is blocked forever), `interrupted`, or `stuck` (with the reason in `why`). |
 //! | `status` | The exit code of the `until` program, or 128 plus the signal that killed it. |
-//! | `hash` | A hash of every emulated call and all received bytes. Runs with equal hashes behaved identically. |
+//! | `hash` | A hash of every emulated call of the nodes, and of all bytes that they received. Runs with equal hashes behaved identically. |
 //! | `virtual_ns`, `wall_ns`, `supervisor_s` | The elapsed virtual time, the elapsed real time, and the supervisor's CPU time. |
 //! | `calls`, `shortcuts`, `clock_reads`, `messages`, `bytes` | Counts of emulated calls, skipped calls, clock reads, and network messages and bytes. |
 //! | `refused` | Counts of the calls that failed as on a kernel that lacks them. Programs generally handle this. |

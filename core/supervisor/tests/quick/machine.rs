@@ -41,15 +41,13 @@ print(socket.gethostname(), os.cpu_count(), os.getloadavg(), shutil.disk_usage("
 print(open("/proc/meminfo").readline().split(), os.times().elapsed > 0)
 print(open("/proc/cpuinfo").read().count("processor"), len(open("/proc/mounts").readlines()), os.path.exists("/proc/self/stat"))
 print(open(f"/proc/{os.getpid()}/stat").read().split()[3] == str(os.getppid()))
-try: open("/proc/self/cgroup")
-except OSError as error: print(error.strerror)
+print(open("/proc/self/cgroup").read().strip())
 c = ctypes.CDLL(None, use_errno=True)
 def call(number, *words): return c.syscall(number, *words), os.strerror(ctypes.get_errno())
 print(call(425, 8, 0), call(101, 0, 0, 0, 0), call(1000), call(165, 0, 0, 0, 0, 0))
 "#;
     let (report, text) = Simulation::of(&folder, 1, &[&python, "-B", "-c", script]).run_twice();
-    let expected =
-        "n1 1 (0.0, 0.0, 0.0) 100\n['MemTotal:', '4194304', 'kB'] True\n1 2 True\nTrue\nNo such file or directory\n\
+    let expected = "n1 1 (0.0, 0.0, 0.0) 100\n['MemTotal:', '4194304', 'kB'] True\n1 2 True\nTrue\n0::/\n\
         (-1, 'Function not implemented') (-1, 'Operation not permitted') (-1, 'Function not implemented') \
         (-1, 'Operation not permitted')\n";
     assert_eq!(text, expected);

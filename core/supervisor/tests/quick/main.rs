@@ -5,6 +5,7 @@ mod support;
 mod cleanup;
 mod determinism;
 mod faults;
+mod isolation;
 mod kernel;
 mod machine;
 mod probe;

@@ -111,16 +111,28 @@ impl<'a> Simulation<'a> {
         configuration
     }
     pub fn start(&self) -> Child {
+        self.start_with(Command::new(SUPERVISOR))
+    }
+    fn start_with(&self, mut command: Command) -> Child {
         for (name, ..) in &self.programs {
             let _ = std::fs::remove_file(self.folder.path(&format!("{name}.log")));
         }
         let file = self.folder.path("configuration.json");
         std::fs::write(&file, self.configuration().to_string()).expect("the directory should be writable");
-        Command::new(SUPERVISOR).arg(file).stdout(Stdio::piped()).spawn().expect("the supervisor should start")
+        command.arg(file).stdout(Stdio::piped()).spawn().expect("the supervisor should start")
     }
     /// Runs the simulation and returns its report and the output of `main`.
     pub fn run(&self) -> (Value, String) {
-        let output = self.start().wait_with_output().expect("the supervisor should exit");
+        self.finish(self.start())
+    }
+    /// Like `run`, but starts the supervisor through the program `wrapper`.
+    pub fn run_under(&self, wrapper: &str) -> (Value, String) {
+        let mut command = Command::new(wrapper);
+        command.arg(SUPERVISOR);
+        self.finish(self.start_with(command))
+    }
+    fn finish(&self, supervisor: Child) -> (Value, String) {
+        let output = supervisor.wait_with_output().expect("the supervisor should exit");
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         let report = serde_json::from_str(&text).unwrap_or_else(|error| panic!("no report: {error}, {text:?}"));
         (report, self.folder.read("main.log"))

@@ -77,7 +77,7 @@ impl Engine {
                 format!("cpu  0 0 0 0 0 0 0 0 0 0\ncpu0 0 0 0 0 0 0 0 0 0 0\nbtime {boot}\n")
             }
             "uptime" => format!("{uptime:.2} {uptime:.2}\n"),
-            "cpuinfo" => "processor\t: 0\n".into(),
+            "cpuinfo" => crate::engine::tracer::cpu::cpuinfo(),
             _ => PROC_FILES.iter().find(|file| file.0 == name)?.1.into(),
         })
     }
