@@ -70,7 +70,8 @@ def _nemeses(given: dict[str, Any]) -> dict[str, Any]:
         return {}
     names = [name.strip() for name in given["nemesis"].split(",") if name.strip() and name.strip() != "none"]
     interval = {} if given["interval"] is None else {"interval": given["interval"]}
-    return {"nemeses": [{"name": name, **interval} for name in names]}
+    parts = [name.partition("@") for name in names]  # kill@etcd aims at a role
+    return {"nemeses": [{"name": name, **interval, **({"roles": [role]} if role else {})} for name, _, role in parts]}
 
 
 def _with_machines(plan: Plan, machines: Mapping[str, Any], given: dict[str, Any]) -> Plan:
