@@ -68,10 +68,10 @@ class Archive:
                     raise ValueError(f"the layer {name} has the digest {found}, not {digest}")
         tree.finish()
 
-    def write(self, stream: IO[bytes]) -> None:
-        """Writes the image, without a name, in the format that every version of `docker load` reads."""
+    def write(self, stream: IO[bytes], tag: str) -> None:
+        """Writes the image in the format that every version of `docker load` reads."""
         names = [f"{place}.tar" for place in range(len(self.layers))]
-        manifest = json.dumps([{"Config": "config.json", "Layers": names}]).encode()
+        manifest = json.dumps([{"Config": "config.json", "Layers": names, "RepoTags": [tag]}]).encode()
         with tarfile.open(fileobj=stream, mode="w|") as output:
             _add(output, "manifest.json", io.BytesIO(manifest))
             _add(output, "config.json", io.BytesIO(self.config))

@@ -15,12 +15,12 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.images import archives, cache, tools
 from splitbrain.harness.images.tools import ToolError
 
-BUILT = "splitbrain-build"
-"""The repository of the images that are built from a user's Dockerfile."""
+REPOSITORY = "splitbrain-service"
+"""The engine's repository for images that are built from a user's Dockerfile, or loaded from an archive."""
 
 _ARCHIVE = re.compile(r"(oci-archive|docker-archive|oci):(?!\w[\w.-]*\Z(?<!\.tar)(?<!gz))([^:]+)(?::(.+))?")
 """Matches a reference to an archive, but not an image that is merely called `oci`, such as `oci:1.2`."""
@@ -69,13 +69,38 @@ def ensure(image: str, reference: str) -> None:
     """
     if cache.has(image) or _from_engine(image) == image:
         return
-    if (found := fetch(reference)) != image:
+    _check_same(image, reference, fetch(reference))
+
+
+def for_engine(image: str, reference: str) -> str:
+    """Returns the Docker engine's ID of a cached image, and loads it from `reference` if the engine lacks it.
+
+    Raises the errors of `ensure`.
+    """
+    tag = f"{REPOSITORY}:{image.removeprefix('sha256:')[:16]}"
+    if known := _in_engine(image) or _in_engine(tag):
+        return known
+    if not _ARCHIVE.fullmatch(reference) and (known := _in_engine(reference)) and cache.named(known) == image:
+        return known
+    with cache.locked(tag), archive(reference) as found, tempfile.TemporaryFile(dir=cache.directory()) as file:
+        _check_same(image, reference, found.id)
+        found.write(file, tag)
+        file.seek(0)
+        try:
+            tools.run(["docker", "load", "--quiet"], stdin=file)
+        except ToolError as problem:
+            raise HarnessError(f"cannot load {reference} into the Docker engine: {problem}") from None
+    return _in_engine(tag) or tag
+
+
+def _check_same(image: str, reference: str, found: str) -> None:
+    if found != image:
         raise UsageError(f"the plan needs the image {image[:19]}, but {reference} is now {found[:19]}")
 
 
 def build(context: str, options: Sequence[str]) -> str:
     """Builds an image with `docker build` and these options, and returns a name for `fetch`. Raises `UsageError`."""
-    name = f"{BUILT}:{hashlib.sha256(repr((context, options)).encode()).hexdigest()[:16]}"
+    name = f"{REPOSITORY}:{hashlib.sha256(repr((context, options)).encode()).hexdigest()[:16]}"
     try:
         with cache.locked(name):
             tools.run(["docker", "build", "--quiet", "--force-rm", f"--tag={name}", *options, "--", context])
@@ -98,7 +123,7 @@ def archive(reference: str) -> Iterator[archives.Archive]:
             yield image
 
 
-def in_engine(name: str) -> str | None:
+def _in_engine(name: str) -> str | None:
     """Returns the Docker engine's ID of an image, or None if there is no engine or it lacks the image."""
     with suppress(ToolError):
         return tools.run(["docker", "image", "inspect", "--format={{.Id}}", name], timeout_s=tools.ANSWER_S_MAX)
@@ -107,7 +132,7 @@ def in_engine(name: str) -> str | None:
 
 def _from_engine(name: str) -> str | None:
     # An engine that stores its images in containerd identifies them by their manifest, not by their configuration.
-    if (known := in_engine(name)) is None:
+    if (known := _in_engine(name)) is None:
         return None
     if image := cache.named(known):
         return image

@@ -26,20 +26,22 @@ class ToolError(Exception):
     """A program that is missing or has failed. The message ends with the program's last lines of output."""
 
 
-def run(argv: Sequence[str], *, timeout_s: float = TRANSFER_S_MAX) -> str:
+def run(argv: Sequence[str], *, stdin: IO[bytes] | None = None, timeout_s: float = TRANSFER_S_MAX) -> str:
     """Runs a program and returns its standard output. Raises `ToolError`."""
     output = io.BytesIO()
-    copy(argv, output, timeout_s=timeout_s)
+    copy(argv, output, stdin=stdin, timeout_s=timeout_s)
     return output.getvalue().decode("utf-8", "replace").strip()
 
 
-def copy(argv: Sequence[str], output: IO[bytes], *, timeout_s: float = TRANSFER_S_MAX) -> None:
+def copy(
+    argv: Sequence[str], output: IO[bytes], *, stdin: IO[bytes] | None = None, timeout_s: float = TRANSFER_S_MAX
+) -> None:
     """Runs a program and copies its standard output to a file. Raises `ToolError`, or OSError if writing fails."""
     if shutil.which(argv[0]) is None:
         raise ToolError(f"{argv[0]} is not installed")
     with (
         tempfile.TemporaryFile() as errors,
-        subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors) as program,
+        subprocess.Popen(argv, stdin=stdin or subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors) as program,
     ):
         assert program.stdout is not None
         deadline = time.monotonic() + timeout_s

@@ -22,7 +22,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
-from splitbrain.harness.clusters.docker import engine, names, remove
+from splitbrain.harness.clusters.docker import engine, mounts, names, remove
 from splitbrain.harness.clusters.docker import image as node_image
 from splitbrain.harness.clusters.docker.launch import DATA
 from splitbrain.harness.clusters.docker.node import DockerNode, Placement
@@ -31,28 +31,32 @@ from splitbrain.harness.clusters.docker.root_faults import RootFaults
 from splitbrain.harness.clusters.docker.sidecar_faults import SidecarFaults
 from splitbrain.harness.clusters.docker.sidecar_faults import ensure_image as ensure_sidecar_image
 from splitbrain.harness.clusters.linux import addresses, ledger, logs, naming, nft
+from splitbrain.harness.clusters.linux.agent.commands import AgentCluster
 from splitbrain.harness.clusters.linux.agent.server import LEASE_S
 from splitbrain.harness.clusters.linux.capabilities import problems
 from splitbrain.harness.clusters.linux.client_programs import FOLDER as CLIENTS
 from splitbrain.harness.clusters.linux.client_programs import ClientPrograms, ending_with_this_process
-from splitbrain.harness.clusters.linux.cluster import RealCluster
 from splitbrain.harness.clusters.linux.dialing import dial
 from splitbrain.harness.clusters.linux.disks.capability import OF_A_VOLUME
 from splitbrain.harness.clusters.linux.identity import Identity
 from splitbrain.harness.clusters.linux.programs import programs
 from splitbrain.harness.clusters.linux.work import to_its_end
-from splitbrain.harness.contracts.cluster import CAPABILITIES, Network
-from splitbrain.harness.contracts.errors import ClusterError, HarnessError, UsageError
-from splitbrain.harness.contracts.service import NodeService, Service
+from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Network
+from splitbrain.harness.contracts.errors import ClusterError, HarnessError, Unsupported, UsageError
+from splitbrain.harness.contracts.service import NodeService, Service, has_system, system_of
+from splitbrain.harness.contracts.system import Place, System
 
 if TYPE_CHECKING:
     from docker import APIClient
 
+    from splitbrain.harness.clusters.linux.agent.commands import Callee
     from splitbrain.harness.contracts.randomness import Streams
     from splitbrain.harness.contracts.service import Deployable
 
+_OF_DISKS = frozenset({"power-loss", "corrupt", *(f"disk-{kind}" for kind in IMPAIRMENTS)})
 
-class DockerCluster(RealCluster):
+
+class DockerCluster(AgentCluster):
     """One container per node, on a single Docker engine.
 
     The service runs as a separate process in its container, so a kill leaves the container's network and disk intact.
@@ -83,6 +87,7 @@ class DockerCluster(RealCluster):
         self._open = ExitStack()
         self._reaper = Warden(lease_s=self.lease_s)
         self._members: dict[str, DockerNode] = {}
+        self._system = System.of_equals(self.nodes)
         self._faults: RootFaults | SidecarFaults
         if os.geteuid() == 0:
             self._faults = RootFaults(self._members, self.nodes, self._table, self._stop.is_set)
@@ -140,12 +145,20 @@ class DockerCluster(RealCluster):
 
     async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
         service = self._service(target)
+        self._system = system_of(target, self.nodes)
+        if needs & _OF_DISKS and any(node.container for node in self._system.nodes):
+            raise Unsupported("the docker cluster cannot inject disk faults into a compose service: use --cluster sim")
         if reason := await to_its_end(engine.problem):
             raise ClusterError(reason)
         with_volumes = bool(needs & OF_A_VOLUME)
         await to_its_end(partial(self._provision, service, with_volumes=with_volumes), hurry=self._stop.set)
         await self._begin()
-        await self.processes.start(self.nodes)
+        if not has_system(target):
+            await self.processes.start(self.nodes)
+
+    def place(self, node: str) -> Place:
+        """See `harness.contracts.cluster.RunsCommands`."""
+        return Place(node, {name: member.address for name, member in self._members.items()}, DATA)
 
     async def dial(self, node: str, port: int) -> socket.socket:
         self._check_node(node)
@@ -172,6 +185,9 @@ class DockerCluster(RealCluster):
     async def destroy(self) -> None:
         await to_its_end(self._remove)
 
+    def _agents(self) -> Mapping[str, Callee]:
+        return self._faults.agents
+
     def _provision(self, service: Service | None, *, with_volumes: bool) -> None:
         """Creates the image, network, packet filter, containers and volumes. Blocks for about a second, or for a minute
         if the base image is missing. If `service` is None, the nodes run no programs and are used only to detect
@@ -185,32 +201,47 @@ class DockerCluster(RealCluster):
             else:
                 ledger.write(self._record)
             self._record = ledger.amend(self._record, agent=str(self._reaper.start(self._record)))
+            scratch = ledger.make_scratch(self._record)
             self._check_not_stopped()
-            if service is None:
-                image = ensure_sidecar_image(client, self._record.scratch, self._stop)
-            else:
-                recipe = node_image.of_service(service)
-                base = self._base or node_image.base_of(client, service)
-                image = node_image.ensure(client, recipe, base, self._record.scratch, self._stop)
+            image = self._image(client, service)
             self._check_not_stopped()
-            subnet = self._make_network(client)
-            by_node = {node: addresses.node_address(subnet, index) for index, node in enumerate(self.nodes)}
+            run, by_node = self._record.run, self._make_network(client)
             self._check_not_stopped()
-            placement = Placement(self._record.run, self._controller, image, names.network(self._record.run), by_node)
+            placement = Placement(run, self._controller, image, names.network(run), by_node, self._system.host_names())
             self._faults.prepare(client, placement, self._stop)
-            for node, address in by_node.items():
-                daemons = programs(service, node, by_node, data=DATA, python="python3") if service else []
-                speaks = isinstance(service, NodeService)
-                self._members[node] = DockerNode(client, node, address, daemons, speaks)
+            settings = mounts.prepare(client, self._system, self._record)
+            for node in self._system.nodes:
+                self._members[node.name] = DockerNode(
+                    client,
+                    node.name,
+                    by_node[node.name],
+                    programs(service, node.name, by_node, data=DATA, python="python3") if service else [],
+                    isinstance(service, NodeService),
+                    described=node,
+                    logs=scratch / mounts.LOGS / node.name,
+                    settings=settings[node.name],
+                    start_timeout_s=node.start_timeout_s,
+                )
 
             def make(node: DockerNode) -> None:
                 self._check_not_stopped()
                 node.create(placement)
                 self._faults.take(client, node, placement)
 
-            with ThreadPoolExecutor(max_workers=8) as pool:
+            # The engine fills a new volume when it creates a container, and cannot do that twice at once.
+            with ThreadPoolExecutor(max_workers=1 if mounts.share_a_volume(self._system) else 8) as pool:
                 for made in [pool.submit(make, node) for node in self._members.values()]:
                     made.result()
+
+    def _image(self, client: APIClient, service: Service | None) -> str:
+        """Returns the image of the nodes that have none of their own."""
+        if service is None:
+            return ensure_sidecar_image(client, self._record.scratch, self._stop)
+        if all(node.container for node in self._system.nodes):
+            return ""
+        recipe = node_image.of_service(service)
+        base = self._base or node_image.base_of(client, service)
+        return node_image.ensure(client, recipe, base, self._record.scratch, self._stop)
 
     async def _begin(self, *, probe: bool = False) -> None:
         by_name = {name: node.address for name, node in self._members.items()}
@@ -223,25 +254,28 @@ class DockerCluster(RealCluster):
                     "addresses": by_name,
                     "daemons": [asdict(daemon) for daemon in node.daemons],
                     "speaks": node.speaks,
+                    "container": node.described.container and asdict(node.described.container),
+                    "start_timeout_s": node.start_timeout_s,
                     "probe": probe,
                 }
                 for name, node in self._members.items()
             }
         )
 
-    def _make_network(self, client: APIClient) -> IPv4Network:
+    def _make_network(self, client: APIClient) -> dict[str, str]:
+        """Creates the run's network, and returns the address of each node."""
         from docker.types import IPAMConfig, IPAMPool
 
         with ledger.locked("subnets"), engine.explained("creating the nodes' network"):
             taken = [IPv4Network(record.subnet) for record in ledger.records() if record.subnet]
-            subnet = addresses.free([*taken, *addresses.routed(), *_docker_subnets(client)])
+            subnet, gateway, by_node = _addresses(self._system, [*taken, *addresses.routed(), *_docker_subnets(client)])
             self._record = ledger.amend(self._record, subnet=str(subnet))
             bridge = f"sb-{self._record.run}"
             client.create_network(
                 names.network(self._record.run),
                 driver="bridge",
                 internal=True,
-                ipam=IPAMConfig(pool_configs=[IPAMPool(subnet=str(subnet))]),
+                ipam=IPAMConfig(pool_configs=[IPAMPool(subnet=str(subnet), gateway=gateway)]),
                 options={"com.docker.network.bridge.name": bridge},
                 labels=names.labels("network", self._record.run, self._controller),
             )
@@ -249,7 +283,7 @@ class DockerCluster(RealCluster):
             raise ClusterError(
                 f"the Docker engine at {engine.endpoint()} created a network that is not visible on this machine"
             )
-        return subnet
+        return by_node
 
     def _remove(self) -> None:
         self._stop.set()
@@ -260,6 +294,26 @@ class DockerCluster(RealCluster):
             if self._record.directory.exists():
                 remove.run(self._record)
             self._reaper.dismiss()
+
+
+def _addresses(system: System, taken: Sequence[IPv4Network]) -> tuple[IPv4Network, str, dict[str, str]]:
+    """Returns the subnet, the controller's address and the address of each node. Raises `ClusterError`."""
+    if system.subnet is None:
+        subnet = addresses.free(taken)
+        by_node = {name: addresses.node_address(subnet, index) for index, name in enumerate(system.names)}
+        return subnet, str(subnet[1]), by_node
+    subnet = IPv4Network(system.subnet)
+    if other := next((one for one in taken if one.overlaps(subnet)), None):
+        raise ClusterError(
+            f"the services have static addresses in {subnet}, but this machine already uses {other}: stop the compose "
+            "project or the run that uses it, or use --cluster sim"
+        )
+    static = {node.address for node in system.nodes}
+    free = (address for address in map(str, subnet.hosts()) if address not in static)
+    gateway, *others = [next(free, "") for _ in range(1 + sum(not node.address for node in system.nodes))]
+    if not all((gateway, *others)):
+        raise ClusterError(f"the subnet {subnet} is too small for the services and a gateway")
+    return subnet, gateway, {node.name: node.address or others.pop(0) for node in system.nodes}
 
 
 def _docker_subnets(client: APIClient) -> list[IPv4Network]:

@@ -10,6 +10,7 @@ engine is reported before the run starts.
 
 from __future__ import annotations
 
+import json
 import os
 import socket
 import struct
@@ -77,6 +78,34 @@ def explained(doing: str) -> Iterator[None]:
         raise ClusterError(f"{doing}: the Docker engine reported: {refused.explanation or refused}") from refused
     except (errors.DockerException, requests.RequestException, urllib3.exceptions.HTTPError) as lost:
         raise ClusterError(f"{doing}: the Docker engine at {endpoint()} stopped responding") from lost
+
+
+def upgraded(client: APIClient, path: str, body: Mapping[str, Any] | None = None) -> socket.socket:
+    """Posts a request whose response is a container's output, and returns the connection after the response's header.
+
+    The connection is made directly, because the client library's pool closes it late or never. Raises OSError.
+    """
+    content = b"" if body is None else json.dumps(body).encode()
+    header = (
+        f"POST /v{client.api_version}{path} HTTP/1.1\r\nHost: docker\r\nContent-Type: application/json\r\n"
+        f"Content-Length: {len(content)}\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"
+    )
+    connection = socket.socket(socket.AF_UNIX)
+    try:
+        connection.settimeout(TIMEOUT_S)
+        connection.connect(endpoint().removeprefix(_UNIX))
+        connection.sendall(header.encode() + content)
+        answer = b""
+        while not answer.endswith(b"\r\n\r\n"):
+            if not (byte := connection.recv(1)):  # the output may follow at once
+                raise ConnectionResetError("the connection was closed")
+            answer += byte
+        if not answer.startswith((b"HTTP/1.1 101", b"HTTP/1.1 200")):
+            raise ConnectionRefusedError(answer.partition(b"\r\n")[0].decode("utf-8", "replace"))
+    except OSError:
+        connection.close()
+        raise
+    return connection
 
 
 def refusal(message: Mapping[str, Any]) -> str | None:

@@ -2,7 +2,7 @@
 program.
 
 All paths are resolved inside the container. A symbolic link that the service has created can therefore lead only to
-files that the service could already access.
+files that the service could already access. A node with a user's image may have no shell, and does not use the script.
 """
 
 from __future__ import annotations
@@ -10,29 +10,44 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-from splitbrain.harness.clusters.linux import processes
+from splitbrain.harness.clusters.linux import processes, sdk_output
+from splitbrain.harness.clusters.linux.programs import user_of
 from splitbrain.harness.contracts.target import NOBODY, Daemon
 
 DATA = "/var/lib/splitbrain"
 LOGS = "/var/log/splitbrain"
+SDK_OUTPUT = "/.splitbrain/sdk"
+"""The directory of `harness.clusters.linux.sdk_output` in a container."""
+
+AGENT_LOGS = "/var/log/node"
+"""The path at which a sidecar sees the controller's log directory for its node."""
+
+OF_THE_AGENT = ("NET_ADMIN", "SYS_PTRACE")
+"""The capabilities that a sidecar has in addition to those of its node."""
 
 _SCRIPT = """
-log=$1 data=$2 owner=$3 files=$4
+log=$1 data=$2 owner=$3 directory=$4 files=$5
 exec >>"$log" 2>&1
 cd "$data" || exit 1
-shift 4
+shift 5
 while [ "$files" -gt 0 ]; do
     [ -e "$1" ] || { mkdir -p "${1%/*}" && printf %s "$2" >"$1" && sync "$1" "${1%/*}"; } || exit 1
     shift 2
     files=$((files - 1))
 done
 [ -z "$owner" ] || chown -R "$owner" . || exit 1
+cd "$directory" || exit 1
 exec "$@"
 """
 
 SHELL = ("/bin/sh", "-c", _SCRIPT, "sh")
 
-UNPRIVILEGED = ("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups")
+
+def _as_user(user: int, group: int) -> tuple[str, ...]:
+    return ("setpriv", f"--reuid={user}", f"--regid={group}", "--clear-groups")
+
+
+UNPRIVILEGED = _as_user(NOBODY, NOBODY)
 
 SETTLE_TIMEOUT_S = 10.0
 POLL_S = 0.002
@@ -41,8 +56,15 @@ POLL_S = 0.002
 def command_line(daemon: Daemon) -> list[str]:
     """Returns the command line that starts a program in the container."""
     files = [word for path, text in daemon.files.items() for word in (f"{DATA}/{path}", text)]
-    owner, become = (f"{NOBODY}:{NOBODY}", UNPRIVILEGED) if daemon.unprivileged else ("", ())
-    return [*SHELL, f"{LOGS}/{daemon.name}.log", DATA, owner, str(len(daemon.files)), *files, *become, *daemon.argv]
+    user = user_of(daemon)
+    owner, become = (f"{user[0]}:{user[1]}", _as_user(*user)) if user else ("", ())
+    places = (f"{LOGS}/{daemon.name}.log", DATA, owner, daemon.directory or DATA)
+    return [*SHELL, *places, str(len(daemon.files)), *files, *become, *daemon.argv]
+
+
+def environment(daemon: Daemon, start: int) -> dict[str, str]:
+    """Returns the variables that are added to the container's own for one start of a program."""
+    return {"HOME": DATA, **daemon.env, **sdk_output.variables(SDK_OUTPUT, daemon.name, start)}
 
 
 def wait_for_program(pid: int, *before: Sequence[str]) -> None:
@@ -57,7 +79,7 @@ def wait_for_program(pid: int, *before: Sequence[str]) -> None:
             line = processes.command_line(pid)
         except ProcessLookupError:
             return
-        starting = any(line[: len(words)] == list(words) for words in (SHELL, UNPRIVILEGED, *before))
+        starting = any(line[: len(words)] == list(words) for words in (SHELL, UNPRIVILEGED[:1], *before))
         if not processes.alive(pid) or (line and not starting):
             return
         time.sleep(POLL_S)

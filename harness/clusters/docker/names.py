@@ -21,6 +21,10 @@ def network(run: str) -> str:
     return f"splitbrain-{run}"
 
 
+def volume(run: str, name: str) -> str:
+    return f"splitbrain-{run}-{name}"
+
+
 def labels(kind: str, run: str, controller: Identity) -> dict[str, str]:
     """Returns the labels for an object that belongs to a run."""
     return {LABEL: kind, RUN_LABEL: run, CONTROLLER_LABEL: str(controller)}

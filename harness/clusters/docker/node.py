@@ -13,14 +13,18 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.clusters.docker import engine, launch, names
+from splitbrain.harness.clusters.docker.execution import Execution
 from splitbrain.harness.clusters.docker.launch import DATA, LOGS, POLL_S, SETTLE_TIMEOUT_S
 from splitbrain.harness.clusters.linux import commands, logs, processes, status
 from splitbrain.harness.clusters.linux.identity import Identity
 from splitbrain.harness.clusters.linux.node import Done
+from splitbrain.harness.clusters.linux.programs import user_of
+from splitbrain.harness.clusters.linux.tracked_node import TrackedNode
 from splitbrain.harness.contracts.errors import ClusterError
+from splitbrain.harness.contracts.system import SystemNode
 from splitbrain.harness.contracts.target import Daemon
 
 if TYPE_CHECKING:
@@ -51,14 +55,18 @@ class Placement:
     image: str
     network: str
     addresses: Mapping[str, str]
+    host_names: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
-class DockerNode:
+class DockerNode(TrackedNode):
     """A `harness.clusters.linux.node.ServiceNode` in a container.
 
     `speaks` is true if the node's only program runs on splitbrain's node runtime (`harness.node`) and thus responds to
     status requests.
+
+    `logs` is a directory on the controller. It receives the output of commands, and of the programs of a user's image.
+    Other programs write to `LOGS` in the container.
     """
 
     client: APIClient
@@ -74,30 +82,41 @@ class DockerNode:
     """The inode of the container's pid namespace, or 0 until `settle` has been called."""
     keepers: frozenset[int] = field(default_factory=frozenset)
     """The processes that keep the container alive: the init and its sleeping child. They are never signalled."""
+    described: SystemNode = field(default=SystemNode(""), kw_only=True)
+    logs: Path = field(default=Path(LOGS), kw_only=True)
+    settings: Mapping[str, Any] = field(default_factory=dict, kw_only=True)
+    """The fields of the container's configuration that `mounts.prepare` has chosen."""
+    _executions: list[Execution] = field(default_factory=list, init=False)
 
     def __post_init__(self) -> None:
-        self.port = self.daemons[0].port if self.daemons else 0
+        self.port = next((daemon.port for daemon in self.daemons if daemon.port), 0)
 
     def create(self, placement: Placement) -> None:
         """Creates and starts the container, without the service. Raises `ClusterError`."""
         name = names.container(placement.run, self.name)
         ours = names.labels("node", placement.run, placement.controller) | {names.NODE_LABEL: self.name}
+        hosts = {node: placement.host_names.get(node, [node]) for node in placement.addresses}
+        endpoint = {"IPAMConfig": {"IPv4Address": self.address}, "Aliases": list(hosts[self.name])}
         config = {
             "Image": placement.image,
             "Cmd": list(_SLEEP),
-            "Hostname": self.name,
+            "Hostname": hosts[self.name][0],
             "Labels": ours,
+            # The engine creates a missing working directory only together with the container.
+            "WorkingDir": self.daemons[0].directory if self.described.container else "",
+            **self.settings,
             "HostConfig": {
                 "Init": True,
                 "NetworkMode": placement.network,
-                "ExtraHosts": [f"{node}:{address}" for node, address in placement.addresses.items()],
+                "ExtraHosts": [f"{one}:{placement.addresses[node]}" for node in hosts for one in hosts[node]],
                 # The rules match IPv4 addresses, so nodes must not reach each other over link-local IPv6.
                 "Sysctls": {"net.ipv6.conf.all.disable_ipv6": "1"} if Path("/proc/sys/net/ipv6").exists() else {},
                 "SecurityOpt": ["no-new-privileges"],
                 "LogConfig": {"Type": "none"},
                 "OomScoreAdj": OOM_SCORE_ADJ,
+                **self.settings.get("HostConfig", {}),
             },
-            "NetworkingConfig": {"EndpointsConfig": {placement.network: {"IPAMConfig": {"IPv4Address": self.address}}}},
+            "NetworkingConfig": {"EndpointsConfig": {placement.network: endpoint}},
         }
         with engine.explained(f"creating the container of {self.name}"):
             self.client.create_container_from_config(config, name)  # type: ignore[no-untyped-call]  # untyped in the stubs
@@ -119,23 +138,20 @@ class DockerNode:
             return []
         return [pid for pid in processes.in_namespace(self.namespace) if pid not in self.keepers]
 
-    def launch(self) -> list[int]:
-        return [self._start(daemon) for daemon in self.daemons]
+    def status(self, pid: int) -> int | None:
+        """Returns the exit status of a program or command, or None while it runs."""
+        return self._executions[pid].status()
 
     def answers(self) -> bool:
         if self.speaks:
             return status.ask(self.name, self.address, self.port) is not None
-        return all(status.accepts(self.address, daemon.port) for daemon in self.daemons)
+        return all(status.accepts(self.address, daemon.port) for daemon in self.daemons if daemon.port)
 
     def wall_ns(self) -> int | None:
         return status.wall_ns(self.name, self.address, self.port) if self.speaks else None
 
     def log_tail(self) -> str:
-        try:
-            texts = [self._end_of(daemon, TAIL_BYTES).decode("utf-8", "replace") for daemon in self.daemons]
-        except ClusterError:
-            return ""
-        return "\n".join(line for text in texts for line in text.splitlines()[-TAIL_LINES:])
+        return "\n".join(filter(None, (self._tail(daemon, TAIL_LINES) for daemon in self.daemons)))
 
     def entering(self, argv: Sequence[str]) -> list[str]:
         return ["nsenter", f"--net=/proc/{self.init}/ns/net", "--", *argv]
@@ -151,26 +167,39 @@ class DockerNode:
 
     def save_logs(self, directory: Path) -> None:
         """Saves the node's logs to a directory on the controller. Raises `ClusterError` if the logs cannot be read."""
-        directory.mkdir(parents=True, exist_ok=True)
+        logs.copy(self.logs, directory)
+        if self.described.container:
+            return
         for name, content in self._logs().items():
             (directory / name).write_bytes(content)
         for daemon in self.daemons:  # the archive may be truncated, so fetch the end of each missing log
             if not (kept := directory / f"{daemon.name}.log").exists():
                 kept.write_bytes(self._end_of(daemon, logs.FILE_BYTES_MAX))
 
-    def _start(self, daemon: Daemon) -> int:
+    def _spawn(self, daemon: Daemon, output: Path) -> int:
+        """Starts a program or command, and returns a number that identifies it."""
+        number = len(self._executions)
+        request: dict[str, Any] = {"environment": launch.environment(daemon, number + 1)}
+        if by_script := daemon in self.daemons and not self.described.container:
+            request["cmd"] = launch.command_line(daemon)
+        else:
+            user = ":".join(map(str, user_of(daemon) or ()))
+            request |= {"cmd": list(daemon.argv), "workdir": daemon.directory or DATA, "user": user}
         with engine.explained(f"starting {daemon.name} on {self.name}"):
-            run = self.client.exec_create(
-                self.container,
-                launch.command_line(daemon),
-                stdout=False,
-                stderr=False,
-                environment={"HOME": DATA, **daemon.env},
-            )["Id"]
-            self.client.exec_start(run, detach=True)
-            pid = int(self.client.exec_inspect(run)["Pid"])
-        launch.wait_for_program(pid, _RUNTIME)
-        return pid
+            self._executions.append(Execution(self.client, self.container, request, None if by_script else output))
+        launch.wait_for_program(self._outer(number), _RUNTIME)
+        return number
+
+    def _outer(self, pid: int) -> int:
+        return self._executions[pid].pid
+
+    def _tail(self, daemon: Daemon, lines: int = TAIL_BYTES) -> str:
+        if self.described.container:
+            return logs.tail(self._log(daemon), lines)
+        try:
+            return "\n".join(self._end_of(daemon, TAIL_BYTES).decode("utf-8", "replace").splitlines()[-lines:])
+        except ClusterError:
+            return ""
 
     def _find_keepers(self, init: int) -> None:
         try:

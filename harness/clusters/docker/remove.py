@@ -1,5 +1,5 @@
-"""Removal of a run's containers, network, packet filter and files. Objects without splitbrain's labels are never
-touched.
+"""Removal of a run's containers, network, volumes, packet filter and files. Objects without splitbrain's labels are
+never touched.
 
 All functions are idempotent, and may be called at any time. The caller is the run itself, or a later run that finds
 that the controller has died.
@@ -49,8 +49,8 @@ def run(record: ledger.Record) -> list[str]:
 
 
 def docker_things(client: APIClient, run_name: str) -> list[str]:
-    """Removes the containers and networks that have a run's label. The run's file systems are thawed first, because a
-    process that writes to a frozen file system cannot be killed and would block the removal of its container."""
+    """Removes the containers, networks and volumes that have a run's label. The run's file systems are thawed first,
+    because a process that writes to a frozen file system cannot be killed and would block its container's removal."""
     volume.thaw_below(ledger.SCRATCH / run_name)
     mine = {"label": f"{names.RUN_LABEL}={run_name}"}
     with engine.explained("removing the containers of a run"):
@@ -60,6 +60,9 @@ def docker_things(client: APIClient, run_name: str) -> list[str]:
         for network in client.networks(filters=mine):
             _settled(partial(client.remove_network, network["Id"]))
             removed.append(f"network {network['Name']}")
+        for made in _volumes(client, mine):
+            _settled(partial(client.remove_volume, made["Name"]))
+            removed.append(f"volume {made['Name']}")
     return removed
 
 
@@ -130,7 +133,7 @@ def _dead_by_label(client: APIClient) -> list[str]:
     ledger records were lost, for example because /run was cleared."""
     ours = {"label": names.RUN_LABEL}
     with engine.explained("searching for leftovers of dead runs"):
-        things = [*client.containers(all=True, filters=ours), *client.networks(filters=ours)]
+        things = [*client.containers(all=True, filters=ours), *client.networks(filters=ours), *_volumes(client, ours)]
     return sorted(
         {
             thing["Labels"][names.RUN_LABEL]
@@ -138,6 +141,10 @@ def _dead_by_label(client: APIClient) -> list[str]:
             if _is_dead(thing["Labels"].get(names.CONTROLLER_LABEL, ""))
         }
     )
+
+
+def _volumes(client: APIClient, filters: dict[str, str]) -> list[dict[str, Any]]:
+    return client.volumes(filters=filters)["Volumes"] or []
 
 
 def _orphaned_tables() -> list[str]:

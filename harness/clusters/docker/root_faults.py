@@ -16,6 +16,7 @@ from splitbrain.harness.clusters.linux.disks.volume import Volume
 from splitbrain.harness.clusters.linux.host_network import HostNetwork
 from splitbrain.harness.clusters.linux.network import BridgeNetwork
 from splitbrain.harness.clusters.linux.node import ServiceNode
+from splitbrain.harness.clusters.linux.node_commands import NodeCommands
 from splitbrain.harness.contracts.errors import ClusterError
 
 if TYPE_CHECKING:
@@ -32,6 +33,7 @@ class RootFaults:
         made = NodeCapabilities(members, _group_of, names=nodes, closing=closing)
         self.processes, self.clocks, self.limits = made.processes, made.clocks, made.limits
         self.disks, self.files = made.disks, made.files
+        self.agents = dict.fromkeys(nodes, _InProcess(NodeCommands(members)))
         self._volumes = made.volumes
         self._images: Path | None = None
         self._table = table
@@ -69,6 +71,16 @@ class RootFaults:
         self.disks.close()
         self.clocks.close()
         self._inside.close()
+
+
+class _InProcess:
+    """Handles the requests about commands and exits that an agent would receive."""
+
+    def __init__(self, commands: NodeCommands) -> None:
+        self._commands = commands
+
+    async def call(self, do: str, /, *arguments: Any) -> Any:
+        return await getattr(self._commands, do.removeprefix("nodes."))(*arguments)
 
 
 def _group_of(node: ServiceNode) -> Group:

@@ -12,6 +12,7 @@ Usage: `python3 -m splitbrain.harness.clusters.docker.sidecar`. The first messag
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import subprocess
 import sys
@@ -23,26 +24,29 @@ from typing import Any
 
 from splitbrain.harness.clusters.docker import launch
 from splitbrain.harness.clusters.docker.launch import DATA, LOGS
-from splitbrain.harness.clusters.linux import commands, nft, processes, status
+from splitbrain.harness.clusters.linux import commands, logs, nft, processes, status
 from splitbrain.harness.clusters.linux.agent import beside
 from splitbrain.harness.clusters.linux.capabilities import NodeCapabilities, problems
 from splitbrain.harness.clusters.linux.cgroups import CPU, MEMORY, Group
 from splitbrain.harness.clusters.linux.disks.capability import OF_A_VOLUME
 from splitbrain.harness.clusters.linux.host_network import HostNetwork
+from splitbrain.harness.clusters.linux.logs import TAIL_BYTES as TAIL_BYTES
 from splitbrain.harness.clusters.linux.node import Done, ServiceNode
+from splitbrain.harness.clusters.linux.node_commands import NodeCommands
+from splitbrain.harness.clusters.linux.programs import user_of
+from splitbrain.harness.clusters.linux.tracked_node import TrackedNode
 from splitbrain.harness.contracts.errors import ClusterError, Unsupported
+from splitbrain.harness.contracts.system import Container
 from splitbrain.harness.contracts.target import Daemon
 
 ROOT = Path("/proc/1/root")
 """The root of the node's file system."""
 
-_LESS = ("setpriv", "--no-new-privs", "--bounding-set=-net_admin,-sys_ptrace")
-_CHROOT = ("chroot", str(ROOT))
+_ENTER = (sys.executable, "-I", "-S", str(Path(__file__).with_name("enter.py")))
 
 CANNOT = "needs root on this machine: a sidecar cannot change the mounts and control groups of a node"
 
 TAIL_LINES = 10
-TAIL_BYTES = 16384
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +58,7 @@ class Peer:
 
 
 @dataclass(slots=True)
-class NeighbourNode:
+class NeighbourNode(TrackedNode):
     """A `harness.clusters.linux.node.ServiceNode` as seen from its container's sidecar.
 
     The node's processes are distinguished from the sidecar's processes by their root directory.
@@ -67,10 +71,13 @@ class NeighbourNode:
     port: int = field(init=False)
     keepers: frozenset[int] = field(default_factory=frozenset)
     """The processes that keep the container alive: the init and its sleeping child."""
-    _started: list[subprocess.Popen[bytes]] = field(default_factory=list)
+    container: Container | None = field(default=None, kw_only=True)
+    """The settings of a node that has a user's image."""
+    logs: Path = field(default=Path(launch.AGENT_LOGS), kw_only=True)
+    _children: list[subprocess.Popen[bytes]] = field(default_factory=list, init=False)
 
     def __post_init__(self) -> None:
-        self.port = self.daemons[0].port if self.daemons else 0
+        self.port = next((daemon.port for daemon in self.daemons if daemon.port), 0)
 
     def settle(self) -> None:
         """Finds the processes that keep the container alive. Call this before starting any other process in the
@@ -88,7 +95,6 @@ class NeighbourNode:
         return ROOT / DATA.lstrip("/")
 
     def pids(self) -> list[int]:
-        self._started = [program for program in self._started if program.poll() is None]
         own = _root_of("self")
         return sorted(
             pid
@@ -96,21 +102,21 @@ class NeighbourNode:
             if pid not in self.keepers and _root_of(str(pid)) not in (None, own) and processes.alive(pid)
         )
 
-    def launch(self) -> list[int]:
-        return [self._start(daemon) for daemon in self.daemons]
+    def status(self, pid: int) -> int | None:
+        """Returns the exit status of a program or command, or None while it runs."""
+        code = self._children[pid].poll()
+        return code if code is None or code >= 0 else 128 - code
 
     def answers(self) -> bool:
         if self.speaks:
             return status.ask(self.name, self.address, self.port) is not None
-        return all(status.accepts(self.address, daemon.port) for daemon in self.daemons)
+        return all(status.accepts(self.address, daemon.port) for daemon in self.daemons if daemon.port)
 
     def wall_ns(self) -> int | None:
         return status.wall_ns(self.name, self.address, self.port) if self.speaks else None
 
     def log_tail(self) -> str:
-        return "\n".join(
-            filter(None, map(_tail, (ROOT / LOGS.lstrip("/") / f"{one.name}.log" for one in self.daemons)))
-        )
+        return "\n".join(filter(None, (self._tail(daemon, TAIL_LINES) for daemon in self.daemons)))
 
     def entering(self, argv: Sequence[str]) -> list[str]:
         """Returns the command line unchanged, because the sidecar is already in the node's network namespace."""
@@ -119,21 +125,48 @@ class NeighbourNode:
     def enter(self, argv: Sequence[str], stdin: bytes = b"", timeout_s: float = 10.0) -> Done:
         return commands.run(argv, stdin, timeout_s)
 
-    def _start(self, daemon: Daemon) -> int:
+    def _spawn(self, daemon: Daemon, output: Path) -> int:
+        """Starts a program or command, and returns a number that identifies it."""
+        for child in self._children:
+            child.poll()  # reaps the programs that were killed
+        request: dict[str, Any] = {
+            "root": str(ROOT),
+            "env": {**_environment(), **launch.environment(daemon, len(self._children) + 1)},
+            "groups": self.container.groups if self.container else (),
+        }
+        if by_script := daemon in self.daemons and not self.container:
+            request |= {"argv": launch.command_line(daemon), "directory": "/", "user": (0, 0)}
+        else:
+            request |= {"argv": daemon.argv, "directory": daemon.directory or DATA, "user": user_of(daemon) or (0, 0)}
         try:
-            program = subprocess.Popen(
-                [*_LESS, *_CHROOT, *launch.command_line(daemon)],
-                env={**_environment(), "HOME": DATA, **daemon.env},
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
-                start_new_session=True,
-            )
+            with Path(os.devnull if by_script else output).open("ab") as log:
+                child = subprocess.Popen(
+                    [*self._without_privileges(), *_ENTER, json.dumps(request)],
+                    stdin=subprocess.DEVNULL,
+                    stdout=log,
+                    stderr=log,
+                    start_new_session=True,
+                )
         except OSError as problem:
             raise ClusterError(f"cannot start {daemon.name} on {self.name}: {problem.strerror}") from problem
-        self._started.append(program)
-        launch.wait_for_program(program.pid, _LESS, _CHROOT)
-        return program.pid
+        self._children.append(child)
+        launch.wait_for_program(child.pid, _ENTER)
+        return len(self._children) - 1
+
+    def _without_privileges(self) -> list[str]:
+        """Returns the command prefix that leaves a program only the capabilities of its own container."""
+        own = self.container
+        added = {name.upper().removeprefix("CAP_") for name in own.capabilities} if own else set()
+        if own and (own.privileged or "ALL" in added):
+            return []
+        changes = ",".join(f"{'+' if name in added else '-'}{name.lower()}" for name in launch.OF_THE_AGENT)
+        return ["setpriv", f"--bounding-set={changes}", *(() if own else ("--no-new-privs",))]
+
+    def _outer(self, pid: int) -> int:
+        return self._children[pid].pid
+
+    def _tail(self, daemon: Daemon, lines: int = TAIL_BYTES) -> str:
+        return logs.tail((self.logs if self.container else ROOT / LOGS.lstrip("/")) / f"{daemon.name}.log", lines)
 
 
 def _root_of(process: str) -> tuple[int, int] | None:
@@ -151,16 +184,6 @@ def _environment() -> dict[str, str]:
     return {name: value for name, _, value in (word.partition("=") for word in words if word)}
 
 
-def _tail(log: Path) -> str:
-    try:
-        with log.open("rb") as file:
-            file.seek(max(0, file.seek(0, os.SEEK_END) - TAIL_BYTES))
-            text = file.read().decode("utf-8", "replace")
-    except OSError:
-        return ""
-    return "\n".join(text.splitlines()[-TAIL_LINES:])
-
-
 def powers() -> dict[str, str | None]:
     """Returns the capabilities of a sidecar, in the format of `harness.contracts.cluster.Cluster.probe`."""
     return problems(at_bridge=False) | dict.fromkeys((MEMORY, CPU, *OF_A_VOLUME), CANNOT)
@@ -172,9 +195,16 @@ def _no_group(node: ServiceNode) -> Group:
 
 async def assemble(order: Mapping[str, Any]) -> beside.Assembled:
     """Builds the agent's capabilities from its configuration, `order`. The keys of `order` are `run`, `controller`,
-    `node`, `addresses` (of all nodes), `daemons`, `speaks` and `probe`."""
+    `node`, `addresses` (of all nodes), `daemons`, `speaks`, `container`, `start_timeout_s` and `probe`."""
     name, by_name = order["node"], order["addresses"]
-    node = NeighbourNode(name, by_name[name], [Daemon(**raw) for raw in order["daemons"]], order["speaks"])
+    node = NeighbourNode(
+        name,
+        by_name[name],
+        [Daemon(**raw) for raw in order["daemons"]],
+        order["speaks"],
+        container=order["container"] and Container(**order["container"]),
+        start_timeout_s=order["start_timeout_s"],
+    )
     await asyncio.to_thread(node.settle)
     nodes: dict[str, Any] = {other: Peer(other, address) for other, address in by_name.items()} | {name: node}
     made = NodeCapabilities({name: node}, _no_group)
@@ -185,7 +215,7 @@ async def assemble(order: Mapping[str, Any]) -> beside.Assembled:
         network.close()
 
     found = await asyncio.to_thread(powers) if order["probe"] else {}
-    return beside.Assembled(made.served(network), found, close)
+    return beside.Assembled(made.served(network) | {"nodes": NodeCommands({name: node})}, found, close)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from splitbrain.harness.clusters.docker import context, engine, image, names
+from splitbrain.harness.clusters.docker import context, engine, image, launch, mounts, names
 from splitbrain.harness.clusters.docker.node import DockerNode, Placement
 from splitbrain.harness.clusters.linux import ledger
 from splitbrain.harness.clusters.linux.agent import bundle
@@ -43,11 +43,10 @@ TOOLS = image.of_packages(
 )
 """The recipe of the agent's base image, which contains Python and the tools that inject faults."""
 
-_OURS = ("clusters/docker/__init__.py", "clusters/docker/launch.py", "clusters/docker/sidecar.py")
+_OURS = tuple(f"clusters/docker/{name}.py" for name in ("__init__", "enter", "launch", "sidecar"))
 _NOTHING = b'"""The part of this package that an agent needs."""\n'
 
 SAID_BYTES_MAX = 4096
-_UPGRADE = "Content-Length: 0\r\nConnection: Upgrade\r\nUpgrade: tcp"
 _HEADER = 8
 _ERRORS = 2
 
@@ -72,13 +71,13 @@ class SidecarFaults:
     def __init__(self, nodes: Sequence[str], *, lease_s: float) -> None:
         self._lease_s = lease_s
         self._image = ""
-        self._agents = {node: Agent(lease_s=lease_s) for node in nodes}
+        self.agents = {node: Agent(lease_s=lease_s) for node in nodes}
         self._streams: dict[str, AttachedStream] = {}
-        self.network = SpreadNetwork({node: RemoteNetwork(agent) for node, agent in self._agents.items()})
-        self.processes = SpreadProcesses({node: RemoteProcesses(agent) for node, agent in self._agents.items()})
-        self.clocks = SpreadClocks({node: RemoteClocks(agent) for node, agent in self._agents.items()})
-        self.disks = SpreadDisks({node: RemoteDisks(agent) for node, agent in self._agents.items()})
-        self.files = SpreadFiles({node: RemoteFiles(agent) for node, agent in self._agents.items()})
+        self.network = SpreadNetwork({node: RemoteNetwork(agent) for node, agent in self.agents.items()})
+        self.processes = SpreadProcesses({node: RemoteProcesses(agent) for node, agent in self.agents.items()})
+        self.clocks = SpreadClocks({node: RemoteClocks(agent) for node, agent in self.agents.items()})
+        self.disks = SpreadDisks({node: RemoteDisks(agent) for node, agent in self.agents.items()})
+        self.files = SpreadFiles({node: RemoteFiles(agent) for node, agent in self.agents.items()})
         self.limits = None
         self.powers: Mapping[str, Mapping[str, str | None]] = {}
         """The capabilities that each agent reported, keyed by node. An agent reports its capabilities only if its
@@ -92,6 +91,7 @@ class SidecarFaults:
         """Starts the sidecar of a running container. Raises `ClusterError`."""
         beside = f"container:{names.container(placement.run, node.name)}"
         labels = names.labels("sidecar", placement.run, placement.controller) | {names.NODE_LABEL: node.name}
+        own = node.described.container
         config = {
             "Image": self._image,
             "Cmd": ["python3", "-m", MODULE],
@@ -104,7 +104,9 @@ class SidecarFaults:
             "HostConfig": {
                 "NetworkMode": beside,
                 "PidMode": beside,
-                "CapAdd": ["NET_ADMIN", "SYS_PTRACE"],
+                "CapAdd": [*launch.OF_THE_AGENT, *(own.capabilities if own else ())],
+                "Privileged": bool(own and own.privileged),
+                "Mounts": [mounts.bind(node.logs, launch.AGENT_LOGS)],
                 "SecurityOpt": ["seccomp=unconfined", "apparmor=unconfined"],
                 "AutoRemove": True,
                 "LogConfig": {"Type": "none"},
@@ -130,13 +132,13 @@ class SidecarFaults:
             reply = await introduce(channel, {**order, "lease_s": self._lease_s})
         except ClusterError as problem:
             raise ClusterError(f"{node}: {problem}{stream.last_words()}") from problem
-        self._agents[node].attach(channel)
+        self.agents[node].attach(channel)
         powers: Mapping[str, str | None] = reply["powers"]
         return powers
 
     def close(self) -> None:
         """Closes the connections to all agents. Idempotent."""
-        for agent in self._agents.values():
+        for agent in self.agents.values():
             agent.close()
         for stream in self._streams.values():
             stream.close()
@@ -156,25 +158,10 @@ class AttachedStream:
     @classmethod
     def of(cls, client: APIClient, container: str) -> AttachedStream:
         """Attaches to a container before it starts, so that no output is missed. Raises `ClusterError`."""
-        # Connect directly, because the client library's pool closes the connection late or never.
-        path = engine.endpoint().removeprefix("unix://")
-        where = f"/v{client.api_version}/containers/{container}/attach?stream=1&stdin=1&stdout=1&stderr=1"
-        connection = socket.socket(socket.AF_UNIX)
         try:
-            connection.settimeout(engine.TIMEOUT_S)
-            connection.connect(path)
-            connection.sendall(f"POST {where} HTTP/1.1\r\nHost: docker\r\n{_UPGRADE}\r\n\r\n".encode())
-            answer = b""
-            while b"\r\n\r\n" not in answer:
-                if not (data := connection.recv(CHUNK)):
-                    raise ConnectionResetError("the connection was closed")
-                answer += data
-            if not answer.startswith((b"HTTP/1.1 101", b"HTTP/1.1 200")):
-                raise ConnectionRefusedError(answer.partition(b"\r\n")[0].decode("utf-8", "replace"))
+            return cls(engine.upgraded(client, f"/containers/{container}/attach?stream=1&stdin=1&stdout=1&stderr=1"))
         except OSError as problem:
-            connection.close()
             raise ClusterError(f"cannot attach to the container {container}: {problem}") from problem
-        return cls(connection)
 
     async def read(self) -> bytes:
         """Returns the next data from standard output. Saves standard error for `last_words`."""

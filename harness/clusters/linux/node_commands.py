@@ -21,12 +21,13 @@ POLL_S = 0.02
 
 
 class NodeCommands:
-    """The handlers of the requests `nodes.execute`, `nodes.exits` and `nodes.reports`."""
+    """The handlers of the requests `nodes.execute`, `nodes.exits` and `nodes.reports`. `nodes` may be filled in
+    later."""
 
     def __init__(self, nodes: Mapping[str, TrackedNode]) -> None:
         self._nodes = nodes
         self._numbers = count(1)
-        self._readers = {name: sdk_output.Reader(node.logs / logs.SDK) for name, node in nodes.items()}
+        self._readers: dict[str, sdk_output.Reader] = {}
 
     async def execute(self, name: str, command: Command) -> Finished:
         """See `harness.contracts.cluster.RunsCommands`."""
@@ -49,7 +50,10 @@ class NodeCommands:
 
     async def reports(self, last: bool) -> dict[str, list[dict[str, Any]]]:
         """See `harness.contracts.command_suite.ReadsSdkOutput`."""
-        return {name: reader.read(last) for name, reader in self._readers.items()}
+        return {
+            name: self._readers.setdefault(name, sdk_output.Reader(node.logs / logs.SDK)).read(last)
+            for name, node in self._nodes.items()
+        }
 
 
 async def _run(node: TrackedNode, command: Command, output: Path) -> Finished:
@@ -58,13 +62,16 @@ async def _run(node: TrackedNode, command: Command, output: Path) -> Finished:
     kills = node.kills
     if not await to_its_end(node.program_pids):
         raise NodeError(f"{node.name} is not running")
-    pid, status = node.start_command(as_program(command, node.daemons[0]), output), None
+    started: list[int] = []  # filled also if the call is cancelled meanwhile
+    status = None
     try:
+        await to_its_end(lambda: started.append(node.start_command(as_program(command, node.daemons[0]), output)))
         while status is None:
             await asyncio.sleep(POLL_S)
-            status = await to_its_end(partial(node.status, pid))
+            status = await to_its_end(partial(node.status, started[0]))
             if node.kills > kills and status in (None, KILLED):
                 return Finished(KILLED, killed=True)
         return Finished(status)
     finally:
-        node.end_command(pid, kill=status is None)
+        for pid in started:
+            await to_its_end(partial(node.end_command, pid, kill=status is None))

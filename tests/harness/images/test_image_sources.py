@@ -60,7 +60,7 @@ def test_every_form_of_an_image_has_the_same_id_and_files(tmp_path: Path, kind: 
         reference = oci_archive(tmp_path / "a.tar", *LAYERS, compressed=kind == "gzip")
     if kind == "docker":
         with sources.archive(reference) as found, (tmp_path / "saved.tar").open("wb") as file:
-            found.write(file)
+            found.write(file, "app:1")
         reference = f"docker-archive:{tmp_path}/saved.tar"
     assert sources.fetch(reference) == ID
     assert contents(ID) == {"b": "2", "c": "3"}

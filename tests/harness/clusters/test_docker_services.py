@@ -1,0 +1,127 @@
+"""Nodes with a user's image on the docker cluster. `test_docker_unprivileged` repeats these tests without root."""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import pytest
+from docker_support import cluster
+from waiting import eventually
+
+from splitbrain.harness.clusters.docker import engine, names
+from splitbrain.harness.clusters.linux import ledger
+from splitbrain.harness.contracts.errors import ClusterError, NodeError, Unsupported
+from splitbrain.harness.contracts.system import Command, Container, Finished, Mount, System, SystemNode
+from splitbrain.harness.contracts.target import CommandService, Daemon
+from splitbrain.harness.images import sources
+from tests import images
+
+pytestmark = pytest.mark.docker
+
+
+@dataclass
+class Services:
+    system: System
+    programs: dict[str, Daemon]
+    name: str = "services"
+
+    @property
+    def service(self) -> CommandService:
+        return CommandService(lambda node, *_: [self.programs[node]], (), (), system=lambda _: self.system)
+
+
+@pytest.fixture
+def container(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Container]:
+    """Yields an image whose only shell is called `dash`, so that nothing can rely on /bin/sh."""
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    data = images.layer([images.directory("data", uid=70), images.entry("data/seed", "from the image\n")])
+    source = images.oci_archive(
+        tmp_path / "a.tar", images.programs("dash", "cat", "sleep", "id"), data, Env=["PATH=/bin"]
+    )
+    image = sources.fetch(source)
+    yield Container(image, source=source)
+    subprocess.run(["docker", "rmi", image], capture_output=True, check=False)
+
+
+def test_an_image_without_a_shell_runs_with_its_user_names_and_volumes(tmp_path: Path, container: Container) -> None:
+    (host := tmp_path / "host" / "sub").mkdir(parents=True)
+    (host / "conf").write_text("old\n")
+    shared = Mount("/data", "data")
+    first = replace(container, mounts=(shared, Mount("/conf", "", str(host / "conf"), read_only=True)), groups=(9,))
+    second = replace(container, mounts=(shared, Mount("/all", "", str(host.parent))))
+    nodes = (
+        SystemNode("my_db", hostname="store", aliases=("primary",), address="198.19.254.1", container=first),
+        SystemNode("app", container=second),
+        SystemNode("typo", container=container),
+    )
+    programs = {
+        "my_db": Daemon("db", ("sleep", "1000"), None, env={"A": "1"}, user="70:71", directory="/made/here"),
+        "app": Daemon(
+            "app", ("dash", "-c", "until [ -e /stop ]; do sleep 0.05; done; echo bye; exit 3"), None, directory="/"
+        ),
+        "typo": Daemon("typo", ("nowhere",), None, directory="/"),
+    }
+    made = cluster(list(programs))
+
+    async def output(node: str, script: str) -> str:
+        finished = await made.execute(node, Command(("dash", "-c", script)))
+        assert finished.status == 0, finished
+        return finished.output
+
+    async def exited(count: int) -> bool:
+        return len(await made.exits()) == count
+
+    async def main() -> None:
+        await made.create(Services(System(nodes, subnet="198.19.254.0/28"), programs))
+        assert not any((await made.processes.alive()).values())
+        await made.processes.start(made.nodes)
+        await eventually(lambda: exited(1))
+        script = "id -u; id -G; echo $A; pwd; cat /etc/hostname /data/seed; echo new >/data/new"
+        assert await output("my_db", script) == "70\n71 9\n1\n/made/here\nstore\nfrom the image\n"
+        assert "198.19.254.1\tprimary" in await output("app", "cat /etc/hosts /data/new; echo new >/all/sub/conf")
+        assert await output("my_db", "cat /conf; ! (: >/conf) 2>/dev/null") == "new\n"
+        assert await made.execute("app", Command(("sleep", "1000"), timeout_s=0.5)) == Finished(137, timed_out=True)
+        assert (await made.execute("app", Command(("nowhere",)))).status == 127
+
+        await output("app", """echo '{"antithesis_setup": {"status": "complete"}}' >$ANTITHESIS_SDK_LOCAL_OUTPUT""")
+        assert [one["type"] for one in (await made.reports(True))["app"]] == ["setup"]
+
+        await made.processes.kill(["my_db"])
+        with pytest.raises(NodeError, match="my_db is not running"):
+            await output("my_db", ":")
+        await made.processes.start(["my_db"])
+        assert await output("my_db", "cat /data/new") == "new\n"
+        await output("app", ": >/stop")
+        await eventually(lambda: exited(2))
+        typo, app = await made.exits()
+        assert (typo.node, typo.status, "nowhere" in typo.log) == ("typo", 127, True)
+        assert (app.node, app.status, app.log) == ("app", 3, "bye")
+        await made.collect_logs(tmp_path / "logs")
+
+    made.run(main)
+    assert (tmp_path / "logs" / "app" / "app.log").read_text() == "bye\n"
+    assert (host / "conf").read_text() == "old\n"
+    with engine.connected() as client:
+        assert not client.volumes(filters={"label": f"{names.RUN_LABEL}={made.run_name}"})["Volumes"]
+    assert not (ledger.SCRATCH / made.run_name).exists()
+
+
+def test_disk_faults_and_a_subnet_in_use_are_refused(container: Container) -> None:
+    system = System((SystemNode("a", container=container),), subnet="198.19.254.0/28")
+    target = Services(system, {"a": Daemon("a", ("sleep", "1000"), None, directory="/")})
+    first, second = cluster(["a"]), cluster(["a"])
+
+    async def main() -> None:
+        with pytest.raises(Unsupported, match="cannot inject disk faults"):
+            await first.create(target, frozenset({"power-loss"}))
+        await first.create(target)
+        try:
+            with pytest.raises(ClusterError, match=r"this machine already uses 198\.19\.254\.0/28"):
+                await second.create(target)
+        finally:
+            await second.destroy()
+
+    first.run(main)
