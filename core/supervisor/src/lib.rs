@@ -35,6 +35,7 @@
 //! | `trace` | The path of a file in which every emulated system call is logged. |
 //! | `messages` | The path of a JSON Lines log of the messages between nodes. Sending logs `{"number", "ns", "from", "to", "source", "target", "fate", "end", "data"}`, where `data` is Latin-1 and `fate` is `sent`, `dropped` or `rejected`. Delivery logs `{"number", "ns", "fate"}`, where `fate` is `arrived`, or `refused` if the socket is closed. Dropped TCP data is delivered after the link heals. |
 //! | `copy` | `{"at_ms": 12500, "folders": [["n1", "/to"], ...]}`: copies directories at the given virtual time. Source paths may be relative to `directory`. |
+//! | `cores` | `{"at_ms": 12500, "nodes": ["n1"], "directory": "/to"}`: writes a core file of each process of these nodes just after the given virtual time, lists the files in `cores.jsonl`, and kills the processes. |
 //!
 //! Each node is an object with these fields, of which the first two are required.
 //!
@@ -100,6 +101,8 @@
 //! | `refused` | Counts of the calls that failed as on a kernel that lacks them. Programs generally handle this. |
 //! | `unsupported` | Counts of the operations that are not emulated and returned a wrong result. Any entry invalidates the run. |
 //! | `chance` | Counts of the events that may make the run nondeterministic. |
+//! | `machine` | The reasons why this host may give another history than other hosts. They do not affect a replay on this host. |
+//! | `paths` | `{"n1": {"/usr/bin/etcd": "executed"}}`: the paths that each node `executed`, `read` or `examined`, whether or not they exist. |
 //! | `programs` | `[{"name", "node", "pid", "alive", "status", "cpu_s"}]` |
 #![deny(clippy::undocumented_unsafe_blocks)]
 

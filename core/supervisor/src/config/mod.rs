@@ -37,6 +37,15 @@ pub struct Config {
     pub trace: Option<String>,
     pub messages: Option<String>,
     pub copy: Option<Snapshot>,
+    pub cores: Option<Cores>,
+}
+
+/// A request to write core files of the processes of some nodes at a given virtual time.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Cores {
+    pub at_ns: u64,
+    pub nodes: Vec<String>,
+    pub directory: String,
 }
 
 /// A request to copy directories at a given virtual time. `folders` holds the source and destination paths.
@@ -114,6 +123,7 @@ impl Config {
             trace: value["trace"].as_str().map(String::from),
             messages: value["messages"].as_str().map(String::from),
             copy: Snapshot::read(&value["copy"])?,
+            cores: value.get("cores").map(Cores::read).transpose()?,
             directory,
             nodes,
             programs,
@@ -146,6 +156,17 @@ impl Config {
             }
             _ => Ok(()),
         }
+    }
+}
+
+impl Cores {
+    fn read(value: &Value) -> Result<Cores, String> {
+        let nodes = list(value, "nodes")?.iter().map(|node| node.as_str().map(String::from)).collect::<Option<_>>();
+        Ok(Cores {
+            at_ns: nanoseconds(value, "at_ms", 0.0, 1e6)?,
+            nodes: nodes.ok_or("cores: nodes must be names")?,
+            directory: required_text(value, "directory")?,
+        })
     }
 }
 

@@ -14,10 +14,12 @@ mod clock;
 mod clock_jumps;
 mod clone;
 mod control;
+mod cores;
 mod cost;
 mod cpu_affinity;
 mod disk;
 mod exit;
+mod inputs;
 mod isolation;
 mod kernel;
 mod launch;
@@ -98,6 +100,7 @@ pub struct Engine {
     signal_objects: Vec<usize>,
     free_hint_pages: Vec<usize>,
     record: Record,
+    inputs: inputs::Inputs,
     /// The real time at which the simulation started, in seconds since the Unix epoch.
     began_s: i64,
     /// The simulated inode number of each file, assigned in order of first access.

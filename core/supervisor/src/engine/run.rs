@@ -151,6 +151,7 @@ impl Engine {
         if self.config.copy.is_some() {
             self.copy_folders();
         }
+        self.dump_cores();
         // Notify signalfds only now, after the kernel has posted the signals.
         for object in std::mem::take(&mut self.signal_objects) {
             self.world.notify(object);

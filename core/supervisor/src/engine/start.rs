@@ -97,6 +97,7 @@ impl Engine {
             signal_objects: vec![],
             free_hint_pages: if config.shortcuts { (1..PROCESSES_MAX).rev().collect() } else { vec![] },
             record,
+            inputs: Default::default(),
             began_s: began - 1,
             inodes: BTreeMap::new(),
             ending: None,
@@ -162,6 +163,8 @@ impl Engine {
             "refused": self.record.refused,
             "unsupported": self.record.unsupported,
             "chance": self.record.nondeterminism,
+            "machine": self.report_machine(),
+            "paths": self.report_paths(),
             "programs": self.list_programs(true),
         })
     }

@@ -3,6 +3,7 @@
 mod support;
 
 mod cleanup;
+mod cpu;
 mod determinism;
 mod faults;
 mod isolation;
