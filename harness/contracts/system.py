@@ -9,7 +9,7 @@ and restart policies in the same way on every cluster (`harness.running.executio
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
@@ -38,6 +38,11 @@ class Place:
     node: str
     addresses: Mapping[str, str]
     data: str
+
+    def data_of(self, node: str) -> str:
+        """Returns another node's data directory. A cluster uses either one path on all nodes, or `.../NODE/data`."""
+        own = f"/{self.node}/data"
+        return f"{self.data.removesuffix(own)}/{node}/data" if self.data.endswith(own) else self.data
 
 
 @dataclass(frozen=True, slots=True)
@@ -258,6 +263,10 @@ class System:
     def node(self, name: str) -> SystemNode:
         """Returns the named node. Raises KeyError."""
         return {node.name: node for node in self.nodes}[name]
+
+    def select(self, names: Collection[str]) -> list[str]:
+        """Returns the nodes whose name or role is in `names`."""
+        return [node.name for node in self.nodes if node.name in names or node.role in names]
 
     def host_names(self) -> dict[str, Sequence[str]]:
         """Returns the host names of each node (see `SystemNode.names`)."""

@@ -1,8 +1,9 @@
 """A worker that runs a Python class as a client: `python3 -m splitbrain.targets.program.class_worker FILE:CLASS`.
 
 One worker process serves all clients, using the JSON line protocol of `line_client`. For each client, the worker
-creates an instance of the class with a host and a port as arguments. An operation calls the instance's method that has
-the operation's name. Blocking methods run on a separate thread per client.
+creates an instance of the class with a host and a port as arguments, and with all nodes if the class has the parameter
+`nodes`. An operation calls the instance's method that has the operation's name. Blocking methods run on a separate
+thread per client.
 """
 
 from __future__ import annotations
@@ -15,13 +16,24 @@ import socket
 import sys
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import partial
 from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 
 LINE_BYTES_MAX = 64 << 20
+
+
+class Node(NamedTuple):
+    """An entry of the list `nodes` that a client class can receive."""
+
+    name: str
+    role: str
+    host: str
+    port: int | None
 
 
 class Mistake(Exception):
@@ -58,7 +70,7 @@ class Working:
         """Performs one operation and returns the response."""
         if self._made is None:
             try:
-                made = await self._call(self._make, request["host"], request["port"])
+                made = await self._call(_with_nodes(self._make, request), request["host"], request["port"])
                 if hasattr(made, "open"):
                     await self._call(made.open)
                 self._made = made
@@ -86,6 +98,14 @@ class Working:
         if inspect.iscoroutinefunction(function):
             return await function(*arguments)
         return await asyncio.get_running_loop().run_in_executor(self._thread, function, *arguments)
+
+
+def _with_nodes(make: Callable[..., Any], request: Mapping[str, Any]) -> Callable[..., Any]:
+    """Binds the parameter `nodes` of the user's class, if the class has that parameter."""
+    with suppress(ValueError, TypeError):  # a class that is written in C may have no signature
+        if "nodes" in inspect.signature(make).parameters:
+            return partial(make, nodes=[Node(**node) for node in request["nodes"]])
+    return make
 
 
 def _arguments(request: Mapping[str, Any]) -> list[Any]:

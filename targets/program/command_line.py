@@ -14,14 +14,16 @@ import shutil
 from collections.abc import Sequence
 from pathlib import Path, PurePath
 
-from splitbrain.harness.running.planning.confidential import REFERENCE
 from splitbrain.targets.program import templates
 
 _SINGLE_QUOTED, _DOUBLE_QUOTED, _ESCAPED = r"'[^']*'", r'"(?:[^"\\]|\\.)*"', r"\\."
 _QUOTED = re.compile(f"{_SINGLE_QUOTED}|{_DOUBLE_QUOTED}|{_ESCAPED}", re.DOTALL)
 _WORD = re.compile(rf"(?:{_QUOTED.pattern}|[^ \t\r\n'\"\\])+", re.DOTALL)
 
-_EXPANSION = re.compile(r"\$\(|`|\$\{(?!\{?\w+\})|\$[A-Z_][A-Z0-9_]*\b|(?<![^=:/\"])\$(?:[a-z_]\w*|[$@0-9])")
+_EXPANSION = re.compile(
+    r"\$\(|`|\$\{(?!\{?\w+\}|\w+:-[^{}]*\})|\$[A-Z_][A-Z0-9_]*\b|(?<![^=:/\"])\$(?:[a-z_]\w*|[$@0-9])"
+)
+_VARIABLE = re.compile(r"\$\{(\w+)(?::-[^{}]*)?\}")
 _OPERATOR = re.compile(r"^(?:\d*[<>]|[|&;]|#$)|[;&|]$|&&|\|\||^[^=]*[^-=]>")
 _SEPARATOR = re.compile(r"[^=]*?[;|](.+)")
 _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
@@ -63,7 +65,7 @@ def with_scripts_escaped(words: Sequence[str]) -> tuple[str, ...]:
 
     Raises ValueError if a word outside a script refers to a node variable such as `${PORT}`.
     """
-    scripts = {place for place in range(len(words)) if _is_script(words[:place])}
+    scripts = {place for place in range(len(words)) if is_script(words[:place])}
     check_variables(" ".join(word for place, word in enumerate(words) if place not in scripts))
     return tuple(templates.escape(word) if place in scripts else word for place, word in enumerate(words))
 
@@ -73,7 +75,7 @@ def check_variables(text: str) -> None:
 
     Use this check only for text that no shell will expand.
     """
-    for name in REFERENCE.findall(text):
+    for name in _VARIABLE.findall(text):
         if name.lower() in templates.VARIABLES:
             raise ValueError(f"${{{name}}} is shell syntax, but no shell expands it: write {{{name.lower()}}}")
 
@@ -84,7 +86,7 @@ def _needs_shell(word: str, before: Sequence[str], folder: Path) -> bool:
     `word` still has its quotes. `before` holds the preceding words of the command.
     """
     expandable = _QUOTED.sub(lambda quoted: re.sub(_ESCAPED, "-", quoted[0]) if quoted[0][0] == '"' else "-", word)
-    if _EXPANSION.search(expandable) and not _is_script(before):
+    if _EXPANSION.search(expandable) and not is_script(before):
         return True
     bare = _QUOTED.sub("_", word)
     if _OPERATOR.search(bare) or bare == "~" or bare.startswith("~/"):
@@ -105,7 +107,7 @@ def _matches(pattern: str, folder: Path) -> list[Path]:
     return [folder / name for name in glob.glob(pattern, root_dir=folder)]  # noqa: PTH207  (it may be absolute)
 
 
-def _is_script(before: Sequence[str]) -> bool:
+def is_script(before: Sequence[str]) -> bool:
     """Returns whether the words `before` end in an option that takes source code, such as `sh -c` or `perl -e`."""
     names = [PurePath(word).name for word in before if word != "--"]
     if len(names) < 2 or not _SCRIPT_OPTION.fullmatch(names[-1]):

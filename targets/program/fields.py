@@ -1,37 +1,50 @@
 """The fields of a target file, and their validation."""
 
+# ruff: noqa: RUF012  (pydantic copies mutable defaults)
+
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
-from pathlib import Path
-from typing import Annotated, Any
+from collections.abc import Collection, Iterator, Mapping
+from typing import Annotated, Any, Literal, Self
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, ValidationInfo, model_validator
+from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo, model_validator
 
-from splitbrain.harness.clusters.linux.programs import check_path
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.scalars import JsonText
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed, no_such
+from splitbrain.harness.contracts.system import ALL_FAULTS
+from splitbrain.harness.running.planning.documents import Location
 from splitbrain.harness.running.planning.plugin_types import EXPECTATION
-from splitbrain.targets.program import command_line, result_paths, templates
+from splitbrain.targets.program import result_paths, start_dates, templates
+from splitbrain.targets.program.field_types import CLIENT as CLIENT
+from splitbrain.targets.program.field_types import FOLDER as FOLDER
+from splitbrain.targets.program.field_types import NODE as NODE
+from splitbrain.targets.program.field_types import ONE as ONE
+from splitbrain.targets.program.field_types import (
+    ClientWords,
+    Count,
+    FileBeside,
+    Names,
+    NodeWords,
+    Port,
+    Seconds,
+    Strict,
+    beside,
+    check_placeholders,
+    folder_of,
+    invalid,
+)
+from splitbrain.targets.program.field_types import Path_ as Path_
+from splitbrain.targets.program.field_types import Text as Text
+from splitbrain.targets.program.field_types import Words as Words
+from splitbrain.targets.program.node_fields import NodeFields, NodeList, Override, Role, RoleName, check_nodes, nodes_of
+from splitbrain.targets.program.node_fields import Peers as Peers
 from splitbrain.targets.program.operations import DELETING, OPERATIONS
 
 PORT = 8080
-
-ONE = ("name", "address", "port", "number")
-"""The placeholders that describe a single node."""
-
-NODE = (*ONE, "data", "nodes", "peers", "first")
-"""The placeholders available in a server's command and environment."""
-
-CLIENT = (*ONE, "workload")
-"""The placeholders available in a client program's command. They describe the node to connect to and the workload."""
-
-FOLDER = "folder"
-"""The placeholder for the directory of the target file."""
 
 OPERATION = ("key", "value", "from", "to", "amount", "id", "units")
 """The placeholders available in an HTTP request.
@@ -44,92 +57,6 @@ DELETE = "delete"
 
 _REQUEST = re.compile(r"([A-Z]+) (/\S*)")
 _HEADER = re.compile(r"[\w!#$%&'*+.^`|~-]+: [^\r\n\0]*", re.ASCII)
-_NODE_NAME = re.compile(r"n[1-9]\d*")
-
-
-def _folder(info: ValidationInfo) -> Path | None:
-    """Returns the directory of the target file being read, or None if the fields do not come from a file."""
-    return info.context.get(FOLDER) if info.context else None
-
-
-def _beside(folder: Path, name: str) -> Path:
-    found = folder / name
-    if not found.is_file():
-        raise ValueError(f"there is no file {found}")
-    return found
-
-
-def _words(raw: object, info: ValidationInfo) -> object:
-    """Splits a command into words. A word that names a file next to the target file becomes an absolute path."""
-    folder = _folder(info)
-    if isinstance(raw, str):
-        raw = command_line.split(raw, folder)
-    if folder is None or not isinstance(raw, list) or not all(isinstance(word, str | int | float) for word in raw):
-        return raw
-    words = [str(word).replace(f"{{{FOLDER}}}", str(folder)) for word in raw]
-    if words and words[0].startswith("."):
-        _beside(folder, words[0])
-    return [str(folder / word) if word and (folder / word).is_file() else word for word in words]
-
-
-def _node_words(words: tuple[str, ...]) -> tuple[str, ...]:
-    _check_placeholders(words, NODE)
-    return command_line.with_scripts_escaped(words)
-
-
-def _client_words(words: tuple[str, ...]) -> tuple[str, ...]:
-    _check_placeholders(words, CLIENT)
-    return command_line.with_scripts_escaped(words)
-
-
-def _variable(text: str) -> str:
-    command_line.check_variables(text)
-    _check_placeholders(text, NODE)
-    return text
-
-
-def _scripts(files: dict[str, str]) -> dict[str, str]:
-    """Escapes node variables such as `${PORT}` in those `files` that are shell scripts.
-
-    splitbrain then leaves the variables for the shell to expand.
-    """
-    names = [name.upper() for name in templates.VARIABLES]
-    return {
-        path: templates.escape(text, names) if path.endswith(".sh") or text.startswith("#!") else text
-        for path, text in files.items()
-    }
-
-
-def _check_placeholders(value: Any, known: Sequence[str], pattern: re.Pattern[str] = templates.PLACEHOLDER) -> None:
-    try:
-        templates.check(value, known, pattern)
-    except UsageError as problem:
-        raise ValueError(str(problem)) from None
-
-
-def _text(raw: object) -> object:
-    return str(raw) if isinstance(raw, int | float) and not isinstance(raw, bool) else raw
-
-
-def _file(raw: str, info: ValidationInfo) -> str:
-    folder = _folder(info)
-    return raw if folder is None else str(_beside(folder, raw))
-
-
-def _content(raw: object, info: ValidationInfo) -> object:
-    """Returns the contents of the named file if `raw` is a reference such as `{from: kv.conf}`, and otherwise `raw`."""
-    folder = _folder(info)
-    if isinstance(raw, Mapping) and list(raw) == ["from"] and folder is not None:
-        return _beside(folder, str(raw["from"])).read_text(encoding="utf-8")
-    return raw
-
-
-def _file_name(path: str) -> str:
-    try:
-        check_path(path)
-    except UsageError as problem:
-        raise ValueError(str(problem)) from None
-    return path
 
 
 def _statuses(raw: object) -> object:
@@ -145,18 +72,35 @@ def _result(raw: Any) -> Any:
     return raw
 
 
-class _Strict(BaseModel):
-    model_config = ConfigDict(frozen=True, extra="forbid")
-
-
-Words = Annotated[tuple[str, ...], BeforeValidator(_words), Field(min_length=1)]
-Text = Annotated[str, BeforeValidator(_text)]
-Path_ = Annotated[str, AfterValidator(_file_name)]
 Status = Annotated[int, Field(ge=100, le=599)]
 Results = Annotated[dict[Status, Annotated[Any, AfterValidator(_result)]], BeforeValidator(_statuses)]
 
 
-class Request(_Strict):
+def _pattern(raw: str) -> str:
+    try:
+        re.compile(raw)
+    except re.error as problem:
+        raise ValueError(f"invalid regular expression {raw!r}: {problem}") from None
+    return raw
+
+
+class Case(Strict):
+    """A rule that decides an operation's outcome from the response.
+
+    The rule applies if the response has `status`, and the text at `path` `equals`, `contains` or `matches` the given
+    text. Conditions that are not given hold for every response. `result` is a constant or a path, as in `Request.done`.
+    """
+
+    status: Status | None = None
+    path: Annotated[str, AfterValidator(_result)] = "body"
+    equals: Text | None = None
+    contains: Text | None = None
+    matches: Annotated[Text, AfterValidator(_pattern)] | None = None
+    outcome: Literal["done", "refused", "indeterminate"]
+    result: Annotated[Any, AfterValidator(_result)] = "body"
+
+
+class Request(Strict):
     """The HTTP request for an operation, and the interpretation of the response.
 
     `done` lists the statuses that mean success, and `refused` lists the statuses that mean definite failure. Any other
@@ -166,7 +110,7 @@ class Request(_Strict):
     With `optional`, a result that is missing from the JSON body is null.
 
     Some servers report a failure with a status listed in `done`. For such servers, `succeeded` is the path to a Boolean
-    field that must also be true.
+    field that must also be true. The first of `cases` that applies to a response takes precedence over all of these.
     """
 
     request: str
@@ -176,6 +120,7 @@ class Request(_Strict):
     refused: Results = {}
     optional: bool = False
     succeeded: Annotated[str, AfterValidator(_result)] | None = None
+    cases: list[Case] = []
 
     @model_validator(mode="after")
     def _makes_sense(self) -> Request:
@@ -183,7 +128,7 @@ class Request(_Strict):
             raise ValueError(f"request: write a method and a path, such as GET /kv/{{key}}, not {self.request!r}")
         if isinstance(self.body, Mapping) and list(self.body.values()) == [None]:
             raise ValueError(f'body: write "{{{next(iter(self.body))}}}" in quotes: without them it is a YAML mapping')
-        _check_placeholders([self.path, self.body, self.headers], OPERATION, templates.IN_REQUEST)
+        check_placeholders([self.path, self.body, self.headers], OPERATION, templates.IN_REQUEST)
         for line in (f"{name}: {value}" for name, value in self.headers.items()):
             if not _HEADER.fullmatch(line):
                 raise ValueError(f"headers: expected a name without spaces and a value on one line, read {line!r}")
@@ -234,15 +179,15 @@ def _class(raw: str, info: ValidationInfo) -> str:
     file, colon, name = raw.rpartition(":")
     if not colon or not name.isidentifier() or not file.endswith(".py"):
         raise ValueError(f"write a file and a class in it, such as client.py:Client, not {raw!r}")
-    folder = _folder(info)
-    return f"{_beside(folder, file)}:{name}" if folder is not None else raw
+    folder = folder_of(info)
+    return f"{beside(folder, file)}:{name}" if folder is not None else raw
 
 
-class Client(_Strict):
+class Client(Strict):
     """The `client` field of a target file: HTTP requests, a client program, or a Python class."""
 
     http: Annotated[dict[str, dict[str, Request]], AfterValidator(_requests)] | None = None
-    command: Annotated[Words, AfterValidator(_client_words)] | None = None
+    command: ClientWords | None = None
     python: Annotated[str, AfterValidator(_class)] | None = None
     shared: bool = False
     workloads: list[Annotated[str, AfterValidator(_check_workload)]] = []
@@ -279,7 +224,7 @@ def _expectation(raw: Any) -> Any:
     return raw
 
 
-class Promise(_Strict):
+class Promise(Strict):
     """An entry in the `claims` list of a target file.
 
     Examples are `linearizable` and `{expect: linearizable, workload: register, nemeses: [partition, kill]}`.
@@ -290,63 +235,144 @@ class Promise(_Strict):
     nemeses: list[str] | None = None
 
 
-def _template(each: str) -> str:
-    _check_placeholders(each, ONE)
-    return each
-
-
-class Peers(_Strict):
-    """The format of the node lists that replace the placeholders `{peers}` and `{nodes}`."""
-
-    each: Annotated[str, AfterValidator(_template)] = "{name}={address}:{port}"
-    join: str = ","
-
-
-class Leader(_Strict):
-    """The HTTP request that asks a node for the leader.
+class Leader(Strict):
+    """The HTTP request that asks a node for the leader, on `port` or on the clients' port.
 
     The response holds the leader's name or address, or a value that indicates whether the responding node is the
-    leader.
+    leader. With `equals`, a node is the leader if its response holds that text.
     """
 
     request: str
     value: Annotated[str, AfterValidator(_result)] = "body"
+    port: Port | None = None
+    equals: Text | None = None
 
 
-def _leader(raw: object) -> object:
-    if isinstance(raw, str) and not _NODE_NAME.fullmatch(raw):
-        raise ValueError(f"write the name of a node, such as n1, or {{request: GET /leader}}, not {raw!r}")
-    return raw
-
-
-def _health(raw: str) -> str:
-    if not raw.startswith("/"):
+def _ready(raw: object) -> object:
+    if isinstance(raw, str) and not raw.startswith("/"):
         raise ValueError(
-            f"write a path that every node answers with 200 once it is ready, such as /health, not {raw!r}"
+            "write a path that every node answers with 200 once it is ready, such as /health, or {command: ...} or "
+            f"{{operation: write}}, not {raw!r}"
         )
-    return raw
+    return {"path": raw} if isinstance(raw, str) else raw
 
 
-class Fields(_Strict):
-    """The fields of a target file, except `name`."""
+class Ready(Strict):
+    """The check that must succeed on each of `nodes` before the load: an HTTP path, a command or a client operation.
 
-    command: Annotated[Words, AfterValidator(_node_words)]
-    port: int = Field(PORT, ge=1, le=65535)
-    environment: dict[str, Annotated[Text, AfterValidator(_variable)]] = {}
-    files: Annotated[dict[Path_, Annotated[str, BeforeValidator(_content)]], AfterValidator(_scripts)] = {}
-    unprivileged: bool = False
-    peers: Peers = Peers()
-    ready: Annotated[str, AfterValidator(_health)] | None = None
-    leader: Annotated[str | Leader | None, BeforeValidator(_leader)] = None
-    logs: list[Path_] = []
-    client: Client = Client.model_validate({"http": CONVENTION})
-    claims: list[Annotated[Promise, BeforeValidator(_promise)]] = []
-    packages: list[str] = []
-    image: str | None = None
-    dockerfile: Annotated[str, AfterValidator(_file)] | None = None
+    `nodes` lists roles or nodes. By default, the check applies to the nodes that serve clients.
+    """
+
+    path: Annotated[str, Field(pattern="^/")] | None = None
+    command: NodeWords | None = None
+    operation: Literal["read", "write"] | None = None
+    nodes: Names = []
 
     @model_validator(mode="after")
-    def _has_one_image(self) -> Fields:
+    def _one_kind(self) -> Ready:
+        kinds = [name for name in ("path", "command", "operation") if getattr(self, name) is not None]
+        if len(kinds) != 1:
+            raise ValueError(f"write one of path, command and operation, not {' and '.join(kinds) or 'none'}")
+        return self
+
+
+def _step(raw: object) -> object:
+    return raw if isinstance(raw, Mapping) else {"command": raw}
+
+
+class Step(Strict):
+    """An entry in the `setup` list. The command runs on `node`, which may also be a role, meaning its first node."""
+
+    command: NodeWords
+    node: str | None = None
+    retry: bool = True
+
+
+def _spared(raw: object) -> object:
+    """Expands a role, or a list of roles and nodes, to a mapping that spares each of them all faults."""
+    names = [raw] if isinstance(raw, str) else raw
+    return dict.fromkeys(map(str, names), ALL_FAULTS) if isinstance(names, list) else raw
+
+
+def _families(names: list[str]) -> list[str]:
+    known = [*plugins.names("nemeses"), ALL_FAULTS]
+    if unknown := [name for name in names if name not in known]:
+        raise ValueError(no_such("nemesis", unknown[0], known))
+    return names
+
+
+class TestFields(Strict):
+    """The fields that say how to test a system, as opposed to how to run it. Compose files have the same fields.
+
+    `folder` is the directory of the file. `clients` lists the roles or nodes to which clients are bound.
+    """
+
+    folder: str | None = None
+    port: Port | None = PORT
+    peers: Peers = Peers()
+    lists: dict[RoleName, NodeList] = {}
+    setup: list[Annotated[Step, BeforeValidator(_step)]] = []
+    ready: Annotated[Ready | None, BeforeValidator(_ready)] = None
+    ready_timeout: Seconds | None = None
+    start_date: Annotated[str, AfterValidator(start_dates.normalized)] | None = None
+    leader: str | Leader | None = None
+    spare: Annotated[dict[str, Annotated[Names, AfterValidator(_families)]], BeforeValidator(_spared)] = {}
+    logs: list[Path_] = []
+    clients: Names = []
+    client: Client = Client.model_validate({"http": CONVENTION})
+    claims: list[Annotated[Promise, BeforeValidator(_promise)]] = []
+
+    @model_validator(mode="after")
+    def _lists_exist(self) -> Self:
+        for location, name in templates.lists_in(self.model_dump(exclude_unset=True)):
+            if name not in self.lists:
+                expected = f"expected one of {listed(self.lists)}" if self.lists else "define it under lists"
+                raise invalid(location, f"unknown list {{lists.{name}}}: {did_you_mean(name, self.lists)}{expected}")
+        return self
+
+    def names(self) -> Iterator[tuple[Location, str]]:
+        """Yields the location and the text of each reference to a role or a node."""
+        yield from ((("clients",), name) for name in self.clients)
+        yield from ((("spare", name), name) for name in self.spare)
+        yield from ((("setup", place, "node"), step.node) for place, step in enumerate(self.setup) if step.node)
+        yield from ((("ready", "nodes"), name) for name in (self.ready.nodes if self.ready else ()))
+        yield from ((("lists", key, "nodes"), name) for key, one in self.lists.items() for name in one.nodes)
+
+    def check_names(self, known: Collection[str]) -> None:
+        """Raises `ValidationError` if a field refers to a role or node that is not in `known`."""
+        for location, name in self.names():
+            if name not in known:
+                hint = f"{did_you_mean(name, known)}expected one of {listed(known)}"
+                raise invalid(location, f"there is no role or node {name!r}: {hint}")
+
+
+class Fields(TestFields, NodeFields):
+    """The fields of a target file, except `name`.
+
+    Without `roles`, the fields of `NodeFields` describe every node. With `roles`, they are defaults for each role.
+    """
+
+    count: Count | None = None
+    overrides: dict[str, Override] = {}
+    roles: dict[RoleName, Role] = {}
+    packages: list[str] = []
+    image: str | None = None
+    dockerfile: FileBeside | None = None
+
+    @model_validator(mode="after")
+    def _is_consistent(self, info: ValidationInfo) -> Fields:
         if self.image is not None and self.dockerfile is not None:
             raise ValueError("give an image or a dockerfile, not both")
+        check_nodes(self)
+        nodes = nodes_of(self)
+        known = [*self.roles, *(node.name for node in nodes)]
+        if self.roles or self.count:
+            self.check_names(known)
+        if isinstance(self.leader, str) and self.leader not in (node.name for node in nodes):
+            example = f"such as {nodes[0].name}, or {{request: GET /leader}}"
+            raise invalid(("leader",), f"write the name of a node, {example}, not {self.leader!r}")
+        folder = folder_of(info)
+        if folder is not None and self.start_date is None:
+            date = start_dates.after_certificates(self.model_dump(exclude_unset=True), folder)
+            return self.model_copy(update={"start_date": date}) if date else self
         return self

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
@@ -9,11 +10,11 @@ from typing import Any
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets.program import templates
-from splitbrain.targets.program.fields import DELETE, Request
+from splitbrain.targets.program.fields import DELETE, Case, Request
 from splitbrain.targets.program.http import Answer, Requests
 from splitbrain.targets.program.http_results import HttpResults
 from splitbrain.targets.program.operations import completed, has_result
-from splitbrain.targets.program.result_paths import Absent, reject_html
+from splitbrain.targets.program.result_paths import Absent, reject_html, text_at
 from splitbrain.targets.program.result_paths import result as result
 from splitbrain.targets.request_errors import Malformed, Unanswered, failure
 
@@ -50,19 +51,23 @@ class HttpClient:
         self._results.sending(op)
         try:
             answer = await self._connection.ask(request.method, path, body, headers)
-            if answer.status in request.done:
-                return self._done(op, request, answer)
+            case = next((case for case in request.cases if _applies(case, answer, op.key)), None)
+            if case is None and answer.status in request.done:
+                if request.succeeded is not None and not _is_true(answer, request.succeeded, op.key):
+                    raise self._refusal(op, answer, "body")
+                return self._done(op, request, answer, request.done[answer.status])
+            if case and case.outcome == "done":
+                return self._done(op, request, answer, case.result)
         except Unanswered as problem:
             raise failure(problem, "http", lambda refusal: False, harmless=harmless) from problem
-        if answer.status in request.refused:
+        if case and case.outcome == "refused":
+            raise self._refusal(op, answer, case.result)
+        if case is None and answer.status in request.refused:
             raise self._refusal(op, answer, request.refused[answer.status])
         error = {"type": "http", "status": answer.status, "text": answer.excerpt}
         raise Failed(error) if harmless else Indeterminate(error)
 
-    def _done(self, op: Operation, request: Request, answer: Answer) -> Operation:
-        path = request.done[answer.status]
-        if request.succeeded is not None and not _is_true(answer, request.succeeded):
-            raise self._refusal(op, answer, "body")
+    def _done(self, op: Operation, request: Request, answer: Answer, path: Any) -> Operation:
         if has_result(self._workload, op.f):
             return completed(self._workload, op, self._results.extract(op, answer, path, optional=request.optional))
         if isinstance(path, str) and answer.status < 300:
@@ -95,13 +100,25 @@ def values_of(op: Operation) -> dict[str, Any]:
     return {**parts, "key": op.key, "value": op.value}
 
 
-def _is_true(answer: Answer, path: str) -> bool:
+def _applies(case: Case, answer: Answer, key: Any) -> bool:
+    """Returns whether the response meets all conditions of `case`."""
+    text = text_at(answer, case.path, key)
+    return (
+        case.status in (None, answer.status)
+        and text is not None
+        and case.equals in (None, text)
+        and (case.contains or "") in text
+        and re.search(case.matches or "", text) is not None
+    )
+
+
+def _is_true(answer: Answer, path: str, key: Any) -> bool:
     """Returns whether the Boolean field at `path` in the response is true. Raises `Malformed` for any other type.
 
     An absent field counts as false, because the JSON form of Protocol Buffers omits false values.
     """
     try:
-        flag = result(answer, path)
+        flag = result(answer, path, key)
     except Absent:
         return False
     if not isinstance(flag, bool):

@@ -84,7 +84,7 @@ class HttpResults:
         return found
 
     def _checked(self, op: Operation, answer: Answer, path: str) -> Any:
-        found = result(answer, path)
+        found = result(answer, path, op.key)
         if op.f not in self._proven and (encoding := self._encoding(op, found)):
             raise Unsupported(
                 f"{self._field(op)}: {path} is {found!r:.100}, a written value encoded in {encoding}: "

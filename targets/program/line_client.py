@@ -162,7 +162,8 @@ class Programs:
 class LineClient:
     """A client that sends its operations to a client program.
 
-    `node` holds the name, host and port of the node to contact. These fields are added to every request.
+    `node` holds the name, host and port of the node to contact, and the list of all nodes. These fields are added to
+    every request.
     """
 
     def __init__(

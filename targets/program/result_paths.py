@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -10,7 +11,7 @@ from splitbrain.targets.program import encodings
 from splitbrain.targets.program.http import Answer
 from splitbrain.targets.request_errors import Malformed
 
-_STEP = re.compile(r"\.(?:\w[\w-]*|\*)|\| *\w+")
+_STEP = re.compile(r"\.(?:(?:\w|\{key\})(?:[\w-]|\{key\})*|\*)|\| *\w+")
 _PATH = re.compile(rf"body(?: *(?:{_STEP.pattern}))*")
 _INTEGER = re.compile(r"(-?[0-9]{1,18})(?:\.0+)?")
 _HTML = re.compile(r"(?:<\?xml[^>]*>\s*)?<(?:!doctype html|!--|html|head|body|title|h1)", re.IGNORECASE)
@@ -40,10 +41,11 @@ def reject_html(answer: Answer) -> None:
         raise Malformed(f"the response is an HTML page: {answer.excerpt!r}")
 
 
-def result(answer: Answer, path: Any) -> Any:
+def result(answer: Answer, path: Any, key: Any = None) -> Any:
     """Returns the value at `path` in the response, with strings of digits converted to integers. Raises `Malformed`.
 
-    A `path` that is not a string is a constant result, and is returned unchanged.
+    A `path` that is not a string is a constant result, and is returned unchanged. `key` replaces `{key}` in the
+    path.
     """
     if not isinstance(path, str):
         return path
@@ -51,12 +53,24 @@ def result(answer: Answer, path: Any) -> Any:
         raise Malformed(f"the body {answer.excerpt} is unreadable: {answer.unreadable}")
     reject_html(answer)
     try:
-        return _integers(_follow(answer.body, _STEP.findall(path)))
+        return _integers(_follow(answer.body, [step.replace("{key}", str(key)) for step in _STEP.findall(path)]))
     except LookupError:
         kind = Absent if isinstance(answer.body, Mapping | list) else Malformed
         raise kind(f"the response has no {path}: {answer.excerpt!r}") from None
     except (ValueError, RecursionError):
         raise Malformed(f"{path} cannot be decoded: {answer.excerpt!r}") from None
+
+
+def text_at(answer: Answer, path: str, key: Any = None) -> str | None:
+    """Returns the value at `path` as text, or None if the response has no such value. Other values than strings are
+    returned as JSON, and an empty body as an empty string."""
+    if path == "body" and (answer.body is None or isinstance(answer.body, str)):
+        return answer.body or ""
+    try:
+        found = result(answer, path, key)
+    except Malformed:
+        return None
+    return found if isinstance(found, str) else json.dumps(found, ensure_ascii=False)
 
 
 def _follow(found: Any, steps: Sequence[str]) -> Any:

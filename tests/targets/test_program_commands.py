@@ -39,7 +39,7 @@ def daemon(**fields: Any) -> Any:
     [
         *("mkdir db && kv", "kv || true", "kv | tee log", "kv a|cat", "true; kv", "true;./kv", "kv &", "(kv)"),
         *("kv > log", "kv >>log", "kv a>log", "kv 2>&1", "kv &>log", "kv < in", "kv # comment", "mkdir db\nkv"),
-        *("kv $DATA/db", 'kv "$DATA"', "kv --dir=$dir", "kv n$NAME", "kv ${X:-1}", "kv $(date)", "kv `date`"),
+        *("kv $DATA/db", 'kv "$DATA"', "kv --dir=$dir", "kv n$NAME", "kv ${X:?1}", "kv $(date)", "kv `date`"),
         *("kv *.conf", "kv {data}/*.db", "kv ~/db", "cd db", "exec kv", 'python3 kv -c "$DATA"', "sh -c 'kv' > log"),
     ],
 )

@@ -130,7 +130,7 @@ def test_plans_and_claims_files_name_target_files_beside_them(folder: Path, monk
 
 def test_a_program_and_a_module_are_targets(folder: Path) -> None:
     assert Plan.build({"target": "./kv --x {port}"}).target.options == {
-        "program": {"command": [str(folder / "kv"), "--x", "{port}"]}
+        "program": {"command": [str(folder / "kv"), "--x", "{port}"], "folder": str(folder)}
     }
     with pytest.raises(
         UsageError, match=r"there is no program ./none; `splitbrain new target NAME` creates an example"
@@ -144,4 +144,4 @@ def test_a_program_and_a_module_are_targets(folder: Path) -> None:
 
 def test_the_operations_of_every_workload_are_listed() -> None:
     assert OPERATIONS.keys() >= CLIENTS.keys()
-    assert OPERATIONS.keys() == set(plugins.names("workloads")) - {"echo", "idle"}
+    assert OPERATIONS.keys() == set(plugins.names("workloads")) - {"commands", "echo", "idle"}

@@ -106,6 +106,8 @@ def resolve(plan: Plan) -> Experiment:
         if isinstance(found, ChecksOptions):
             found.check_options(plan.node_names, plan.cluster.options)
     _check_cluster(plan, target)
+    with _about("target"):
+        system = system_of(target, plan.node_names)
     with _about("nemeses"):
         plan = nemesis_packages.expand(plan, target, found, make)
     for field, fault in [*(("faults", id) for id in plan.faults), *(("fault_times", id) for id in plan.fault_times)]:
@@ -123,10 +125,7 @@ def resolve(plan: Plan) -> Experiment:
         with _about("workload", "target"):
             target.meet(workload)
     with _about("nemeses", "target"):
-        nemeses: list[Nemesis] = [
-            aiming.aimed(make("nemeses", part), system_of(target, plan.node_names), part.options)
-            for part in plan.nemeses
-        ]
+        nemeses: list[Nemesis] = [aiming.aimed(make("nemeses", part), system, part.options) for part in plan.nemeses]
         for nemesis in nemeses:
             if isinstance(nemesis, MeetsTarget):
                 nemesis.meet(target)

@@ -13,9 +13,10 @@ embedded. For example:
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -37,6 +38,8 @@ COMPOSE = "compose"
 """The target option that contains a system that was read from a compose file."""
 
 SUFFIXES = (".yaml", ".yml")
+
+_COMPOSED = re.compile(r"""^["']?(services|compose|x-splitbrain)["']?[ \t]*:""", re.MULTILINE)
 
 
 def expanded(target: Any, folder: Path, document: Document | None = None, location: Location = ()) -> Any:
@@ -118,12 +121,13 @@ def _of_word(word: str, options: Mapping[str, Any], folder: Path) -> Any:
 
 
 def _of_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
+    if _COMPOSED.search(documents.read_text(file)):  # compose files are YAML 1.2, which `documents` does not read
+        return _of_compose_file(file, options)
     document = documents.read(file, Record(field_types()))
     if not isinstance(document.value, dict):
         raise document.error("a target file is a mapping of fields, such as command: ./server --port {port}")
     if not document.value.keys().isdisjoint(("services", COMPOSE, "x-splitbrain")):
-        composed: dict[str, Any] = plugins.load("definitions", COMPOSE).read(file, options)
-        return composed
+        return _of_compose_file(file, options)
     if "claims" in document.value and document.value.keys().isdisjoint(("command", "programs", "roles")):
         raise document.error("this is a claims file, not a target file: try splitbrain gate")
     if "target" in document.value:
@@ -133,6 +137,11 @@ def _of_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     if not isinstance(name, str) or not name or name != Path(name).name:
         raise document.error(f"invalid name {name!r}; expected one like `kv`", ("name",))
     return {"name": name, PROGRAM: withheld(_checked(fields, file.parent, document), [file])}
+
+
+def _of_compose_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
+    composed: dict[str, Any] = plugins.load("definitions", COMPOSE).read(file, options)
+    return composed
 
 
 def _of_program(command: str, folder: Path) -> dict[str, Any]:
@@ -153,14 +162,21 @@ def _of_program(command: str, folder: Path) -> dict[str, Any]:
 def _checked(fields: Mapping[str, Any], folder: Path, document: Document | None) -> dict[str, Any]:
     """Validates the fields of a target file and returns them with absolute paths. Raises `PlanError`."""
     model = plugins.load("definitions", PROGRAM).fields
+    folder = (folder / str(fields.get("folder") or "")).resolve()
     try:
-        checked = model.model_validate(fields, context={"folder": folder.resolve()})
+        checked = model.model_validate({**fields, "folder": str(folder)}, context={"folder": folder})
     except ValidationError as problem:
         raise documents.explain(problem, document, model) from None
     dumped = _with_numerals(checked.model_dump(mode="json", exclude_unset=True), fields)
-    copied = [folder / str(file["from"]) for file in fields.get("files", {}).values() if isinstance(file, Mapping)]
-    kept: dict[str, Any] = withheld(dumped, copied)
+    kept: dict[str, Any] = withheld(dumped, [folder / name for name in _copied(fields)])
     return kept
+
+
+def _copied(fields: Mapping[str, Any]) -> Iterator[str]:
+    """Yields the names of the files whose text the fields include with `{from: NAME}`, also in roles and overrides."""
+    yield from (str(file["from"]) for file in fields.get("files", {}).values() if isinstance(file, Mapping))
+    for inner in (*fields.get("roles", {}).values(), *fields.get("overrides", {}).values()):
+        yield from _copied(inner)
 
 
 def _with_numerals(dumped: Any, given: Any) -> Any:

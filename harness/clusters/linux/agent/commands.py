@@ -6,12 +6,17 @@ import asyncio
 from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, Protocol
 
-from splitbrain.harness.clusters.linux.agent.remote import Agent
 from splitbrain.harness.clusters.linux.cluster import RealCluster
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.system import Command, Exit, Finished
+
+
+class Callee(Protocol):
+    """An agent, or an object that handles the same requests in this process."""
+
+    async def call(self, do: str, /, *arguments: Any) -> Any: ...
 
 
 class AgentCluster(RealCluster):
@@ -22,7 +27,7 @@ class AgentCluster(RealCluster):
         self._exits: list[Exit] = []
 
     @abstractmethod
-    def _agents(self) -> Mapping[str, Agent]:
+    def _agents(self) -> Mapping[str, Callee]:
         """Returns the agent of each node. Nodes may share an agent."""
 
     async def execute(self, node: str, command: Command) -> Finished:
@@ -42,7 +47,7 @@ class AgentCluster(RealCluster):
         found = await asyncio.gather(*(agent.call("nodes.reports", last) for agent in agents))
         return {node: messages for one in found for node, messages in one.items()}
 
-    async def _collect_exits(self, agent: Agent) -> None:
+    async def _collect_exits(self, agent: Callee) -> None:
         try:
             found = await agent.call("nodes.exits")
         except (HarnessError, OSError):

@@ -1,0 +1,262 @@
+"""The clients, claims, readiness and leader of a target that a file describes. Target files and compose files share
+this part."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from pydantic import ValidationError
+
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.claims import Claim, Expectation
+from splitbrain.harness.contracts.client import Client
+from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, StartsClients
+from splitbrain.harness.contracts.errors import Unsupported, UsageError
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.service import system_of
+from splitbrain.harness.contracts.system import Command, Place, SetupStep, System, SystemNode
+from splitbrain.harness.contracts.target import Bug, CommandService, Trial
+from splitbrain.harness.contracts.workload import Workload
+from splitbrain.harness.running.planning import documents
+from splitbrain.targets.program import readiness, start_dates
+from splitbrain.targets.program.fields import DELETE, Leader, Promise, Ready, TestFields
+from splitbrain.targets.program.http import Answer, Requests
+from splitbrain.targets.program.http_client import HttpClient
+from splitbrain.targets.program.http_results import HttpResults
+from splitbrain.targets.program.line_client import LineClient, Programs
+from splitbrain.targets.program.node_fields import Peers
+from splitbrain.targets.program.operations import DELETING, OPERATIONS
+from splitbrain.targets.program.placeholders import Placeholders
+from splitbrain.targets.program.result_paths import text_at
+from splitbrain.targets.request_errors import Unanswered
+from splitbrain.workloads.register import Register
+
+READY_S_MAX = 60.0
+ANSWER_S_MAX = 1.0
+POLL_S = 0.1
+
+NOT_CLAIMED = ("corruption",)
+"""The faults that a claim does not cover by default, because few programs are designed to survive them.
+
+A claim can cover these faults by listing them under `nemeses`.
+"""
+
+
+class Described:
+    """The base class of targets that a file describes.
+
+    A subclass sets `service`, whose `system` must return a result of `completed`. It overrides `port_of` and `peers_of`
+    if these differ between nodes.
+    """
+
+    service: CommandService
+
+    def __init__(self, name: str, fields: TestFields) -> None:
+        self._fields = fields
+        self.name = name
+        self.folder = None if fields.folder is None else Path(fields.folder)
+        self.workloads: Sequence[str] = fields.client.served
+        self.claims: Sequence[Claim] = [claim for promise in self._promises() for claim in self._claims(promise)]
+        self.trials: Sequence[Trial] = ()
+        self.bugs: Sequence[Bug] = ()
+        self.membership = None
+        self.log_files: Sequence[str] = fields.logs
+        self._programs: Programs | None = None
+        self._results = {name: HttpResults(name) for name in self.workloads}
+        self._workload = self.workloads[0]
+
+    def port_of(self, node: str) -> int | None:
+        """Returns the port on which a node serves clients, if any."""
+        return self._fields.port
+
+    def peers_of(self, node: str) -> Peers:
+        """Returns the format of a node's `{peers}` and `{nodes}`."""
+        return self._fields.peers
+
+    def completed(self, system: System) -> System:
+        """Returns the system with the file's setup, spared nodes, serving nodes, timeout and start date. Raises
+        `PlanError` if the file names a role or node that the system lacks."""
+        fields = self._fields
+        try:
+            fields.check_names([*filter(None, dict.fromkeys(node.role for node in system.nodes)), *system.names])
+        except ValidationError as problem:
+            raise documents.explain(problem, None, type(fields)) from None
+        system = replace(system, nodes=tuple(map(self._completed_node, system.nodes)))
+        steps = [
+            SetupStep(
+                system.select([step.node])[0] if step.node else system.serving[0],
+                partial(self.command, step.command),
+                step.retry,
+            )
+            for step in fields.setup
+        ]
+        return replace(
+            system,
+            setup=(*system.setup, *steps),
+            ready_timeout_s=fields.ready_timeout or system.ready_timeout_s,
+            start_s=start_dates.seconds(fields.start_date) if fields.start_date else system.start_s,
+        )
+
+    def _completed_node(self, node: SystemNode) -> SystemNode:
+        fields, names = self._fields, {node.name, node.role}
+        return replace(
+            node,
+            spared=node.spared.union(*(fields.spare.get(name, ()) for name in names)),
+            serves_clients=not names.isdisjoint(fields.clients) if fields.clients else node.serves_clients,
+            start_timeout_s=fields.ready_timeout or node.start_timeout_s,
+        )
+
+    def placeholders(self, place: Place) -> Placeholders:
+        """Returns the placeholders of a node."""
+        system = system_of(self, list(place.addresses))
+        return Placeholders(self._fields, system, place, self.port_of, self.peers_of(place.node))
+
+    def command(self, words: Sequence[str], place: Place) -> Command:
+        """Returns a command of the file, with the placeholders of a node replaced."""
+        return Command(self.placeholders(place).words(words))
+
+    def meet(self, workload: Workload) -> None:
+        """Raises `Unsupported` if the workload deletes keys but the target file has no delete request."""
+        self._workload = workload.name
+        requests = self._fields.client.http
+        if requests and isinstance(workload, Register) and workload.deletes and DELETE not in requests[workload.name]:
+            raise Unsupported(
+                f"{self.name} has no request that deletes: describe one beside read and write, such as "
+                'delete: {request: "DELETE /kv/{key}", done: [200, 204, 404]}'
+            )
+
+    def client(self, workload: str, cluster: Cluster, node: str) -> Client:
+        """Returns the client that the file's `client` field describes.
+
+        Raises `Unsupported` if the client is a program or a Python class, and the cluster cannot start client programs.
+        """
+        return self._client(workload, cluster, node, self._results[workload])
+
+    def _client(self, workload: str, cluster: Cluster, node: str, results: HttpResults) -> Client:
+        described = self._fields.client
+        if described.http is not None:
+            return HttpClient(workload, described.http[workload], self._connection(cluster, node), results)
+        if not isinstance(cluster, StartsClients):
+            raise Unsupported(
+                f"cluster {cluster.name} cannot start clients that are programs or classes of a target file: use HTTP "
+                "requests there, or --cluster sim, process or docker"
+            )
+        if self._programs is None:
+            self._programs = Programs(shared=described.shared or described.python is not None)
+        addresses = {name: cluster.address(name) for name in cluster.nodes}
+        if described.command is not None:
+            argv = self.placeholders(Place(node, addresses, "")).words(described.command, workload=workload)
+        else:
+            argv = (sys.executable, "-m", "splitbrain.targets.program.class_worker", str(described.python))
+        nodes = [
+            {"name": one.name, "role": one.role, "host": addresses[one.name], "port": self.port_of(one.name)}
+            for one in system_of(self, cluster.nodes).nodes
+            if not one.one_shot
+        ]
+        where = {"node": node, "host": addresses[node], "port": self.port_of(node), "nodes": nodes}
+        return LineClient(self._programs, cluster, argv, workload, where)
+
+    async def ready(self, cluster: Cluster) -> None:
+        """Waits until the `ready` check has succeeded on each of its nodes."""
+        if check := self._fields.ready:
+            system = system_of(self, cluster.nodes)
+            nodes = system.select(check.nodes) or system.serving
+            waits = [asyncio.create_task(self._wait_for(cluster, node, check)) for node in nodes]
+            try:
+                await asyncio.gather(*waits)
+            finally:
+                for wait in waits:
+                    wait.cancel()
+
+    async def primaries(self, cluster: Cluster) -> Sequence[str]:
+        """Returns the leaders, as determined by the `leader` field."""
+        leader = self._fields.leader
+        if not isinstance(leader, Leader):
+            return [node for node in cluster.nodes if node == leader]
+        system = system_of(self, cluster.nodes)
+        found = set(await asyncio.gather(*(self._leader(cluster, node, leader) for node in system.serving)))
+        address = cluster.address if isinstance(cluster, StartsClients) else str
+        return [node.name for node in system.nodes if not found.isdisjoint((*node.names, address(node.name)))]
+
+    def _promises(self) -> Sequence[Promise]:
+        """Returns the entries of the target file's `claims` list.
+
+        If the list is empty, returns one entry per workload, with the first checker that the workload lists.
+        """
+        if self._fields.claims:
+            return self._fields.claims
+        usual = {name: plugins.load("workloads", name).expectations[0] for name in self.workloads}
+        return [Promise(expect=expect, workload=name) for name, expect in usual.items()]
+
+    def _claims(self, promise: Promise) -> list[Claim]:
+        """Converts one entry of the target file's `claims` list to `Claim` objects.
+
+        If the entry names no workload, the result has a claim for each workload that supports the entry's checker.
+        """
+        name = plugins.spelled("checkers", Expectation.parse(promise.expect).name)
+        able = [one for one in self.workloads if name in plugins.load("workloads", one).expectations]
+        faults = [name for name in plugins.names("nemeses") if name not in NOT_CLAIMED]
+        return [
+            Claim.of(name, promise.expect, workload=workload, nemeses=promise.nemeses or faults)
+            for workload in ([promise.workload] if promise.workload else able or self.workloads[:1])
+        ]
+
+    def _connection(self, cluster: Cluster, node: str, port: int | None = None) -> Requests:
+        if (port := port or self.port_of(node)) is None:
+            raise UsageError(f"{node} has no port for HTTP requests: give it one, or name other nodes under clients")
+        return Requests(partial(cluster.dial, node, port), f"{node}:{port}")
+
+    async def _ask(self, cluster: Cluster, node: str, path: str, port: int | None = None) -> Answer | None:
+        connection = self._connection(cluster, node, port)
+        try:
+            async with asyncio.timeout(ANSWER_S_MAX):
+                return await connection.ask("GET", path)
+        except (Unanswered, TimeoutError):
+            return None
+        finally:
+            connection.drop()
+
+    async def _wait_for(self, cluster: Cluster, node: str, check: Ready) -> None:
+        timeout_s = self._fields.ready_timeout or READY_S_MAX
+        if check.path:
+            failure = f"{node} did not respond to GET {check.path} with 200"
+            await readiness.wait_for(partial(self._get, cluster, node, check.path), failure, timeout_s, POLL_S)
+        elif check.command:
+            if not isinstance(cluster, RunsCommands):
+                raise Unsupported(f"cluster {cluster.name} cannot run the command of `ready` on its nodes")
+            argv = self.command(check.command, cluster.place(node)).argv
+            attempt = partial(readiness.run_command, cluster, node, argv)
+            await readiness.wait_for(attempt, f"{node} did not become ready", timeout_s)
+        else:
+            workload, op = self._probe(str(check.operation))
+            await readiness.wait_for(
+                lambda: readiness.perform(self._client(workload, cluster, node, HttpResults(workload)), op),
+                f"no {op.f} succeeded on {node}",
+                timeout_s,
+            )
+
+    def _probe(self, f: str) -> tuple[str, Operation]:
+        """Returns a workload, and an operation of it that cannot affect the run's results."""
+        if registers := [name for name in self.workloads if name in DELETING]:
+            return registers[0], Operation(f, key=readiness.KEY, value=1 if f == "write" else None)
+        if f == "read" and f in OPERATIONS.get(self._workload, ()):
+            return self._workload, Operation(f)
+        raise UsageError(f"ready: a {f} needs a client for read-write or register: use a command or a path instead")
+
+    async def _get(self, cluster: Cluster, node: str, path: str) -> str | None:
+        if (answer := await self._ask(cluster, node, path)) is None:
+            return ""
+        return None if answer.status == 200 else f"{answer.status} {str(answer.body)[:100]}"
+
+    async def _leader(self, cluster: Cluster, node: str, question: Leader) -> str | None:
+        """Asks `node` for the leader. Returns the leader's name or address, or None if the request fails."""
+        answer = await self._ask(cluster, node, question.request.removeprefix("GET "), question.port)
+        reported = text_at(answer, question.value) if answer and answer.status == 200 else None
+        if question.equals is not None:
+            return node if reported == question.equals else None
+        return node if reported in ("true", "1", "leader") else reported
