@@ -133,3 +133,42 @@ with suppress(OSError): socket().setsockopt(SOL_SOCKET, 29, 1)";
         assert_eq!(report["refused"][feature], 1, "{report}");
     }
 }
+
+/// Runs `program` as the Maelstrom program of `n1`, and `script` after `CLIENT`. `hub` is the script's connection for
+/// Maelstrom messages. Returns the output of the script.
+fn with_maelstrom(name: &str, program: &str, script: &str, splits_input: bool) -> Option<String> {
+    let python = python().filter(|_| is_possible())?;
+    let start = format!(
+        "hub = create_connection(('10.0.0.254', 1)).makefile('rw'); ask(hub, json.dumps({{'do': 'take part'}}))
+do('start', name='p', node='n1', argv=[{python:?}, '-BISc', {program:?}], talks=True)\n"
+    );
+    let (folder, script) = (Folder::new(&format!("network-{name}")), format!("{CLIENT}{start}{script}"));
+    let simulation = Simulation { programs: vec![], ..Simulation::of(&folder, 1, &[]) }
+        .and("main", "harness", 0, &[&python, "-BIS", "-c", &script])
+        .with("split_input", splits_input.into());
+    Some(simulation.run().1)
+}
+
+#[test]
+fn an_endless_maelstrom_line_is_reported_and_discarded() {
+    let program = "print('x' * (18 << 20)); print('next')";
+    let Some(text) = with_maelstrom("line", program, "print(hub.readline()[:50]); print(hub.readline())", false) else {
+        return;
+    };
+    assert_eq!(text, "n1 a line of more than 16 MiB, which begins: xxxxx\nn1 next\n\n");
+}
+
+#[test]
+fn maelstrom_input_is_split_and_coalesced_on_request() {
+    let program = "import os
+print('ready', flush=True); reads = []
+while sum(reads) < 100: reads.append(os.read(0, 65536).count(b'\\n'))
+print(min(reads), min(max(reads), 2))";
+    let script = r#"hub.readline()
+for _ in range(100): print('{"src": "c1", "dest": "n1", "body": {}}', file=hub, flush=True); time.sleep(0.001)
+print(hub.readline().strip())"#;
+    for (splits_input, expected) in [(false, "n1 1 1\n"), (true, "n1 0 2\n")] {
+        let Some(text) = with_maelstrom("split", program, script, splits_input) else { return };
+        assert_eq!(text, expected);
+    }
+}

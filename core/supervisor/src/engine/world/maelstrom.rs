@@ -8,11 +8,14 @@ use super::ancillary::IpFields;
 use super::control_connection::complete_lines;
 use super::datagram::Datagram;
 use super::envelope::envelope;
+use super::event_queue::Event;
 use super::leader_detection::LeaderDetector;
 use super::links::{Link, Message, Packet};
 use super::pipe::{Pipe, Side};
+use super::split_input::Splitter;
 use super::World;
 use crate::engine::clock::MILLISECOND;
+use crate::engine::random::Random;
 use std::collections::BTreeMap;
 
 /// The port number that marks a datagram as a Maelstrom message. No socket can be bound to this port.
@@ -22,8 +25,7 @@ pub const PORT: u16 = 0;
 /// the same broadcast from two neighbors wakes only once. This halves the cost of a broadcast among many nodes.
 pub const SLOW: u64 = 10 * MILLISECOND;
 
-/// The maximum length of an output line. Of a longer line, only the first `SHOWN` bytes are kept, and the harness reports
-/// them as an invalid message.
+/// The maximum length of an output line. A longer line is not routed. The harness receives its first `SHOWN` bytes.
 const LINE_MAX: usize = 16 << 20;
 const SHOWN: usize = 2000;
 
@@ -36,6 +38,8 @@ pub struct Router {
     /// The number of messages from one node to another.
     pub direct: u64,
     pub detector: LeaderDetector,
+    /// The source of seeds for splitting standard input, if that is enabled. See `split_input`.
+    pub split_input: Option<Random>,
     /// The `id` of the last message that was addressed to a node.
     last_id: u64,
     programs: BTreeMap<usize, Stdio>,
@@ -47,8 +51,11 @@ struct Stdio {
     output: usize,
     /// The pipe of `input`.
     input_pipe: usize,
+    splitter: Option<Splitter>,
     /// The output since the last newline.
     unfinished: Vec<u8>,
+    /// Whether the rest of the current output line is discarded, because the line is too long.
+    is_discarding: bool,
     /// Whether the program has written its first line. Until then, the program may not have received its node name, so
     /// messages from other nodes are buffered in `early`.
     has_written: bool,
@@ -61,11 +68,14 @@ impl World {
         // The supervisor holds the other side of both pipes.
         let held = Side { open: 1, opened: 1 };
         let (mut input, mut output) = (Pipe::new(None), Pipe::new(None));
-        (input.writers, input.is_line_limited, output.readers, output.output_of) = (held, true, held, Some(node));
+        let splitter = self.maelstrom.split_input.as_mut().map(|seeds| Splitter::new(Random::stream(seeds.next(), 0)));
+        (input.writers, input.is_line_limited) = (held, splitter.is_none());
+        (output.readers, output.output_of) = (held, Some(node));
         let (input_pipe, output_pipe) = (self.add_pipe(input), self.add_pipe(output));
         let input = self.open_pipe(input_pipe, true, false, false);
         let output = self.open_pipe(output_pipe, false, true, false);
-        let stdio = Stdio { input, output, input_pipe, unfinished: vec![], has_written: false, early: vec![] };
+        let (unfinished, is_discarding, has_written, early) = Default::default();
+        let stdio = Stdio { input, output, input_pipe, splitter, unfinished, is_discarding, has_written, early };
         self.maelstrom.programs.insert(node, stdio);
     }
     /// Returns the standard input and output of the node's Maelstrom program, or `None` if the node has no such
@@ -79,18 +89,28 @@ impl World {
     }
 
     /// Appends `bytes` to a program's output, and routes every complete line.
-    pub(super) fn handle_output(&mut self, node: usize, bytes: &[u8]) {
+    pub(super) fn handle_output(&mut self, node: usize, mut bytes: &[u8]) {
         let Some(stdio) = self.maelstrom.programs.get_mut(&node) else { return };
-        let whole = complete_lines(&mut stdio.unfinished, bytes);
+        if stdio.is_discarding {
+            let Some(end) = bytes.iter().position(|byte| *byte == b'\n') else { return };
+            (stdio.is_discarding, bytes) = (false, &bytes[end + 1..]);
+        }
+        let mut whole = complete_lines(&mut stdio.unfinished, bytes);
         if stdio.unfinished.len() > LINE_MAX {
-            stdio.unfinished.truncate(SHOWN);
+            stdio.is_discarding = true;
+            whole.append(&mut stdio.unfinished);
         }
         if !whole.is_empty() && !std::mem::replace(&mut stdio.has_written, true) {
             let early = std::mem::take(&mut stdio.early);
             self.write_stdin(node, &early);
         }
         for line in whole.split_inclusive(|byte| *byte == b'\n') {
-            self.post(node, line);
+            if line.len() <= LINE_MAX {
+                self.post(node, line);
+            } else {
+                let notice = format!("a line of more than {} MiB, which begins: ", LINE_MAX >> 20);
+                self.send_to_harness(node, &[notice.as_bytes(), &line[..SHOWN], b"\n"].concat());
+            }
         }
     }
 
@@ -150,8 +170,19 @@ impl World {
     }
     /// Appends `text` to the standard input of the node's program. The text is dropped if the program has exited.
     fn write_stdin(&mut self, node: usize, text: &[u8]) {
-        if let Some(stdio) = self.maelstrom.programs.get(&node) {
-            self.write_pipe(stdio.input_pipe, text);
+        let Some(stdio) = self.maelstrom.programs.get_mut(&node) else { return };
+        let (text, delay) = stdio.splitter.as_mut().map_or((text, None), |splitter| splitter.accept(text));
+        let pipe = stdio.input_pipe;
+        self.write_pipe(pipe, text);
+        if let Some(delay) = delay {
+            self.events.add(self.clock.now() + delay, Event::Arrival(Message::new((node, node), Packet::HeldInput)));
+        }
+    }
+    /// Delivers the part of a program's standard input that was held back.
+    pub(super) fn release_input(&mut self, node: usize) {
+        if let Some(Stdio { splitter: Some(splitter), input_pipe, .. }) = self.maelstrom.programs.get_mut(&node) {
+            let (pipe, text) = (*input_pipe, splitter.release());
+            self.write_pipe(pipe, &text);
         }
     }
     fn send_to_harness(&mut self, node: usize, line: &[u8]) {

@@ -21,6 +21,7 @@ pub mod options;
 pub mod pipe;
 pub mod ports;
 pub mod socket;
+mod split_input;
 pub mod stream;
 pub mod tcp;
 mod unix;

@@ -63,6 +63,8 @@ pub enum Packet {
     Unreachable {
         socket: usize,
     },
+    /// The part of a Maelstrom program's standard input that was held back.
+    HeldInput,
 }
 
 impl Packet {
@@ -214,6 +216,7 @@ impl World {
             Packet::Reset { socket } => self.reset_arrived(socket),
             Packet::Datagram(datagram) => self.datagram_arrived(link, datagram),
             Packet::Unreachable { socket } => self.unreachable(socket),
+            Packet::HeldInput => self.release_input(link.1),
         }
     }
 }
