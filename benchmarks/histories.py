@@ -143,7 +143,7 @@ def _violate(operations: Operations, load: Load) -> None:
             if _impossible(operations, read, value):
                 operations.value[read] = value
                 return
-    raise ValueError(f"no read of {load} can be given an impossible value")
+    raise ValueError(f"cannot plant a violation: the {load} history has no suitable read")
 
 
 def _impossible(operations: Operations, read: int, value: int) -> bool:

@@ -173,7 +173,7 @@ class _Books:
     def _place(self, request: Request) -> None:
         asked = request.asked
         if not isinstance(asked, dict) or not _is_order([asked.get("id"), asked.get("units")]):
-            raise request.malformed('an order needs the value {"id", "units"}')
+            raise request.malformed('the value of an order must be an object with the fields "id" and "units"')
         if asked["id"] in self.orders:
             raise request.malformed(f"order {asked['id']} was already placed")
         self.orders[asked["id"]] = request
@@ -210,7 +210,7 @@ def _enough(orders: list[Request], stock: int) -> list[Request]:
 def _listed(read: Request) -> list[Order]:
     got = read.got.get("orders") if isinstance(read.got, dict) else None
     if not isinstance(got, list) or not all(isinstance(order, list) and _is_order(order) for order in got):
-        raise read.malformed('a read of a shop must return {"left": units, "orders": [[id, units], ...]}')
+        raise read.malformed('a read in the shop workload must return {"left": units, "orders": [[id, units], ...]}')
     return [(id, units) for id, units in got]
 
 

@@ -47,7 +47,7 @@ def _at(
     if not assumed:
         return MODELS[model](level=level)
     if model != "rw-register":
-        raise UsageError(f"{level}: {next(iter(assumed))} is an assumption about rw-register, not about {model}")
+        raise UsageError(f"{level}: {next(iter(assumed))} applies only to the model rw-register, not to {model}")
     return RwRegister(level=level, **assumed)
 
 

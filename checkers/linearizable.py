@@ -80,9 +80,11 @@ class Linearizable:
                 raise UsageError(f"linearizable: there is no model {model!r}; choose one of {', '.join(TYPES)}")
             self._start = start_of(model, asked)
         elif not isinstance(model, Model):
-            raise UsageError(f"linearizable: a model needs initial, reads and step, but {model!r} lacks at least one")
+            raise UsageError(f"linearizable: the model {model!r} must define `initial`, `reads` and `step`")
         elif asked:
-            raise UsageError(f"a model of your own has no option {next(iter(asked))!r}: set it in the model itself")
+            raise UsageError(
+                f"a custom model does not take the option {next(iter(asked))!r}: set it in the model itself"
+            )
         else:
             self._start = Start()
         self.model = model

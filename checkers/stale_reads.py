@@ -91,7 +91,7 @@ class _Register:
         value = request.asked
         if request.f == "cas":
             if not isinstance(value, list) or len(value) != 2:
-                raise request.malformed("a cas needs the value [from, to]")
+                raise request.malformed("the value of a cas operation must be a pair [from, to]")
             value = value[1]
         text = _text(value)
         self._writers[text] = None if text in self._writers else request

@@ -141,7 +141,7 @@ def _returned(thing: Thing, value: Any) -> frozenset[Value]:
     else:
         kind, values = Kind.REGISTER, [value]
     if thing.kind not in (None, kind) or not all(map(_is_value, values)):
-        raise Unfit(f"reads of key {thing.key} return neither a single value, nor a list, nor siblings")
+        raise Unfit(f"reads of key {thing.key} must return a single value, a list or a set of siblings")
     thing.kind = kind
     return frozenset(values)
 

@@ -97,7 +97,7 @@ def _read(history: History) -> tuple[dict[int, Request], list[Watching]]:
     for request in requests(history, "write", "watch", "poll"):
         if request.f == "write":
             if not _is_whole(request.asked) or request.asked in writes:
-                raise request.malformed("a write needs a non-negative integer that no other operation writes")
+                raise request.malformed("each write must have a unique, non-negative integer as its value")
             writes[request.asked] = request
         elif not request.ok:
             running.pop(request.process, None)
@@ -107,7 +107,7 @@ def _read(history: History) -> tuple[dict[int, Request], list[Watching]]:
             running[request.process] = Watching(request.got, request)
             watches.append(running[request.process])
         elif request.process not in running:
-            raise request.malformed("a poll was answered, but its process has no watch")
+            raise request.malformed("a process completed a poll without starting a watch first")
         else:
             running[request.process].changes += _reported(request)
     return writes, watches
@@ -131,7 +131,7 @@ def _acknowledged(write: Request) -> Change | None:
             return None
         case [revision, number] if _is_whole(revision) and number == write.asked:
             return Change(revision, str(write.key), number, write)
-    raise write.malformed("a write must return [revision, number], with the number that was written")
+    raise write.malformed("the result of a write must be [revision, written number]")
 
 
 def _order(watching: Watching, findings: Findings) -> None:

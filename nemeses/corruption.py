@@ -67,9 +67,7 @@ class Corruption(Targeted):
         super().__init__(interval=interval, targets=targets)
         self.kinds = options.choices(own, "kinds", list(KINDS) if kinds is None else kinds, KINDS)
         if len(self.victims.specs) > 1:
-            raise UsageError(
-                f"{own}: targets must be a single choice, since it applies to the whole run, not {targets!r}"
-            )
+            raise UsageError(f"{own}: targets must be a single value, not {targets!r}")
         if not isinstance(files, str) or not files:
             raise UsageError(f"{own}: files must be a pattern such as *.wal, not {files!r}")
         self.files = files

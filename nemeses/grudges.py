@@ -108,7 +108,7 @@ def draw(name: str, nodes: Sequence[str], random: random.Random, primaries: Coll
     random node is isolated instead. If all nodes are primaries, no link is cut.
     """
     if name not in NODES_MIN:
-        raise UsageError(f"there is no grudge {name!r}: choose from {', '.join(NAMES)}")
+        raise UsageError(f"unknown grudge (partition shape) {name!r}: choose from {', '.join(NAMES)}")
     if len(nodes) < NODES_MIN[name]:
         raise UsageError(f"the grudge {name} needs at least {NODES_MIN[name]} nodes, this cluster has {len(nodes)}")
     if name == "primaries":

@@ -105,7 +105,7 @@ def _with_start(lifted: Evidence, started: Evidence) -> Evidence:
 def _several(name: str, raw: Any) -> Sequence[Any]:
     several = raw if isinstance(raw, list | tuple) else [raw]
     if not several:
-        raise UsageError(f"limits: {name} must be one or more amounts, not {raw!r}")
+        raise UsageError(f"limits: {name} must be a number or a list of numbers, not {raw!r}")
     return several
 
 

@@ -105,7 +105,9 @@ class Partition:
             self.victims.check(nodes)
             cuts = (_drops(nodes, {"targets": spec, "seed": 0}, self._others) for spec in self.victims.specs)
             if not self.grudges and not any(cuts):
-                raise UsageError(f"partition: targets selects all {len(nodes)} nodes, so no link would be cut")
+                raise UsageError(
+                    f"partition: the option `targets` selects all {len(nodes)} nodes, so no link would be cut"
+                )
 
     async def setup(self, cluster: Cluster) -> None:
         """Calls `check_nodes`, and discards the default partition shapes that need a larger cluster."""

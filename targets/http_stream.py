@@ -29,7 +29,7 @@ class HttpStream:
             stream._writer.write(request)
             head = await stream._response.head()
             if head.status_code != 200 or (b"transfer-encoding", b"chunked") not in head.headers:
-                raise Malformed(f"the server responded with HTTP {head.status_code}, and no stream followed")
+                raise Malformed(f"the server responded with HTTP {head.status_code} instead of opening a stream")
         except BaseException:
             stream.drop()
             raise

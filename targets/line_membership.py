@@ -41,7 +41,7 @@ class LineMembership:
 async def _ask(cluster: Cluster, *words: str) -> str:
     leaders = await registers.primaries(cluster)
     if not leaders:
-        raise NotSent("no node says that it leads")
+        raise NotSent("no node reports being the leader")
     line = registers.Line(partial(cluster.dial, leaders[0], registers.PORT))
     try:
         return (await line.ask(*words))[1]

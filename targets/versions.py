@@ -30,7 +30,7 @@ def release(system: str, version: Any) -> str:
     if isinstance(version, float):
         raise UsageError(f"{system}: write the version in quotes: as a number, 3.10 is the same as 3.1")
     if not re.fullmatch(r"[0-9]{1,4}(\.[0-9]{1,4}){0,3}", str(version)):
-        raise UsageError(f"{system}: version must be the number of a release, such as 3.5.1, not {version!r}")
+        raise UsageError(f"{system}: version must be a release number, such as 3.5.1, not {version!r}")
     return str(version)
 
 

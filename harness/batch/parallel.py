@@ -58,7 +58,9 @@ def perform(tasks: Iterable[Task], workers: int) -> Generator[Any, None, None]:
             yield done.result if lost is None else lost
             deaths += isinstance(done.failure, WorkerDied)
             if lost and deaths > LOST_MAX:
-                raise HarnessError(f"{deaths} worker processes died, the last in {lost.name}: {lost.why}")
+                raise HarnessError(
+                    f"{deaths} worker processes died, most recently while running {lost.name}: {lost.why}"
+                )
 
 
 def spread(

@@ -95,7 +95,7 @@ def subjects(only: Sequence[str] = ()) -> dict[str, Target]:
         if optional(target, "trials") and not hasattr(target.service, "daemons")
     }
     if missing := [name for name in only if name not in found]:
-        raise UsageError(f"{missing[0]} has no trials in the simulator; choose from {', '.join(subjects())}")
+        raise UsageError(f"{missing[0]} has no self-test trials for the simulator; choose from {', '.join(subjects())}")
     return found
 
 

@@ -59,7 +59,7 @@ def _write(folder: Path, kind: str | None, as_json: bool) -> None:
     from splitbrain.harness.reference import pages
 
     if kind or as_json:
-        raise UsageError("--markdown writes all kinds and cannot be combined with a KIND or --json")
+        raise UsageError("--markdown covers every kind of plugin, and cannot be combined with a KIND or --json")
     for page in pages.write(folder):
         echo(str(page))
 

@@ -18,7 +18,7 @@ def machines_from(given: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the ssh cluster's options from the command line, if any. Raises `UsageError`."""
     named: dict[str, Any] = {}
     if given["hosts"] is not None and given["hosts_file"] is not None:
-        raise UsageError("--hosts and --hosts-file both name machines: give one of them")
+        raise UsageError("--hosts and --hosts-file cannot be combined")
     if given["hosts"] is not None:
         named["hosts"] = [name.strip() for name in given["hosts"].split(",") if name.strip()]
     if given["hosts_file"] is not None:

@@ -24,6 +24,6 @@ def command(run: Path, kind: str, embed_ops_max: int | None) -> None:
     from splitbrain.harness.running.run_directory import RunFolder
 
     if embed_ops_max is not None and kind != "html":
-        raise click.UsageError(f"--embed-ops-max is for --kind html; {kind} has no timeline")
+        raise click.UsageError(f"--embed-ops-max applies only to --kind html, not to {kind}")
     options = {} if embed_ops_max is None else {"embed_ops_max": embed_ops_max}
     echo(str(plugins.load("reports", kind)(RunFolder.find(run).path, **options)))

@@ -74,7 +74,7 @@ def command(
     plan = shrinking.aim(RunFolder.find(run), claim)
     is_real = plan.cluster.name != "sim"
     if repeat is not None and not is_real:
-        raise UsageError(f"--repeat is for real clusters: {run} was simulated, so it is deterministic")
+        raise UsageError(f"--repeat applies only to real clusters, but {run} is a simulated run")
     repeats = (repeat or REPEATS) if is_real else 1
     limits = shrinking.Limits(tries, duration_s(budget), repeats)
     # Parallel runs on a real cluster would disturb each other.

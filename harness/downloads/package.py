@@ -62,5 +62,5 @@ class Package(BaseModel):
         if len(named) != 1:
             raise ValueError(f"name the package in exactly one registry: {', '.join(REGISTRIES)}")
         if self.sha256 and not self.is_one_file:
-            raise ValueError("sha256 is the checksum of one file, and this package has several")
+            raise ValueError("sha256 cannot be given for a package that consists of several files")
         return self

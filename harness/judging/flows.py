@@ -75,4 +75,6 @@ def only(history: History, flow: str) -> History:
         return select(history, flow)
     shown = [f"{name!r:.{_NAME_CHARS}}" for name in named[:_NAMES]] + ["..."] * (len(named) > _NAMES)
     there = f"the history has the flows {', '.join(shown)}" if named else "the history has no flows, so omit the option"
-    raise UsageError(f"there is no operation of flow {flow!r}, since no key begins with {flow + '/'!r}: {there}")
+    raise UsageError(
+        f"the history has no operation of flow {flow!r}, because no key begins with {flow + '/'!r}: {there}"
+    )

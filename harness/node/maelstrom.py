@@ -97,7 +97,7 @@ async def _boot(node: Node, init: Message, reader: asyncio.StreamReader) -> None
 def _host(init: Message, data: Path) -> StdioHost:
     name, nodes = init.body.get("node_id"), init.body.get("node_ids")
     if not isinstance(name, str) or not isinstance(nodes, list):
-        raise Malformed("init must have a string node_id and a list node_ids")
+        raise Malformed("an `init` message must have a string `node_id` and a list `node_ids`")
     return StdioHost(name, tuple(map(str, nodes)), data)
 
 

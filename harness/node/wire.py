@@ -48,7 +48,7 @@ def decode(line: bytes) -> Message:
         raise Malformed("a message must be a JSON object")
     source, dest, body = value.get("src"), value.get("dest"), value.get("body")
     if not isinstance(source, str) or not isinstance(dest, str) or not isinstance(body, dict):
-        raise Malformed("a message needs the strings src and dest, and an object as body")
+        raise Malformed("a message must have the strings `src` and `dest`, and the object `body`")
     if not isinstance(body.get("type"), str):
         raise Malformed("the type of a message body must be a string")
     for field in ("msg_id", "in_reply_to"):

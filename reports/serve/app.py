@@ -134,7 +134,7 @@ class Site:
         """Queues a finished run to be checked again."""
         name, facts = self._run(request)
         if facts.state(time.time()) == "running":
-            raise HTTPException(409, "this run is still running: it can be judged again once it has finished")
+            raise HTTPException(409, "the run cannot be checked again until it has finished")
         for part in ("plan.yaml", "history.arrow"):
             if not self.store.has(name.target, name.run, part):
                 raise HTTPException(409, f"this run has no {part}, and cannot be judged without it")

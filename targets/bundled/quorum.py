@@ -55,7 +55,7 @@ def sizes(store: str, n: int | None, r: int | None, w: int | None) -> dict[str, 
     if n is None:
         if r is not None or w is not None:
             raise UsageError(
-                f"{store}: {'w' if r is None else 'r'} requires n, the number of replicas, to be set as well"
+                f"{store}: {'w' if r is None else 'r'} can be set only together with n, the number of replicas"
             )
         return {}
     n = integer(store, "n", n, min=1, max=REPLICAS_MAX)

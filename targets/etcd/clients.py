@@ -198,7 +198,7 @@ class FencedLockClient(EtcdClient):
         if not held:
             raise Failed({"current": _found(found)})
         if len(found) != 1 or len(found[0]) != 1:
-            raise Malformed("the key of a lock that was just acquired does not exist")
+            raise Malformed("the lock was acquired, but its key does not exist")
         return found[0][0].revision
 
     async def write(self, op: Operation) -> Any:
@@ -306,7 +306,7 @@ def _pair(found: list[Entry]) -> list[int] | None:
         return None
     pair = keys.integers(found[0])
     if len(pair) != 2:
-        raise Malformed("the value of a resource is not a pair of a token and a number")
+        raise Malformed("the stored value is not a pair of a fencing token and a number")
     return pair
 
 

@@ -36,15 +36,13 @@ def _parsed(status: int, answer: bytes) -> dict[str, Any]:
     except (ValueError, RecursionError) as problem:
         raise Malformed(plain(f"the response has HTTP status {status}, and no JSON body: {answer[:60]!r}")) from problem
     if not isinstance(payload, dict):
-        raise Malformed(
-            f"the response has HTTP status {status}, and no object in its JSON body: {plain(repr(payload))}"
-        )
+        raise Malformed(f"the body of the HTTP {status} response is not a JSON object: {plain(repr(payload))}")
     if status == 200 and isinstance(payload.get("header"), dict):
         return payload
     # Before 3.6 an error's text is in `error` (and a copy in `message`), since then in `message` alone.
     code, text = payload.get("code"), payload.get("error", payload.get("message"))
     if status == 200 or not isinstance(text, str):
-        raise Malformed(f"the HTTP {status} response is neither an answer nor an error: {plain(repr(payload))}")
+        raise Malformed(f"the HTTP {status} response contains neither a result nor an error: {plain(repr(payload))}")
     raise Refusal(code if isinstance(code, int) else -1, plain(text))
 
 

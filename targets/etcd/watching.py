@@ -41,7 +41,7 @@ class Watching:
         try:
             return entries({"kvs": [event["kv"] for event in events]})
         except (LookupError, TypeError) as problem:
-            raise Malformed("the contents of the response are not the events of a watch") from problem
+            raise Malformed("the response does not contain valid watch events") from problem
 
     def drop(self) -> None:
         """Ends the watch without waiting."""

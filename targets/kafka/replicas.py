@@ -56,7 +56,7 @@ async def holders(cluster: Cluster) -> Sequence[str]:
     for leader in await leaders(cluster):
         replicas = (await partition(cluster, leader)).replicas
         return [node for number, node in enumerate(cluster.nodes) if number in replicas]
-    raise NotSent("no broker knows a leader")
+    raise NotSent("no broker reports a partition leader")
 
 
 async def move(cluster: Cluster, node: str) -> None:

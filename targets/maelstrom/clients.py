@@ -141,14 +141,14 @@ class Transaction(Asking):
         answer = await self.request(body, txn=listed)
         done = answer["txn"] or []
         if len(done) != len(op.value):
-            raise malformed(body, answer, f"'txn' must have all {len(op.value)} operations")
+            raise malformed(body, answer, f"'txn' must contain all {len(op.value)} requested operations")
         for asked, found in zip(op.value, done, strict=True):
             if not isinstance(found, list) or len(found) != 3 or found[:2] != asked[:2]:
                 raise malformed(body, answer, f"{json.dumps(asked)} became {json.dumps(found)}")
             if asked[0] != "r" and found[2] != asked[2]:
                 raise malformed(body, answer, f"{json.dumps(asked)} must be returned unchanged")
             if asked[0] == "r" and not self.may_hold(found[2]):
-                raise malformed(body, answer, f"{json.dumps(found)} cannot have been read")
+                raise malformed(body, answer, f"{json.dumps(found)} is not a valid result of a read")
         return op.ok(done)
 
     def may_hold(self, value: Any) -> bool:
@@ -223,7 +223,7 @@ class Log(Asking):
         if not isinstance(found, dict) or not all(_are_messages(messages) for messages in found.values()):
             raise malformed(body, answer, "'msgs' must be an object with a list of [offset, message] for each key")
         if unknown := found.keys() - offsets.keys():
-            raise malformed(body, answer, f"{min(unknown)!r} was not asked for")
+            raise malformed(body, answer, f"the response contains the key {min(unknown)!r}, which was not requested")
         return {key: messages for key, messages in found.items() if messages}
 
 

@@ -62,7 +62,7 @@ class MysqlSession(Wire):
             self._send(3, b"")
             answer = await self._packet()
         if answer[0] != OK:
-            raise ValueError("the server wants a password")
+            raise ValueError("the server requires a password")
         return Answer()
 
     async def _answer(self) -> Answer:

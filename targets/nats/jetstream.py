@@ -142,7 +142,7 @@ class JetStream:
 
 def _parsed(answer: Message) -> dict[str, Any]:
     if answer.status == _NO_RESPONDERS:
-        raise Refusal(NO_RESPONDERS, "no server answers this request")
+        raise Refusal(NO_RESPONDERS, "no server responded to the request")
     try:
         payload = json.loads(answer.body)
     except (ValueError, RecursionError) as problem:

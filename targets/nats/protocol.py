@@ -123,7 +123,7 @@ class Connection(OnDemand):
         assert self._reader is not None, "open"
         whole = await self._reader.readexactly(size + 2)
         if not whole.endswith(b"\r\n"):
-            raise Malformed("a message is longer than it says in its size field")
+            raise Malformed("a message is longer than its size field specifies")
         return whole[:-2]
 
 

@@ -95,7 +95,7 @@ class PostgresSession(Wire):
             elif kind == b"K":
                 self.key = body
             elif kind == b"R" and body != b"\0\0\0\0":
-                raise ValueError("the server wants a password")
+                raise ValueError("the server requires a password")
 
     async def _message(self) -> tuple[bytes, bytes]:
         head = await self._reader.readexactly(5)

@@ -122,7 +122,7 @@ async def _reply(reader: asyncio.StreamReader, budget: Budget, depth: int) -> Re
         budget.take(size, 0)
         bulk = await reader.readexactly(size + 2)
         if not bulk.endswith(b"\r\n"):
-            raise ValueError("a bulk string does not end where it says in its length prefix")
+            raise ValueError("a bulk string does not match its length prefix")
         return bulk[:-2]
     if kind == b":":
         return _number(rest)
@@ -131,7 +131,7 @@ async def _reply(reader: asyncio.StreamReader, budget: Budget, depth: int) -> Re
     if kind == b"-":
         return ErrorReply(plain(rest.decode("utf-8", "replace")))
     if kind != b"*" or depth == DEPTH_MAX:
-        raise ValueError(f"the received data is not a reply of Redis: {line[:60]!r}")
+        raise ValueError(f"the received data is not a Redis reply: {line[:60]!r}")
     count = _number(rest)
     if count < 0:
         return None

@@ -33,7 +33,7 @@ async def open_primary(cluster: Cluster, node: str) -> Line:
     line = await Line.open(partial(cluster.dial, node, server_port(cluster.nodes, node)))
     try:
         if await role(line) != "master":
-            raise NotSent(f"{node} is said to be the primary, but is none")
+            raise NotSent(f"the sentinel reports {node} as the primary, but that node has another role")
     except BaseException:
         line.close()
         raise
@@ -69,7 +69,7 @@ def _count(fields: dict[Reply, Reply], name: bytes) -> int:
 
 def _node(cluster: Cluster, reply: Reply) -> str:
     if reply is None:
-        raise NotSent("the sentinel knows no primary")
+        raise NotSent("the sentinel reports no primary")
     if not isinstance(reply, list) or len(reply) != 2 or not isinstance(reply[1], bytes):
         raise Malformed("the sentinel's reply is not an address")
     digits = reply[1]

@@ -55,7 +55,7 @@ async def _ask(cluster: Cluster, kind: int, body: bytes) -> str:
     """Sends a request to the leader, and returns the configuration in the response."""
     found = await leaders(cluster)
     if not found:
-        raise NotSent("no node says that it leads")
+        raise NotSent("no node reports being the leader")
     session = Session(partial(cluster.dial, found[0], CLIENT_PORT))
     try:
         return (await session.call(kind, body)).buffer().decode(errors="replace")

@@ -68,7 +68,7 @@ class Reader:
         try:
             [value] = struct.unpack_from(f">{form}", self.data, self.at)
         except struct.error as problem:
-            raise Malformed("the response ends too soon") from problem
+            raise Malformed("the response is truncated") from problem
         self.at += struct.calcsize(f">{form}")
         return int(value)
 
@@ -77,7 +77,7 @@ class Reader:
         length = max(0, self.number())
         self.at += length
         if self.at > len(self.data):
-            raise Malformed("the response ends too soon")
+            raise Malformed("the response is truncated")
         return self.data[self.at - length : self.at]
 
     def texts(self) -> list[str]:

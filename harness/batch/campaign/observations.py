@@ -98,11 +98,11 @@ def _numbers(raw: Any, most: int, below: int) -> tuple[int, ...]:
 
 def _number(raw: Any, below: int) -> int:
     if type(raw) is not int or not 0 <= raw < below:
-        raise ValueError("expected an integer in range")
+        raise ValueError("the value is not an integer, or is out of range")
     return raw
 
 
 def _short(raw: Any, most: int) -> list[Any]:
     if not isinstance(raw, list) or len(raw) > most:
-        raise ValueError("expected a list within the length limit")
+        raise ValueError("the value is not a list, or is too long")
     return raw

@@ -308,7 +308,7 @@ def _strings(value: Any) -> tuple[str, ...]:
 
 def _list(value: Any) -> list[Any]:
     if not isinstance(value, list) or len(value) > ITEMS_MAX:
-        raise ValueError("expected a list within the length limit")
+        raise ValueError("the value is not a list, or is too long")
     return value
 
 
@@ -320,11 +320,11 @@ def _named(value: Any, kind: Callable[[Any], Any]) -> dict[str, Any]:
 
 def _integer(value: Any) -> int:
     if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value < 1 << 63:
-        raise ValueError("expected an integer in range")
+        raise ValueError("the value is not an integer, or is out of range")
     return value
 
 
 def _real(value: Any) -> float:
     if isinstance(value, bool) or not isinstance(value, int | float) or not 0 <= value < 1e12:
-        raise ValueError("expected a number in range")
+        raise ValueError("the value is not a number, or is out of range")
     return float(value)

@@ -113,7 +113,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     regimes = {workload: found for workload, sets in promised.items() if (found := _regimes(sets, missing, named))}
     if not regimes:
         raise UsageError(
-            f"{asked.name} claims nothing for {', '.join(bounds.workloads) or 'any workload'} under "
+            f"{asked.name} has no claim for {', '.join(bounds.workloads) or 'any workload'} under "
             f"{', '.join(named or ()) or 'no faults'}: a campaign tests only what a target claims"
         )
     trials = optional(target, "trials")

@@ -60,7 +60,7 @@ class Release(_Strict):
     def _pinned(self) -> Release:
         for part in self.parts:
             if part.is_one_file and part.sha256 is None:
-                raise ValueError(f"a package of {part.registry} needs the sha256 of its file")
+                raise ValueError(f"a package from {part.registry} must specify its sha256 checksum")
         return self
 
 

@@ -90,7 +90,7 @@ def _with_files(recipe: Recipe, files: Sequence[str]) -> Recipe:
     try:
         contents = {f"{COPIED}{file}": Path(file).read_bytes() for file in files}
     except OSError as problem:
-        raise ClusterError(f"the image needs {problem.filename}: {problem.strerror}") from problem
+        raise ClusterError(f"cannot add {problem.filename} to the image: {problem.strerror}") from problem
     # The archive does not preserve the executable bit.
     copying = f"COPY {COPIED} /\nRUN {json.dumps(['chmod', '755', *files])}\n"
     return replace(recipe, dockerfile=recipe.dockerfile + copying, files=contents)

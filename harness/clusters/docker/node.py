@@ -215,7 +215,7 @@ class DockerNode(TrackedNode):
                 self.init, self.keepers, self.namespace = init, frozenset(found), namespace
                 return
             time.sleep(POLL_S)
-        raise ClusterError(f"the container of {self.name} does not start")
+        raise ClusterError(f"the container of {self.name} failed to start")
 
     def _end_of(self, daemon: Daemon, size: int) -> bytes:
         """Returns the last bytes of a program's log, read from inside the container. Raises `ClusterError`."""

@@ -56,9 +56,7 @@ class Warden:
             )
             return Identity.of(self._process.pid)
         except OSError as problem:
-            raise ClusterError(
-                f"cannot start the process that removes the run if the controller is killed: {problem}"
-            ) from problem
+            raise ClusterError(f"cannot start the process that cleans up after a killed run: {problem}") from problem
 
     def dismiss(self) -> None:
         """Stops the reaper after the run has been removed. Idempotent."""

@@ -193,6 +193,6 @@ def _settled(request: Callable[[], object]) -> None:
             busy = refused.status_code == _BUSY or refused.is_server_error() or "active endpoints" in str(refused)
             if not busy or time.monotonic() >= deadline:
                 raise ClusterError(
-                    f"the Docker engine cannot remove a container or network of splitbrain's: {refused.explanation}"
+                    f"cannot remove a Docker container or network of the run: {refused.explanation}"
                 ) from refused
             time.sleep(0.05)

@@ -88,7 +88,7 @@ class NeighbourNode(TrackedNode):
                 self.keepers = frozenset(found)
                 return
             time.sleep(launch.POLL_S)
-        raise ClusterError(f"the container of {self.name} does not start, or is not visible from its sidecar")
+        raise ClusterError(f"the container of {self.name} failed to start, or is not visible from its sidecar")
 
     @property
     def data(self) -> Path:

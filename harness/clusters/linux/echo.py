@@ -52,6 +52,6 @@ def round_trips(node: ServiceNode, addresses: Sequence[str], wait_s: float) -> d
     `ClusterError`."""
     done = node.enter([sys.executable, "-I", "-S", "-c", _PROGRAM, str(wait_s), *addresses], b"", wait_s + 10)
     if done.code:
-        raise ClusterError(f"measuring round trips from {node.name}: {done.complaint}")
+        raise ClusterError(f"cannot measure the round-trip time from {node.name}: {done.complaint}")
     found: dict[str, float] = json.loads(done.out)
     return {address: round(ms, 3) for address, ms in found.items()}

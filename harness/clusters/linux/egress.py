@@ -85,7 +85,7 @@ class Egress:
                 raise ClusterError(f"nft: {listing.complaint}")
             rules = [line for line in listing.out.decode("utf-8", "replace").splitlines() if self._names.owner in line]
             if not rules:
-                raise ClusterError(f"no rule queues packets on {self._node.name}")
+                raise ClusterError(f"the packet queue rule is missing on {self._node.name}")
             seen |= {"queueing_rules": len(rules), "delays_pid": self._delays.pid}
         return seen
 

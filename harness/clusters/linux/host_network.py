@@ -141,7 +141,7 @@ class HostNetwork:
         for node in senders:
             self._address(node)
             if not self._local([node]):
-                raise UsageError(f"this agent serves {self._here}, not {node}")
+                raise UsageError(f"a request for {node} reached the agent of {self._here}")
         async with self._lock:
             self._check_new(fault)
             self._made += 1
@@ -332,5 +332,5 @@ class HostNetwork:
             return str(IPv4Address(self._nodes[node].address))
         except ValueError:
             raise UsageError(
-                f"the network faults of {node} need its IPv4 address, not {self._nodes[node].address!r}"
+                f"network faults need an IPv4 address, but the address of {node} is {self._nodes[node].address!r}"
             ) from None

@@ -233,10 +233,10 @@ class Services:
             processes.send(new, number)
             if left := wait(new, SIGNAL_TIMEOUT_S):
                 raise ClusterError(
-                    f"{node.name}: {number.name} had no effect on process {left[0]} in {SIGNAL_TIMEOUT_S:g} s"
+                    f"{node.name}: process {left[0]} did not react to {number.name} within {SIGNAL_TIMEOUT_S:g} s"
                 )
             hit += [pid for pid in new if pid not in hit]
-        raise ClusterError(f"{node.name}: new processes kept appearing during {ROUNDS} rounds of {number.name}")
+        raise ClusterError(f"{node.name}: processes were still starting after {number.name} was sent {ROUNDS} times")
 
 
 def _program_pids(node: ServiceNode) -> list[int]:

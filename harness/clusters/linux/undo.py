@@ -109,7 +109,7 @@ def _kill(step: Step) -> bool:
         return False
     processes.send([step["pid"]], signal.SIGKILL)
     if processes.wait_gone([step["pid"]], TIMEOUT_S):
-        raise ClusterError(f"process {step['pid']} does not exit")
+        raise ClusterError(f"process {step['pid']} did not exit")
     return True
 
 

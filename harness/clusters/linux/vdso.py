@@ -65,7 +65,7 @@ class Clock:
     def set(self, offset_ns: int) -> None:
         """Sets the offset from the true time. Raises ProcessLookupError if the patched program has exited."""
         if abs(offset_ns) > MAX_OFFSET_NS:
-            raise ValueError(f"an offset of {offset_ns} ns is more than a century")
+            raise ValueError(f"the clock offset of {offset_ns} ns exceeds the limit of 100 years")
         at = self.base + self.layout.stub_at
         (selector,) = self._read(at + stub.SELECTOR_AT, 1)
         other = 1 - selector
@@ -149,7 +149,7 @@ def offset_ns(pid: int) -> int:
     if image == layout.image:
         return 0
     if not is_patched(image, layout):
-        raise CannotPatch(f"the vDSO of process {pid} is neither this kernel's nor patched by splitbrain")
+        raise CannotPatch(f"the vDSO of process {pid} has been modified by another program")
     return _offset_ns(image[layout.stub_at :])
 
 
@@ -201,7 +201,9 @@ def _quiet(pid: int, base: int, layout: Layout) -> Iterator[None]:
                 break
             os.kill(pid, signal.SIGCONT)
             time.sleep(min(RUN_S_MIN * 2**attempt, RUN_S_MAX))
-        raise CannotPatch(f"process {pid} could not be patched: it was reading its clock whenever it stopped")
+        raise CannotPatch(
+            f"process {pid} could not be patched, because every attempt stopped it inside a clock function"
+        )
     finally:
         if not was_stopped:
             with suppress(ProcessLookupError):

@@ -47,7 +47,7 @@ class Layout:
 def own_layout() -> Layout:
     """Returns the layout of this kernel's vDSO, read from the current process. Raises `CannotPatch`."""
     if not sys.platform.startswith("linux") or platform.machine() != "x86_64":
-        raise CannotPatch(f"clocks are patched on x86-64 Linux only, and this is {platform.machine()} {sys.platform}")
+        raise CannotPatch(f"clock faults require x86-64 Linux, but this is {platform.machine()} {sys.platform}")
     return plan(image_of(os.getpid()))
 
 
@@ -67,7 +67,7 @@ def plan(image: bytes) -> Layout:
     for name in stub.FUNCTIONS:
         at, size = found.get(f"__vdso_{name}", (0, 0))
         if size < JUMP_SIZE:
-            raise CannotPatch(f"the vDSO has no function __vdso_{name} large enough for a jump")
+            raise CannotPatch(f"the vDSO function __vdso_{name} is missing or too short to patch")
         distance = stub_at + entries[name] - (at + JUMP_SIZE)
         jumps.append((at, b"\xe9" + distance.to_bytes(4, "little", signed=True)))
     return Layout(image, stub_at, code, tuple(jumps))

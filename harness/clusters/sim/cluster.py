@@ -166,7 +166,7 @@ class SimCluster(Cluster):
         """
         loop = self._loop
         if loop.is_closed() or asyncio.events._get_running_loop() is not None:
-            raise RuntimeError("a simulated cluster runs once only, and cannot run inside another event loop")
+            raise RuntimeError("a simulated cluster can run only once, and not inside another event loop")
         task = asyncio.Task(_await(main), loop=loop, name="main")
         with _Interrupt(loop, task):
             try:
@@ -204,7 +204,9 @@ class SimCluster(Cluster):
         return connection
 
     async def dial(self, node: str, port: int) -> socket.socket:
-        raise Unsupported(f"a simulated node has no port {port}; use `connect` instead of `dial`")
+        raise Unsupported(
+            f"a simulated Python node does not listen on ports such as {port}; use `connect` instead of `dial`"
+        )
 
     async def exits(self, since: int = 0) -> Sequence[Exit]:
         """See `harness.contracts.cluster.ReportsExits`."""

@@ -232,7 +232,7 @@ class SimLoop(VirtualLoop):
     def run_until_complete(self, future: Generator[Any, None, T] | Awaitable[T]) -> T:
         """Runs until the future is done. Raises `HarnessError` on deadlock or if virtual time stops advancing."""
         if self.closed or self.running or _get_running_loop() is not None:
-            raise RuntimeError("this loop is closed, or a loop is running already")
+            raise RuntimeError("the event loop is closed, or another loop is already running")
         main: asyncio.Future[T] = asyncio.ensure_future(cast(Awaitable[T], future), loop=self)
         hooks = sys.get_asyncgen_hooks()
         sys.set_asyncgen_hooks(firstiter=self._generators.add, finalizer=self._finalize_generator)

@@ -120,12 +120,16 @@ class SimNetwork:
     def _link(self, source: str, dest: str) -> Link:
         link = self._links.get(source, {}).get(dest)
         if link is None or source == dest:
-            raise UsageError(f"there is no link from {source!r} to {dest!r} to cut; nodes are {', '.join(self._links)}")
+            raise UsageError(
+                f"cannot cut the unknown link from {source!r} to {dest!r}; nodes are {', '.join(self._links)}"
+            )
         return link
 
     def _others(self, node: str) -> list[Link]:
         if node not in self._links:
-            raise UsageError(f"there is no node {node!r} to shape; nodes are {', '.join(self._links)}")
+            raise UsageError(
+                f"cannot degrade the links of the unknown node {node!r}; nodes are {', '.join(self._links)}"
+            )
         return [link for link in self._links[node].values() if link.dest != node]
 
     def _pairs(self) -> list[Link]:

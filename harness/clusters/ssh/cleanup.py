@@ -117,4 +117,4 @@ def _terminate(agent: Identity) -> None:
         processes.send([agent.pid], signal.SIGCONT)
         processes.wait_gone([agent.pid], LEAVE_TIMEOUT_S)
     if agent.alive():
-        raise ClusterError(f"the agent of an earlier connection (process {agent.pid}) does not exit")
+        raise ClusterError(f"the agent of an earlier connection (process {agent.pid}) did not exit")

@@ -108,7 +108,7 @@ class SshCluster(AgentCluster):
         naming.check_nodes(nodes, cls.name)
         found = len(Settings.of(options).hosts)
         if found != len(nodes):
-            raise UsageError(f"{found} machines are named for {len(nodes)} nodes: each node needs its own machine")
+            raise UsageError(f"the plan has {len(nodes)} nodes but {found} machines: each node needs its own machine")
 
     @classmethod
     def probe(cls) -> Mapping[str, str | None]:

@@ -133,7 +133,9 @@ def read(path: Path) -> dict[str, list[str]]:
     try:
         text = path.read_text(encoding="utf-8")
     except (OSError, UnicodeDecodeError) as problem:
-        raise PlanError(f"cannot be read: {getattr(problem, 'strerror', None) or problem}", file=str(path)) from problem
+        raise PlanError(
+            f"the file cannot be read: {getattr(problem, 'strerror', None) or problem}", file=str(path)
+        ) from problem
     hosts, addresses = [], []
     for number, line in enumerate(text[:FILE_BYTES_MAX].splitlines(), 1):
         words = line.partition("#")[0].split()
@@ -148,7 +150,7 @@ def read(path: Path) -> dict[str, list[str]]:
         hosts.append(words[0])
         addresses += words[1:]
     if addresses and len(addresses) != len(hosts):
-        raise PlanError("either all machines or none must have an address", file=str(path))
+        raise PlanError("give an address for every machine, or for none", file=str(path))
     return {"hosts": hosts} | ({"addresses": addresses} if addresses else {})
 
 

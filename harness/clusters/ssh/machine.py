@@ -91,7 +91,7 @@ class Machine:
         try:
             answer = self.open({"do": do}, program)
             if not self._exited():
-                raise ClusterError(f"{self.host}: the agent for `{do}` does not exit")
+                raise ClusterError(f"{self.host}: the agent for `{do}` did not exit")
             return answer
         finally:
             self.hang_up()

@@ -91,7 +91,7 @@ class ProgramsCluster(Cluster):
         stall_ms_max: float = 40.0,
     ) -> None:
         if not programs:
-            raise UsageError("sim: programs cannot be false: this target's nodes are real programs")
+            raise UsageError("sim: the option `programs` must be true, because this target's nodes are real programs")
         self.nodes = tuple(nodes)
         self.run_id = run_id
         self._settings = {

@@ -30,7 +30,7 @@ class Evidence:
 
     def __post_init__(self) -> None:
         if self.status is Status.APPLIED and not self.measured:
-            raise ValueError("evidence with the status applied must include a measurement from the node")
+            raise ValueError("the evidence of an applied fault must include a measurement")
 
     def to_json(self) -> dict[str, Any]:
         """Returns the JSON form stored in the history."""

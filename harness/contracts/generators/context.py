@@ -42,7 +42,7 @@ class Crew:
             raise UsageError(f"concurrency must not be negative: {concurrency}")
         running = tuple(range(concurrency)) if processes is None else tuple(processes)
         if len(running) != concurrency or any(p < 0 or p % concurrency != i for i, p in enumerate(running)):
-            raise UsageError(f"client thread i of {concurrency} must run process i + k * {concurrency}, not {running}")
+            raise UsageError(f"each process number must equal its thread's number modulo {concurrency}, got {running}")
         return cls(concurrency, names, running + tuple(-1 - j for j in range(len(names))))
 
     @property

@@ -114,7 +114,7 @@ class Route(Generator):
     def op(self, ctx: Context) -> Answer:
         threads = self.select(ctx.crew) & ctx.threads
         if not threads:  # a test that silently omitted its faults would pass for the wrong reason
-            raise UsageError(f"{self.name}: none of the {ctx.threads.bit_count()} available threads matches")
+            raise UsageError(f"{self.name}: the filter excludes all {ctx.threads.bit_count()} available threads")
         return On(threads, self.child, AWAKE).op(ctx)
 
 

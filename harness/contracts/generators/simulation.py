@@ -102,7 +102,7 @@ class _Simulation:
         ctx = self._ctx
         op = ctx.assign(op) if ctx.free else op
         if op.process is None or not ctx.is_free(op.process):
-            raise HarnessError(f"simulate: the thread for {op} is not free")
+            raise HarnessError(f"simulate: the generator returned {op} for a thread that is busy")
         op = op._replace(time=ctx.time, index=len(self.events))
         completion = self._complete(op)
         if op.process is not None and op.process < 0:
@@ -129,8 +129,10 @@ class _Simulation:
 
     def _pass_time(self, pending: Pending) -> None:
         if pending.until <= self._ctx.time:
-            raise HarnessError(f"simulate: at {self._ctx.time} ns, the generator waits until {pending.until} ns")
+            raise HarnessError(
+                f"simulate: at {self._ctx.time} ns, the generator asked to wait until {pending.until} ns, which has passed"
+            )
         soonest = min(pending.until, self._open[0][0] if self._open else NEVER)
         if soonest == NEVER:
-            raise HarnessError("simulate: the generator waits for an event, but no operation is open")
+            raise HarnessError("simulate: the generator is waiting for an event, but no operation is in progress")
         self._ctx.time = soonest

@@ -102,4 +102,4 @@ def ending(experiment: Experiment) -> dict[str, Watched]:
 
 
 def _nothing() -> History:
-    raise AssertionError("a stream must request the history only after it has found a violation")
+    raise AssertionError("a streaming checker requested the history before it found a violation")

@@ -93,7 +93,7 @@ def read_text(path: Path) -> str:
     except OSError as problem:
         raise PlanError(f"cannot be read: {problem.strerror}", file=str(path)) from problem
     if len(text) > SIZE_BYTES_MAX:
-        raise PlanError(f"is {len(text)} bytes long; the limit is {SIZE_BYTES_MAX}", file=str(path))
+        raise PlanError(f"the document is {len(text)} bytes long; the limit is {SIZE_BYTES_MAX}", file=str(path))
     return _decoded(text, str(path))
 
 
@@ -118,7 +118,7 @@ def _compose(text: str, file: str, lines: dict[Location, int]) -> Any:
         _index(root, (), lines, file)
         return loader.construct_document(root)
     except RecursionError:
-        raise PlanError(f"has more than {DEPTH_MAX} levels", file=file) from None
+        raise PlanError(f"the document is nested more than {DEPTH_MAX} levels deep", file=file) from None
     except (yaml.YAMLError, UnicodeDecodeError, ValueError) as problem:
         raise not_yaml(problem, text, file) from problem
 
@@ -148,7 +148,9 @@ def _decoded(text: bytes, file: str) -> str:
         message = f"the byte 0x{text[problem.start]:02x} is not valid {name}: save the file as UTF-8"
         raise PlanError(message, file=file, line=line) from problem
     except LookupError as problem:
-        raise PlanError(f"declares an unknown encoding, {encoding!r}: save it as UTF-8", file=file, line=1) from problem
+        raise PlanError(
+            f"the file declares an unknown encoding, {encoding!r}: save it as UTF-8", file=file, line=1
+        ) from problem
 
 
 def _blank(text: str, line: int) -> str:

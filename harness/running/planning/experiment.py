@@ -112,7 +112,9 @@ def resolve(plan: Plan) -> Experiment:
         plan = nemesis_packages.expand(plan, target, found, make)
     for field, fault in [*(("faults", id) for id in plan.faults), *(("fault_times", id) for id in plan.fault_times)]:
         if family_of(fault) not in plan.families:
-            raise UsageError(f"{field}: {fault} belongs to no nemesis of this plan, which has {listed(plan.families)}")
+            raise UsageError(
+                f"{field}: {fault} does not match any nemesis of this plan; its nemeses are {listed(plan.families)}"
+            )
     with _about("workload"):
         workload: Workload = make("workloads", plan.workload, concurrency=plan.concurrency)
     if plan.workload.name not in target.workloads:
@@ -151,7 +153,7 @@ def _check_cluster(plan: Plan, target: Target) -> None:
     if packages_of(plan, target) and plan.cluster.name in ("docker", "ssh"):
         with _about("cluster", "target"):
             raise Unsupported(
-                f"{plan.target.name} is downloaded to this machine, where nodes of {plan.cluster.name} cannot find it: "
+                f"{plan.target.name} is a local download, which {plan.cluster.name} nodes cannot access: "
                 "use --cluster sim or process"
             )
 
@@ -263,7 +265,7 @@ def claims_of(plan: Plan, target: Target) -> list[Claim]:
     claims = [claim for claim in target.claims if claim.speaks_for(plan.workload.name, plan.families)]
     if not claims:
         raise UsageError(
-            f"{plan.target.name} claims nothing for workload {plan.workload.name!r} under "
+            f"{plan.target.name} has no claim for workload {plan.workload.name!r} under "
             f"{', '.join(plan.families) or 'no faults'}: specify an expectation, for example --expect linearizable"
         )
     return claims
@@ -338,4 +340,4 @@ def admit(experiment: Experiment) -> None:
     for nemesis in experiment.nemeses:
         for need in sorted(nemesis.needs):
             if reason := capabilities.get(need, "it does not support this fault"):
-                raise Unsupported(f"cluster {cluster} cannot do {nemesis.family}: {reason}")
+                raise Unsupported(f"cluster {cluster} does not support {nemesis.family}: {reason}")

@@ -60,7 +60,7 @@ def name_and_options(raw: object) -> tuple[str, dict[str, Any]]:
         rest = {str(key): value for key, value in raw.items() if key not in ("name", "options")}
         nested = dict(raw.get("options") or {})
         if twice := [name for name in rest if name in nested and nested[name] != rest[name]]:
-            raise ValueError(f"{twice[0]!r} is given twice: next to the name, and in options")
+            raise ValueError(f"{twice[0]!r} is set both beside `name` and under `options`")
         return raw["name"], nested | rest
     if isinstance(raw, Mapping) and len(raw) == 1:
         [(name, options)] = raw.items()
@@ -248,5 +248,5 @@ def load(file: Path) -> Plan:
     """Reads the complete plan stored in a run directory. Raises `PlanError`."""
     plan = Plan.build({}, file)
     if "seed:" not in file.read_text(encoding="utf-8"):
-        raise PlanError("has no seed, so the run cannot be replayed", file=str(file))
+        raise PlanError("the plan has no seed, so the run cannot be replayed", file=str(file))
     return plan

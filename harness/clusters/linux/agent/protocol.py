@@ -86,7 +86,7 @@ def pack(value: Any) -> Any:
         return sorted(value)
     if isinstance(value, Iterable):
         return [pack(item) for item in value]
-    raise TypeError(f"{type(value).__name__} cannot be sent to or by an agent")
+    raise TypeError(f"{type(value).__name__} cannot be encoded in an agent's message")
 
 
 def unpack(value: Any) -> Any:

@@ -95,7 +95,7 @@ class Server:
             raise UsageError(f"unknown request to an agent: {do!r}")
         capability = self._capabilities.get(name)
         if capability is None:
-            raise Unsupported(f"not supported by the nodes' agent: {name}")
+            raise Unsupported(f"the agent does not support {name}")
         self._restore.note(name, method, arguments)
         act: Callable[..., Awaitable[Any]] = getattr(capability, method)
         return await act(*arguments, **named)

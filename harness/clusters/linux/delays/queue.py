@@ -111,4 +111,4 @@ class Queue:
                     raise
             else:
                 return candidate
-        raise AssertionError("unreachable: the last candidate returns or raises")
+        raise AssertionError("unreachable code")

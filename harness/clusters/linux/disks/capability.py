@@ -252,7 +252,7 @@ class Disks:
     def _volume(self, node: ServiceNode) -> Volume:
         own = self._volumes.get(node.name)
         if own is None:
-            raise ClusterError(f"{node.name} has no file system of its own, because the run did not request one")
+            raise ClusterError(f"{node.name} has no separate file system, because the plan has no disk faults")
         return own
 
 

@@ -147,7 +147,7 @@ def _file(directory: Path, path: str) -> Iterator[int]:
             os.close(here)
     try:
         if not stat.S_ISREG(os.fstat(file).st_mode):
-            raise OSError(errno.EINVAL, "no longer a regular file", path)
+            raise OSError(errno.EINVAL, "the path is no longer a regular file", path)
         yield file
     finally:
         os.close(file)

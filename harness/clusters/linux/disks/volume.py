@@ -110,7 +110,7 @@ class Volume:
                 time.sleep(0.01)
             while self._image is not None and kernel.attached(self._image):
                 if time.monotonic() >= deadline:
-                    raise ClusterError(f"{self.name}: its file system does not release the loop device {self._loop}")
+                    raise ClusterError(f"{self.name}: timed out waiting for the release of loop device {self._loop}")
                 time.sleep(0.01)
 
     def shut_down(self) -> None:
@@ -214,7 +214,7 @@ def wait_released(directory: Path) -> None:
     deadline = time.monotonic() + BUSY_S
     while held := [backing for backing in kernel.loops().values() if Path(backing).is_relative_to(directory)]:
         if time.monotonic() >= deadline:
-            raise ClusterError(f"{held[0]} is still in use as a file system")
+            raise ClusterError(f"{held[0]} is still mounted")
         time.sleep(0.01)
 
 

@@ -81,7 +81,7 @@ async def interpret(
     are completed as `info` with the error `{"type": "cancelled"}`.
     """
     if concurrency and not nodes:
-        raise UsageError("clients need at least one node")
+        raise UsageError("the clients have no node to connect to")
     performers = dict(nemeses or {})
     tally = tally if tally is not None else Tally()
     scheduler = Scheduler(

@@ -185,11 +185,13 @@ class Scheduler:
         Returns False if the clock had already reached `until`, and True otherwise.
         """
         if until <= self._ctx.time:
-            raise HarnessError(f"at {self._ctx.time} ns, the generator waits until {until} ns, which has passed")
+            raise HarnessError(
+                f"at {self._ctx.time} ns, the generator asked to wait until {until} ns, which has passed"
+            )
         timer = None
         if until == NEVER:
             if self._ctx.free == self._everyone:
-                raise HarnessError("the generator waits for an event, but no operation is open that could produce one")
+                raise HarnessError("the generator is waiting for an event, but no operation is in progress")
         else:
             left_ns = until - self._now()
             if left_ns <= 0:

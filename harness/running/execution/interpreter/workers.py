@@ -260,7 +260,7 @@ def asynchronous(client: Client | SyncClient, *, name: str, loop: asyncio.Abstra
         return cast("Client", client)
     if isinstance(loop, VirtualLoop):
         raise Unsupported(
-            f"client {client.__class__.__name__} blocks, and virtual time cannot wait for a thread: "
+            f"client {client.__class__.__name__} is synchronous, which the simulator does not support: "
             "make it asynchronous, or use another cluster"
         )
     return ThreadedClient(cast("SyncClient", client), name)
