@@ -1,7 +1,6 @@
 //! The control protocol, with which the harness sends JSON commands from inside the simulation. The crate documentation
 //! lists the commands.
 use super::clock::{MILLISECOND, START};
-use super::disk::Impairment;
 use super::schedule::Pause;
 use super::world::links::{Effect, Link, Shape};
 use super::world::object::Kind;
@@ -47,9 +46,6 @@ impl Engine {
             "shape" => self.break_links(command, Effect::Shape(shape(command)?)),
             "mend" => self.mend(command),
             "clock" => self.set_clock(command),
-            "power" => self.power(command),
-            "impair" => self.impair(command),
-            "repair" => self.repair(command),
             "lines" => self.lines(),
             "stop" => {
                 self.ending = Some(Ending::Stop);
@@ -208,42 +204,6 @@ impl Engine {
             self.clock.set_drift(node, millionths as i64);
         }
         Ok(json!({"offset_ms": self.clock.skew(node) as f64 / MILLISECOND as f64}))
-    }
-
-    /// Cuts a node's power. The node stops sending packets, including connection resets. The node's disk loses all
-    /// unsynced changes.
-    fn power(&mut self, command: &Value) -> Reply {
-        let node = self.node(&command["node"])?;
-        self.world.power_off(node);
-        self.world.nodes[node].paused = false;
-        self.kill_all(&self.processes_of(node));
-        self.clear_memory_files(node);
-        let disk = self.disks.get_mut(&node).ok_or("this node has no simulated disk")?;
-        let loss = disk.lose_power();
-        Ok(json!({"bytes": loss.bytes, "names": loss.names}))
-    }
-    fn impair(&mut self, command: &Value) -> Reply {
-        let node = self.node(&command["node"])?;
-        let (delay_ms, error) = (command["delay_ms"].as_f64(), command["error"].as_str());
-        let kind = command["kind"].as_str().unwrap_or("");
-        let impairment = Impairment::read(kind, delay_ms.unwrap_or(0.0), error.unwrap_or(""))?;
-        let disk = self.disks.get_mut(&node).ok_or("this node has no simulated disk")?;
-        if !disk.impair(Self::fault(command)?, impairment) {
-            return Err("another fault is active on this disk".into());
-        }
-        Ok(json!({}))
-    }
-    fn repair(&mut self, command: &Value) -> Reply {
-        let name = Self::fault(command)?;
-        let repaired: Vec<(u64, Vec<i32>)> = self.disks.values_mut().filter_map(|disk| disk.repair(name)).collect();
-        let mut total = 0;
-        for (hits, waiting) in repaired {
-            total += hits;
-            for tid in waiting {
-                self.retry_call(tid);
-            }
-        }
-        Ok(json!({"hits": total}))
     }
 }
 

@@ -1,12 +1,11 @@
 //! Copying of directories at a given virtual time. The copy is consistent, because no program runs meanwhile.
 use super::clock::START;
+use super::disk::handles::copy_sparse;
 use super::{Ending, Engine};
 use std::fs::{self, File};
-use std::io::{Read, Result};
-use std::os::unix::fs::{symlink, FileExt};
+use std::io::Result;
+use std::os::unix::fs::symlink;
 use std::path::Path;
-
-const BLOCK: usize = 1 << 16;
 
 impl Engine {
     /// Copies the directories in the configuration's `copy` field, once the virtual clock has reached the requested
@@ -35,26 +34,9 @@ fn copy_tree(from: &Path, to: &Path) -> Result<()> {
             copy_tree(&from.join(&name), &to.join(&name))?;
         }
     } else if data.is_file() {
-        copy_file(from, to)?;
+        copy_sparse(&File::open(from)?, &File::create(to)?)?;
     } else {
         return Ok(());
     }
     fs::set_permissions(to, data.permissions())
-}
-
-/// Copies a file, and leaves holes in place of blocks of zeros. This saves space, because databases preallocate files
-/// of many megabytes.
-fn copy_file(from: &Path, to: &Path) -> Result<()> {
-    let (mut source, copy) = (File::open(from)?, File::create(to)?);
-    let (mut block, mut size) = (vec![0; BLOCK], 0);
-    loop {
-        let count = source.read(&mut block)?;
-        if count == 0 {
-            return copy.set_len(size);
-        }
-        if block[..count].iter().any(|byte| *byte != 0) {
-            copy.write_all_at(&block[..count], size)?;
-        }
-        size += count as u64;
-    }
 }

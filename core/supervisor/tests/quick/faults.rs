@@ -166,7 +166,7 @@ def at(code): link.write(code + "\n"); link.flush(); return eval(link.readline()
 open_store()
 at("globals().update(f=os.open('log', os.O_CREAT | os.O_RDWR))")
 at("os.write(f, b'synced,')"); at("os.fsync(f)"); at("os.write(f, b'lost')"); at("os.write(os.open('new', os.O_CREAT | os.O_WRONLY), b'x')")
-print(at("os.listdir()"), do("power", node="n1"), do("state")["n1"])
+print(at("os.listdir()"), do("power", node="n1", loses="all")["bytes"], do("state")["n1"])
 print(took(lambda: socket.create_connection(("n1", 80), 5)))
 do("start", name="store"); time.sleep(1); open_store()
 print(at("os.listdir()"), at("open('log').read()"), at("globals().update(f=os.open('log', os.O_RDWR))"))
@@ -187,7 +187,7 @@ print(do("impair", fault="a", node="n1", kind="full"), do("impair", fault="b", n
         .and("main", "harness", 0, &[&python, "-B", "-c", &script]);
     let (report, text) = simulation.run();
     assert_eq!(report["status"].as_f64(), Some(0.0), "{report}\n{text}\n{}", folder.read("store.log"));
-    let expected = r#"['log', 'new'] {'bytes': 5, 'names': 1} stopped
+    let expected = r#"['log', 'new'] 5 stopped
 ('TimeoutError', 5.0)
 ['log'] synced, None
 full (4, 0.0) ('No space left on device', 0.0) (b'ed,', 0.0) ('No space left on device', 0.0) {'hits': 2}
@@ -198,45 +198,6 @@ hang (None, 5.0) (1, 0.0) {'hits': 0}
 {} error: another fault is active on this disk
 "#;
     assert_eq!(text, expected);
-}
-
-#[test]
-fn power_loss_discards_unsynced_writes_to_mapped_files() {
-    let script = r#"
-import mmap
-store = r"""
-import mmap, os, time
-f = os.open("map", os.O_CREAT | os.O_RDWR); os.ftruncate(f, 8192); m = mmap.mmap(f, 8192)
-m[0:6] = b"synced"; m.flush(); m[6:10] = b"lost"; time.sleep(1000)
-"""
-folder = os.path.dirname(os.getcwd()) + "/n3"
-do("start", name="store", node="n3", directory=folder, argv=[os.path.realpath(sys.executable), "-B", "-c", store])
-time.sleep(1)
-print(open(folder + "/map", "rb").read(10), do("power", node="n3"), open(folder + "/map", "rb").read(10))
-"#;
-    let Some((_, text)) = harness("mapped", script) else { return };
-    assert_eq!(text, "b'syncedlost' {'bytes': 4, 'names': 0} b'synced\\x00\\x00\\x00\\x00'\n");
-}
-
-#[test]
-fn a_probe_for_persistent_memory_maps_nothing() {
-    // If the file were treated as mapped, overwriting zeros with zeros would not count as lost data. The flags are
-    // MAP_SHARED_VALIDATE | MAP_SYNC.
-    let script = r#"
-store = r"""
-import mmap, os, time
-f = os.open("log", os.O_CREAT | os.O_RDWR); os.ftruncate(f, 8192); os.fsync(f)
-try: mmap.mmap(f, 8192, 0x80003)
-except OSError: os.write(f, bytes(7))
-time.sleep(1000)
-"""
-folder = os.path.dirname(os.getcwd()) + "/n3"
-do("start", name="store", node="n3", directory=folder, argv=[os.path.realpath(sys.executable), "-B", "-c", store])
-time.sleep(1)
-print(do("power", node="n3"))
-"#;
-    let Some((_, text)) = harness("probed", script) else { return };
-    assert_eq!(text, "{'bytes': 7, 'names': 0}\n");
 }
 
 #[test]

@@ -1,10 +1,13 @@
 //! Integration tests that require only a C compiler, `sh` and `python3`. They share one binary to save link time.
 #[path = "../support/mod.rs"]
 mod support;
+#[path = "../support/power_cycles.rs"]
+mod power_cycles;
 
 mod cleanup;
 mod cpu;
 mod determinism;
+mod disks;
 mod faults;
 mod isolation;
 mod kernel;

@@ -60,6 +60,12 @@ pub enum Effect {
 }
 
 impl Disk {
+    pub fn is_impaired(&self) -> bool {
+        self.fault.is_some()
+    }
+    pub fn hangs(&self) -> bool {
+        self.fault.as_ref().is_some_and(|fault| fault.impairment == Impairment::Hang)
+    }
     /// Activates a fault. Returns `false` if another fault is already active.
     pub fn impair(&mut self, name: &str, impairment: Impairment) -> bool {
         let is_free = self.fault.is_none();

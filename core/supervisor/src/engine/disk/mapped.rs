@@ -1,71 +1,104 @@
-//! Power loss for memory-mapped files.
+//! Files that are mapped for writing.
 //!
-//! The supervisor cannot observe writes through a mapping. It therefore saves a full copy of each mapped file at every
-//! sync.
-use super::undo::Undo;
-use super::{Disk, FileId};
+//! The supervisor cannot observe stores through a mapping. It keeps a copy of the file, called its shadow, and finds
+//! the stores by comparison: when a sync begins, when the power fails, and every few seconds.
+use super::handles::{id_of, is_zero, next_data, path_of, read_padded};
+use super::pages::{pages_of, Change, Overwritten, CHUNK, PAGE};
+use super::{Disk, FileId, Stamp, WHOLE};
+use std::collections::BTreeMap;
 use std::fs::File;
-use std::os::unix::fs::FileExt;
+use std::ops::Range;
+use std::path::Path;
 
-/// The size limit for mapped files. Larger files are not copied, so their unsynced writes survive a power loss.
-const LENGTH_MAX: u64 = 1 << 28;
+/// The number of pages, other than pages of zeros, in a file that can have a shadow.
+const PAGES_MAX: usize = 1 << 16;
+/// The number of shadows on one disk, each of which needs a descriptor. Stores to other files are durable at once.
+const SHADOWS_MAX: usize = 128;
 
-fn read_whole(file: &File) -> Vec<u8> {
-    let mut bytes = vec![0; file.metadata().map_or(0, |data| data.len()) as usize];
-    // A short read means that the file was truncated meanwhile.
-    let _ = file.read_exact_at(&mut bytes, 0);
-    bytes
+pub struct Shadow {
+    file: File,
+    /// The stamp at which the file was mapped.
+    stamp: Stamp,
+    /// The pages that were not all zero at the last comparison.
+    pages: BTreeMap<u64, Box<[u8]>>,
 }
 
-impl Disk {
-    /// Saves the synced contents of a file before the file is mapped for writing. Returns `false` if the file is larger
-    /// than `LENGTH_MAX`.
-    pub fn before_map(&mut self, id: FileId) -> bool {
-        let Some(file) = self.files.get(&id) else { return true };
-        if self.mapped.contains_key(&id) {
-            return true;
-        }
-        if self.size(id) > LENGTH_MAX {
-            return false;
-        }
-        let mut durable = read_whole(file);
-        for undo in self.log.iter().rev() {
-            if let Undo::Data { file, at, old, size } = undo {
-                if *file == id {
-                    let end = *at as usize + old.len();
-                    durable.resize(durable.len().max(end), 0);
-                    durable[*at as usize..end].copy_from_slice(old);
-                    durable.resize(*size as usize, 0);
+impl Shadow {
+    /// Updates the shadow of the pages that overlap `bytes`, and returns the changes that it has missed.
+    fn update(&mut self, bytes: Range<u64>) -> Vec<Overwritten> {
+        let (mut changes, mut chunk) = (vec![], vec![]);
+        let Range { start: mut next, end } = pages_of(bytes);
+        while next < end && self.pages.len() <= PAGES_MAX {
+            let in_file = next_data(&self.file, next * PAGE).map(|at| at / PAGE);
+            let in_shadow = self.pages.range(next..).next().map(|(page, _)| *page);
+            let Some(first) = in_file.into_iter().chain(in_shadow).min().filter(|first| *first < end) else { break };
+            next = end.min(first + CHUNK / PAGE);
+            chunk.resize(((next - first) * PAGE) as usize, 0);
+            read_padded(&self.file, &mut chunk, first * PAGE);
+            for (page, now) in (first..).zip(chunk.chunks(PAGE as usize)) {
+                let before = self.pages.get(&page).map_or(&[0; PAGE as usize][..], |before| before);
+                if before != now {
+                    changes.push(Change::of(page * PAGE, before));
+                    match is_zero(now) {
+                        true => self.pages.remove(&page),
+                        false => self.pages.insert(page, now.into()),
+                    };
                 }
             }
         }
-        self.data_synced(id); // the copy replaces the file's undo log entries
-        self.mapped.insert(id, durable);
-        true
+        changes
     }
-    pub fn is_mapped(&self, id: FileId) -> bool {
-        self.mapped.contains_key(&id)
-    }
-    pub fn mapped_with_inode(&self, inode: u64) -> Option<FileId> {
-        self.mapped.keys().find(|id| id.1 == inode).copied()
-    }
-    pub(super) fn renew_copy(&mut self, id: FileId) {
-        if let (Some(copy), Some(file)) = (self.mapped.get_mut(&id), self.files.get(&id)) {
-            *copy = read_whole(file);
+    /// Notes that `bytes` have become zero.
+    pub fn clear(&mut self, bytes: Range<u64>) {
+        for (page, contents) in self.pages.range_mut(pages_of(bytes.clone())) {
+            let within = |at: u64| at.saturating_sub(page * PAGE).min(PAGE) as usize;
+            contents[within(bytes.start)..within(bytes.end)].fill(0);
         }
     }
-    /// Restores every mapped file to its last synced contents, and returns the number of bytes lost. Must be called
-    /// only when no process has any of these files mapped.
-    pub(super) fn restore_mapped(&mut self) -> u64 {
-        let mut lost = 0;
-        for (id, durable) in std::mem::take(&mut self.mapped) {
-            let Some(file) = self.files.get(&id) else { continue };
-            let now = read_whole(file);
-            let changed = now.iter().zip(&durable).filter(|(now, before)| now != before).count();
-            lost += (changed + now.len().saturating_sub(durable.len())) as u64;
-            // Ignore errors: a file that cannot be written no longer exists.
-            let _ = file.set_len(durable.len() as u64).and_then(|()| file.write_all_at(&durable, 0));
+}
+
+impl Disk {
+    /// Starts to watch a readable file that is about to be mapped for writing. Returns `false` if it is too large.
+    pub fn before_map(&mut self, file: File) -> bool {
+        let Ok(data) = file.metadata() else { return true };
+        if self.shadows.contains_key(&id_of(&data)) || self.shadows.len() >= SHADOWS_MAX || !self.can_survive(&data) {
+            return true;
         }
-        lost
+        let mut shadow = Shadow { file, stamp: self.next_stamp(), pages: BTreeMap::new() };
+        shadow.update(WHOLE);
+        let fits = shadow.pages.len() <= PAGES_MAX;
+        match fits {
+            true => drop(self.shadows.insert(id_of(&data), shadow)),
+            false => self.hand_over(id_of(&data)),
+        }
+        fits
+    }
+    pub fn has_mapped_files(&self) -> bool {
+        !self.shadows.is_empty()
+    }
+    /// Records the stores to all mapped files, and stops watching those that are no longer mapped.
+    pub fn check_mapped_files(&mut self, is_mapped: impl Fn(&Path) -> bool) {
+        self.find_all_stores();
+        self.shadows.retain(|_, shadow| is_mapped(&path_of(&shadow.file)));
+    }
+
+    /// Records the stores to `bytes` of a file as changes, if the file is mapped.
+    pub(super) fn find_stores(&mut self, id: FileId, bytes: Range<u64>) {
+        let Some(shadow) = self.shadows.get_mut(&id) else { return };
+        let changes = shadow.update(bytes);
+        if shadow.pages.len() > PAGES_MAX {
+            // The file has outgrown its shadow.
+            self.shadows.remove(&id);
+            self.hand_over(id);
+        } else if !changes.is_empty() {
+            let path = path_of(&shadow.file);
+            self.add_change(id, &path, changes, None);
+        }
+    }
+    pub(super) fn find_all_stores(&mut self) {
+        let in_order: BTreeMap<Stamp, FileId> = self.shadows.iter().map(|(id, shadow)| (shadow.stamp, *id)).collect();
+        for id in in_order.into_values() {
+            self.find_stores(id, WHOLE);
+        }
     }
 }

@@ -1,66 +1,297 @@
-//! A node's simulated disk: a directory that loses unsynced changes on power loss and supports fault injection.
+//! A node's simulated disk, which knows what is durable and what a power loss may take. `docs/disk-model.md` states the
+//! rules and the file systems that follow them.
 //!
-//! The files are real, but syncs never reach the real disk. `undo` logs the changes that a power loss reverts.
+//! The real files play the part of the page cache, and syncs never reach the real disk. For everything that is not yet
+//! durable, the disk remembers the earlier states: `pages` does so for data and sizes, and `journal` for names. Every
+//! change has a stamp, and a sync covers the changes that were stamped before it began.
+mod aim;
+mod commands;
 mod faults;
+pub mod handles;
+mod journal;
 mod mapped;
-mod undo;
+mod open_file;
+mod pages;
+mod power;
+#[cfg(test)]
+mod tests;
 
-pub use faults::{Access, Effect, Impairment};
-use std::collections::BTreeMap;
-use std::fs::File;
-use undo::Undo;
+pub use aim::Moment;
+pub use faults::{Access, Effect};
+pub use journal::{Action, Removed};
+pub use open_file::{Listing, OpenFile};
+pub use pages::Resize;
 
-/// The device and inode numbers of a file.
+use super::clock::SECOND;
+use super::kernel::root::Root;
+use handles::{id_of, mount_of};
+use journal::{Entry, Journal};
+use mapped::Shadow;
+use pages::{DirtyFile, Overwritten};
+use std::collections::{BTreeMap, VecDeque};
+use std::fs::{File, Metadata};
+use std::ops::Range;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+/// The device and inode numbers of a file on the host. They differ between runs, so nothing may depend on their order.
 pub type FileId = (u64, u64);
+/// The position of a change in the order of all changes to a disk.
+type Stamp = u64;
 
-/// A file on a simulated disk that a program has opened and written to.
-pub struct OpenFile {
-    pub id: FileId,
-    /// A duplicate of the program's descriptor. Both descriptors share one file offset.
-    pub description: File,
-    /// Whether each write blocks until the data is durable (`O_SYNC` or `O_DSYNC`).
-    pub is_synchronous: bool,
-    pub appends: bool,
+/// The age at which a change is written back without a sync, as by Linux's default `vm.dirty_expire_centisecs`.
+const DIRTY_EXPIRY: u64 = 30 * SECOND;
+/// The memory, in bytes, that the earlier states of one disk may occupy. Beyond it, the oldest changes are written
+/// back.
+const MEMORY_MAX: usize = 64 << 20;
+/// Every byte of a file.
+pub const WHOLE: Range<u64> = 0..u64::MAX;
+
+/// What a sync makes durable.
+#[derive(Clone, Debug)]
+pub enum Scope {
+    Everything,
+    Directory(PathBuf),
+    File {
+        id: FileId,
+        path: PathBuf,
+        bytes: Range<u64>,
+        /// The file's size when the sync began. It does not matter if `bytes` is `WHOLE`.
+        size: u64,
+        /// Whether the sync is an `fdatasync` or one of its equivalents.
+        is_data_only: bool,
+    },
 }
 
+/// A sync that has begun. It has no effect until it is finished.
+#[derive(Clone, Debug)]
+pub struct Sync {
+    scope: Scope,
+    stamp: Stamp,
+}
+
+impl Scope {
+    pub fn path(&self) -> &Path {
+        match self {
+            Scope::Everything => Path::new("/"),
+            Scope::Directory(path) | Scope::File { path, .. } => path,
+        }
+    }
+}
+
+impl Sync {
+    pub fn path(&self) -> &Path {
+        self.scope.path()
+    }
+}
+
+#[derive(Default)]
 pub struct Disk {
-    /// The root directory of the disk, without a trailing slash.
-    directory: String,
-    log: Vec<Undo>,
-    files: BTreeMap<FileId, File>,
-    /// The contents of each memory-mapped file at its last sync.
-    mapped: BTreeMap<FileId, Vec<u8>>,
-    /// The number of removed or replaced files that were preserved in the trash directory.
-    kept: u64,
+    /// The directories that are on this disk, as the node sees them.
+    directories: Vec<PathBuf>,
+    stamp: Stamp,
+    files: BTreeMap<FileId, DirtyFile>,
+    journal: Journal,
+    shadows: BTreeMap<FileId, Shadow>,
+    /// Whether a program has mapped a file in a way that `mprotect` can make writable.
+    pub has_protected_mapping: bool,
+    /// A time and the latest stamp at that time, about once a second.
+    ages: VecDeque<(u64, Stamp)>,
+    /// An upper bound on the memory that `files` occupies.
+    memory: usize,
+    power_losses: u64,
     fault: Option<faults::Fault>,
     /// The threads that are blocked by a `Hang` fault.
     hung: Vec<i32>,
+    aiming: aim::Aiming,
 }
 
 impl Disk {
     /// Creates the disk that holds `directories`, which are paths as the node sees them.
-    #[allow(dead_code)]
     pub fn of(directories: Vec<String>) -> Self {
-        Disk::new(directories.into_iter().next_back().unwrap_or_default())
+        Disk { directories: directories.into_iter().map(PathBuf::from).collect(), ..Disk::default() }
     }
-    pub fn new(directory: String) -> Self {
-        let (files, mapped) = Default::default();
-        Disk { directory, log: vec![], files, mapped, kept: 0, fault: None, hung: vec![] }
+    /// Returns whether `file`, which the node calls `path`, is on this disk. Mounts below the disk's directories are
+    /// not.
+    pub fn holds(&self, root: &Root, path: &Path, file: &File) -> bool {
+        let mut above = self.directories.iter().filter(|directory| path.starts_with(directory));
+        above.any(|directory| {
+            let directory = root.open(directory.as_os_str().as_bytes(), libc::O_PATH);
+            directory.is_ok_and(|directory| mount_of(&directory) == mount_of(file))
+        })
     }
-    /// Returns whether `path` is on this disk. Whole path components are compared, so `/a/n10` is not on the disk
-    /// `/a/n1`.
-    pub fn holds(&self, path: &str) -> bool {
-        path.strip_prefix(&self.directory).is_some_and(|rest| rest.starts_with('/'))
+    /// Returns `path` relative to the directory of the disk that contains it.
+    pub fn short_name(&self, path: &Path) -> String {
+        let below = self.directories.iter().filter(|directory| directory.parent().is_some());
+        let short = below.filter_map(|directory| path.strip_prefix(directory).ok()).next().unwrap_or(path);
+        if short.as_os_str().is_empty() {
+            return ".".into();
+        }
+        short.to_string_lossy().into_owned()
     }
-    fn trash_directory(&self) -> String {
-        format!("{}.kept", self.directory)
-    }
-}
 
-impl Drop for Disk {
-    fn drop(&mut self) {
-        if self.kept > 0 {
-            let _ = std::fs::remove_dir_all(self.trash_directory());
+    fn next_stamp(&mut self) -> Stamp {
+        self.stamp += 1;
+        self.stamp
+    }
+    /// Returns `false` for a file that has no name and that no power loss can bring back.
+    fn can_survive(&self, data: &Metadata) -> bool {
+        data.nlink() > 0 || self.journal.removed(id_of(data)).is_some()
+    }
+    /// Adds one change of a file. `size` is the file's previous size if the change alters it.
+    fn add_change(&mut self, id: FileId, path: &Path, pages: Vec<Overwritten>, size: Option<u64>) -> Stamp {
+        let stamp = self.next_stamp();
+        if !pages.is_empty() || size.is_some() {
+            let file = self.files.entry(id).or_insert_with(|| DirtyFile::new(path, stamp));
+            self.memory += file.add(stamp, pages, size);
+        }
+        stamp
+    }
+
+    /// Records that `bytes` of `file` are about to be written. `data` is the file's current metadata.
+    pub fn before_write(&mut self, file: &File, data: &Metadata, path: &Path, bytes: Range<u64>) {
+        if bytes.is_empty() || !self.can_survive(data) {
+            return;
+        }
+        let (id, size) = (id_of(data), (bytes.end > data.len()).then_some(data.len()));
+        // The next comparison with the shadow finds the written bytes.
+        let pages = if self.shadows.contains_key(&id) { vec![] } else { pages::overwritten(file, bytes, data.len()) };
+        self.add_change(id, path, pages, size);
+        self.limit_memory();
+    }
+    /// Saves what a truncation or an `fallocate` is about to discard. `bytes` are the bytes that become zero or vanish.
+    pub fn before_resize(&mut self, file: &File, data: &Metadata, bytes: Range<u64>) -> Resize {
+        self.find_stores(id_of(data), bytes.clone());
+        Resize::prepare(file, data.len(), bytes, MEMORY_MAX / 2)
+    }
+    /// Records a successful truncation or `fallocate`. `data` is the file's metadata after the call.
+    pub fn resized(&mut self, data: &Metadata, path: &Path, resize: Resize) {
+        let id = id_of(data);
+        if let Some(shadow) = self.shadows.get_mut(&id) {
+            shadow.clear(resize.bytes.clone());
+        }
+        if !self.can_survive(data) {
+            return;
+        }
+        let is_too_large = resize.discarded.is_none();
+        let stamp = self.add_change(id, path, resize.discarded.unwrap_or_default(), Some(resize.size));
+        self.add_entry(Entry { stamp, file: id, action: Action::Resize(resize.bytes) });
+        if is_too_large {
+            self.write_back(stamp);
+        }
+        self.limit_memory();
+    }
+    /// Records a successful change to a name of the file `file`.
+    pub fn renamed(&mut self, file: FileId, action: Action) {
+        let stamp = self.next_stamp();
+        self.add_entry(Entry { stamp, file, action });
+    }
+    fn add_entry(&mut self, entry: Entry) {
+        if let Some(overflow) = self.journal.add(entry) {
+            self.commit(overflow, |_| true);
+        }
+    }
+
+    pub fn begin_sync(&mut self, scope: Scope) -> Sync {
+        match &scope {
+            Scope::Everything => self.find_all_stores(),
+            Scope::File { id, bytes, .. } => self.find_stores(*id, bytes.clone()),
+            Scope::Directory(_) => {}
+        }
+        Sync { scope, stamp: self.next_stamp() }
+    }
+    pub fn finish_sync(&mut self, Sync { scope, stamp }: Sync) {
+        match scope {
+            Scope::Everything => self.write_back(stamp),
+            Scope::Directory(path) => self.commit(stamp, |entry| entry.is_in(&path) || entry.leads_to(&path)),
+            Scope::File { id, path, bytes, size, is_data_only } => {
+                // Data that only replace other data need no metadata, so a file system may skip its journal.
+                let has_names = !is_data_only || self.files.get(&id).is_some_and(|file| file.allocates(stamp));
+                self.commit(stamp, |entry| match entry.action {
+                    Action::Create(_) | Action::Resize(_) if entry.file == id => true,
+                    _ => has_names && (entry.concerns(id) || entry.leads_to(&path)),
+                });
+                self.change_file(id, |file| file.write_back(stamp, bytes, size));
+            }
+        }
+    }
+    /// Ends a sync with an error, and returns the files whose pages were not written. As on Linux, those pages stay
+    /// readable but are no longer dirty.
+    pub fn fail_sync(&mut self, sync: Sync) -> Vec<FileId> {
+        let now = self.next_stamp();
+        let (only, bytes) = match sync.scope {
+            Scope::Everything => (None, WHOLE),
+            Scope::File { id, bytes, .. } => (Some(id), bytes),
+            Scope::Directory(_) => return vec![],
+        };
+        let files = self.files.iter_mut().filter(|(id, _)| only.is_none_or(|only| only == **id));
+        files.filter_map(|(id, file)| file.fail(now, bytes.clone()).then_some(*id)).collect()
+    }
+    /// Makes a file durable before something other than the node changes it, so that no power loss reverts that change.
+    pub fn hand_over(&mut self, id: FileId) {
+        self.find_stores(id, WHOLE);
+        self.commit(self.stamp, |entry| entry.concerns(id));
+        self.files.remove(&id);
+    }
+
+    /// Writes back the changes that have expired at the time `now`.
+    pub fn age(&mut self, now: u64) {
+        let expired = self.ages.iter().take_while(|(time, _)| time + DIRTY_EXPIRY <= now).count();
+        let latest = self.ages.drain(..expired).next_back();
+        if let Some((_, stamp)) = latest {
+            self.write_back(stamp);
+        }
+        self.limit_memory();
+    }
+    /// Notes that all changes so far were made by the time `now`.
+    pub fn note_time(&mut self, now: u64) {
+        self.ages.push_back((now, self.stamp));
+    }
+    /// Writes back the oldest changes if memory is short.
+    fn limit_memory(&mut self) {
+        if self.memory <= MEMORY_MAX {
+            return;
+        }
+        let oldest = self.files.values().map(|file| file.first_stamp).min().unwrap_or(self.stamp);
+        for quarter in 1..=5 {
+            self.memory = self.files.values().map(DirtyFile::memory).sum();
+            match quarter {
+                _ if self.memory <= MEMORY_MAX / 2 => return,
+                // Only pages whose sync failed are left. A write that reports an error may still reach the medium.
+                5 => (self.files, self.memory) = Default::default(),
+                _ => self.write_back(oldest + (self.stamp - oldest) * quarter / 4),
+            }
+        }
+    }
+    /// Makes every change up to `stamp` durable.
+    fn write_back(&mut self, stamp: Stamp) {
+        self.commit(stamp, |_| true);
+        self.files.retain(|_, file| {
+            file.write_back(stamp, WHOLE, 0);
+            !file.is_clean()
+        });
+    }
+    /// Makes the selected journal entries up to `stamp` durable, with the entries on which they depend.
+    fn commit(&mut self, stamp: Stamp, is_selected: impl Fn(&Entry) -> bool) {
+        for entry in self.journal.take(stamp, is_selected) {
+            if let Action::Resize(bytes) = &entry.action {
+                self.change_file(entry.file, |file| file.commit_resize(entry.stamp, bytes.clone()));
+            }
+            // The host may now reuse the inode number, so nothing may refer to it.
+            if let Some(removed) = entry.removed().filter(|removed| removed.was_last_name) {
+                self.files.remove(&removed.id);
+                self.shadows.remove(&removed.id);
+                self.journal.forget(removed.id);
+            }
+        }
+    }
+    fn change_file(&mut self, id: FileId, change: impl FnOnce(&mut DirtyFile)) {
+        if let Some(file) = self.files.get_mut(&id) {
+            change(file);
+            if file.is_clean() {
+                self.files.remove(&id);
+            }
         }
     }
 }

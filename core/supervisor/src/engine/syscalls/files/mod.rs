@@ -1,27 +1,81 @@
 //! System calls on regular files and directories.
-mod changes;
-mod hooks;
+//!
+//! The kernel executes the calls that change files. The supervisor first applies disk faults and saves what the call
+//! may destroy. Only one thread runs at a time, so the supervisor can see whether the call succeeded as soon as it has
+//! control again (see `upkeep`).
+mod aio;
+mod descriptors;
+mod inodes;
+mod listing;
 mod locks;
+mod mappings;
+mod names;
+mod open;
 mod paths;
 mod stat;
+mod syncs;
+mod times;
+mod upkeep;
+mod waits;
+mod writes;
 
 use super::table::{calls, Emulation};
+use crate::engine::disk::{FileId, OpenFile};
 use crate::engine::Engine;
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Weak;
 
 /// The supervisor's state for the files of all nodes.
-#[allow(dead_code)]
 #[derive(Default)]
-pub struct Files {}
+pub struct Files {
+    inodes: inodes::Inodes,
+    /// What remains to be done once the kernel has executed the current call.
+    follow_up: Option<upkeep::FollowUp>,
+    timetable: upkeep::Timetable,
+    /// The threads that wait for their disk, by thread ID.
+    waits: BTreeMap<i32, waits::DiskWait>,
+    /// The descriptors whose `handles` are open, oldest first.
+    with_handles: VecDeque<Weak<OpenFile>>,
+    aio: aio::Aio,
+}
+
+impl Files {
+    /// Takes note of the files that a power loss has deleted or created again, and drops the node's pending I/O.
+    pub(crate) fn after_power_loss(&mut self, node: usize, replaced: &[(FileId, Option<FileId>)]) {
+        for (old, new) in replaced {
+            match new {
+                Some(new) => self.inodes.transfer(*old, *new),
+                None => self.inodes.deleted(*old),
+            }
+        }
+        self.aio.drop_syncs(node);
+    }
+}
 
 #[rustfmt::skip]
 pub(super) static CALLS: &[Emulation] = calls! {
     Engine::stat => SYS_stat SYS_fstat SYS_lstat SYS_newfstatat;
     Engine::statx => SYS_statx;
+    Engine::set_times => SYS_utime SYS_utimes SYS_futimesat SYS_utimensat;
+    Engine::list_directory => SYS_getdents SYS_getdents64;
+    Engine::seek => SYS_lseek;
     Engine::open => SYS_open SYS_openat SYS_creat;
-    Engine::write_file => SYS_pwrite64 SYS_pwritev SYS_ftruncate SYS_fallocate;
-    Engine::change_name => SYS_truncate SYS_rename SYS_renameat SYS_renameat2 SYS_unlink SYS_unlinkat SYS_rmdir
-        SYS_mkdir SYS_mkdirat SYS_link SYS_linkat;
-    Engine::sync => SYS_fsync SYS_fdatasync SYS_sync_file_range SYS_syncfs SYS_sync SYS_msync;
+    Engine::write_file => SYS_pwrite64 SYS_pwritev;
+    Engine::transfer_with_flags => SYS_preadv2 SYS_pwritev2;
+    Engine::copy_to_file => SYS_copy_file_range;
+    Engine::truncate => SYS_truncate SYS_ftruncate;
+    Engine::fallocate => SYS_fallocate;
+    Engine::create_name => SYS_mkdir SYS_mkdirat SYS_link SYS_linkat SYS_symlink SYS_symlinkat SYS_mknod SYS_mknodat;
+    Engine::remove_name => SYS_unlink SYS_unlinkat SYS_rmdir;
+    Engine::rename => SYS_rename SYS_renameat SYS_renameat2;
+    Engine::sync => SYS_fsync SYS_fdatasync SYS_syncfs SYS_sync SYS_msync;
+    Engine::sync_file_range => SYS_sync_file_range;
     Engine::flock => SYS_flock;
     Engine::mmap => SYS_mmap;
+    Engine::mprotect => SYS_mprotect;
+    Engine::io_setup => SYS_io_setup;
+    Engine::io_destroy => SYS_io_destroy;
+    Engine::io_submit => SYS_io_submit;
+    Engine::io_cancel => SYS_io_cancel;
+    Engine::io_getevents => SYS_io_getevents;
 };

@@ -1,35 +1,151 @@
 //! Resolution of the paths that programs pass to system calls.
-use crate::engine::kernel::memory;
+use crate::engine::disk::handles::{link_to, path_of, pin};
+use crate::engine::kernel::{memory, sys::errno};
 use crate::engine::syscalls::Caller;
 use crate::engine::Engine;
-use libc::AT_FDCWD;
-use std::fs;
+use libc::*;
+use std::ffi::{CString, OsStr};
+use std::fs::{self, File, Metadata};
+use std::io::Error;
+use std::os::fd::{AsRawFd, FromRawFd};
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::path::{Path, PathBuf};
+
+/// The number of symbolic links that Linux follows in one path.
+const LINKS_MAX: usize = 40;
+/// Prefixes that refer to the calling process, and their equivalents below `/proc/TID/`.
+const OWN_PATHS: [(&str, &str); 6] = [
+    ("/proc/self/", ""),
+    ("/proc/thread-self/", ""),
+    ("/dev/fd/", "fd/"),
+    ("/dev/stdin", "fd/0"),
+    ("/dev/stdout", "fd/1"),
+    ("/dev/stderr", "fd/2"),
+];
+
+/// Reads a path from the caller's memory.
+pub(crate) fn read_path(c: Caller, mut address: u64) -> Result<Vec<u8>, i32> {
+    let mut path = vec![];
+    while path.len() < PATH_MAX as usize {
+        let part = memory::read(c.tid, address, (256 - address % 256) as usize);
+        if let Some(end) = part.iter().position(|byte| *byte == 0) {
+            path.extend_from_slice(&part[..end]);
+            return Ok(path);
+        }
+        if part.is_empty() {
+            return Err(EFAULT);
+        }
+        address += part.len() as u64;
+        path.extend(part);
+    }
+    Err(ENAMETOOLONG)
+}
+
+/// Returns the path through which the supervisor reaches the caller's descriptor `number`, which may be `AT_FDCWD`.
+pub(super) fn descriptor_link(c: Caller, number: i32) -> PathBuf {
+    match number {
+        AT_FDCWD => format!("/proc/{}/cwd", c.tid).into(),
+        _ => format!("/proc/{}/fd/{number}", c.tid).into(),
+    }
+}
+
+/// A name in a directory. No file needs to have the name.
+pub(super) struct Name {
+    pub directory: File,
+    leaf: PathBuf,
+}
+
+impl Name {
+    fn link(&self) -> PathBuf {
+        link_to(&self.directory).join(&self.leaf)
+    }
+    pub fn metadata(&self) -> Option<Metadata> {
+        fs::symlink_metadata(self.link()).ok()
+    }
+    pub fn pin(&self) -> Option<File> {
+        pin(self.link(), O_NOFOLLOW).ok()
+    }
+    /// Returns the name's path as the node sees it.
+    pub fn path(&self) -> PathBuf {
+        path_of(&self.directory).join(&self.leaf)
+    }
+}
 
 impl Engine {
-    /// Returns a path through which the supervisor can access the file that the caller calls `name`. A relative name is
-    /// resolved against the caller's descriptor `directory`.
-    pub(crate) fn reachable(&self, c: Caller, directory: i32, name: &str) -> String {
-        match (name, directory) {
-            ("", number) => format!("/proc/{}/fd/{number}", c.tid),
-            (path, _) if path.starts_with('/') => format!("/proc/{}/root{path}", c.tid),
-            (name, AT_FDCWD) => format!("/proc/{}/cwd/{name}", c.tid),
-            (name, number) => format!("/proc/{}/fd/{number}/{name}", c.tid),
+    /// Returns an `O_PATH` descriptor for the file that the caller calls `name`. A relative name is resolved against
+    /// the caller's descriptor `directory`, and an empty name is that descriptor itself. `flags` may hold `O_NOFOLLOW`
+    /// and `O_DIRECTORY`.
+    pub(crate) fn locate(&self, c: Caller, directory: i32, name: &[u8], flags: i32) -> Result<File, i32> {
+        if name.starts_with(b"/") {
+            return self.locate_absolute(c, name, flags);
+        }
+        let base = pin(descriptor_link(c, directory), 0).map_err(|_| EBADF)?;
+        match name {
+            b"" => Ok(base),
+            _ => self.locate_below(c, &base, name, flags),
+        }
+    }
+    fn locate_absolute(&self, c: Caller, name: &[u8], flags: i32) -> Result<File, i32> {
+        let own = OWN_PATHS.iter().find_map(|(prefix, own)| Some((own, name.strip_prefix(prefix.as_bytes())?)));
+        match own {
+            Some((own, rest)) if !rest.windows(2).any(|pair| pair == b"..") => {
+                pin(OsStr::from_bytes(&[format!("/proc/{}/{own}", c.tid).as_bytes(), rest].concat()), flags)
+            }
+            _ => self.root(c.node).open(name, O_PATH | flags),
+        }
+        .map_err(errno)
+    }
+    fn locate_below(&self, c: Caller, base: &File, name: &[u8], flags: i32) -> Result<File, i32> {
+        let (path, how) = (CString::new(name).map_err(|_| EINVAL)?, (O_PATH | O_CLOEXEC | flags) as u64);
+        // SAFETY: `path` is null-terminated, and the call reads the 24 bytes of a `struct open_how`.
+        let number = unsafe { syscall(SYS_openat2, base.as_raw_fd(), path.as_ptr(), &[how, 0, RESOLVE_BENEATH], 24) };
+        match errno(Error::last_os_error()) {
+            // SAFETY: the call has returned a new descriptor.
+            _ if number >= 0 => Ok(unsafe { File::from_raw_fd(number as i32) }),
+            // The path leads out of the directory, so it has to be resolved within the node's root.
+            EXDEV | EAGAIN => {
+                self.locate_absolute(c, path_of(base).join(OsStr::from_bytes(name)).as_os_str().as_bytes(), flags)
+            }
+            error => Err(error),
         }
     }
 
     /// Reads a path from the caller's memory at `address`, and returns it as an absolute path. A relative path is
     /// resolved against the caller's descriptor `directory`.
     pub(crate) fn absolute(&self, c: Caller, directory: u64, address: u64) -> String {
-        let name = memory::read_text(c.tid, address);
-        if name.starts_with('/') {
-            return name;
-        }
-        let directory = match directory as i32 {
-            AT_FDCWD => format!("/proc/{}/cwd", c.tid),
-            number => format!("/proc/{}/fd/{number}", c.tid),
-        };
-        let base = fs::read_link(directory).map(|path| path.display().to_string()).unwrap_or_default();
-        let name = name.strip_prefix("./").unwrap_or(&name);
-        format!("{}/{name}", base.trim_end_matches('/'))
+        let base = fs::read_link(descriptor_link(c, directory as i32)).unwrap_or_default();
+        base.join(memory::read_text(c.tid, address)).to_string_lossy().into_owned()
     }
+
+    /// Resolves all but the last component of `path`. Returns `None` if no call can create or remove such a name.
+    pub(super) fn name(&self, c: Caller, directory: i32, path: &[u8]) -> Option<Name> {
+        let (parent, leaf) = split(path)?;
+        Some(Name { directory: self.locate(c, directory, parent, O_DIRECTORY).ok()?, leaf })
+    }
+    /// Returns the name to which `name` leads, which differs from `name` if that is a symbolic link.
+    pub(super) fn follow(&self, c: Caller, mut name: Name) -> Option<Name> {
+        for _ in 0..LINKS_MAX {
+            let Ok(target) = fs::read_link(name.link()) else { return Some(name) };
+            let target = target.into_os_string().into_vec();
+            let (parent, leaf) = split(&target)?;
+            let directory = match parent {
+                b"" => Ok(name.directory),
+                [b'/', ..] => self.locate_absolute(c, parent, O_DIRECTORY),
+                _ => self.locate_below(c, &name.directory, parent, O_DIRECTORY),
+            };
+            name = Name { directory: directory.ok()?, leaf };
+        }
+        None
+    }
+    /// Returns whether `file`, which the node calls `path`, is on the disk of `node`.
+    pub(super) fn is_on_disk(&self, node: usize, path: &Path, file: &File) -> bool {
+        self.disks.get(&node).is_some_and(|disk| disk.holds(&self.root(node), path, file))
+    }
+}
+
+/// Splits a path into its directory, with the final slash, and its last component.
+fn split(path: &[u8]) -> Option<(&[u8], PathBuf)> {
+    let path = &path[..=path.iter().rposition(|byte| *byte != b'/')?];
+    let (parent, leaf) = path.split_at(path.iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash + 1));
+    (!matches!(leaf, b"." | b"..")).then(|| (parent, OsStr::from_bytes(leaf).into()))
 }

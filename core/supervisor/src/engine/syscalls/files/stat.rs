@@ -1,116 +1,137 @@
 //! The `stat` family, which the supervisor executes on behalf of the program.
 //!
-//! Timestamps and inode numbers vary between runs, so both are replaced. Files modified during the simulation report
-//! the simulation's start time, and inodes are numbered in order of first access.
-use crate::engine::kernel::memory;
+//! Only a file's type, permissions and size come from the host. All files appear to be on one device.
+use super::inodes::{Time, Times};
+use super::paths::read_path;
+use crate::engine::disk::handles::path_of;
+use crate::engine::kernel::{memory, sys::errno};
+use crate::engine::random::mix;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
 use libc::*;
-use std::ffi::CString;
-use std::io::Error;
+use std::ffi::OsStr;
+use std::fs::File;
+use std::os::unix::fs::MetadataExt;
 
-const FIRST_INODE: u64 = 1_000_000;
+const DEVICE: (u32, u32) = (8, 1);
+const BLOCK: u64 = 4096;
+/// The age, at the start of the run, of the files that existed before it.
+const OLD_AGE_S: i64 = 86_400;
 
-fn bytes_of<T>(value: &T) -> &[u8] {
+/// A file's attributes as a program sees them.
+struct Attributes {
+    mode: u32,
+    number: u64,
+    links: u64,
+    size: u64,
+    /// The device that a device file represents.
+    represents: u64,
+    owner: (u32, u32),
+    /// The times of the last access, modification and change, and of creation.
+    times: [Time; 4],
+}
+
+impl Attributes {
+    fn sectors(&self) -> u64 {
+        self.size.div_ceil(BLOCK) * (BLOCK / 512)
+    }
+}
+
+/// Returns the inode number of the file called `name` in `/proc` or `/sys`.
+pub(super) fn synthetic_number(name: &OsStr) -> u64 {
+    1 << 30 | name.as_encoded_bytes().iter().fold(0, |hash, byte| mix(hash ^ u64::from(*byte))) >> 34
+}
+
+/// Copies a `stat` or a `statx` to the caller, and completes the call.
+fn give<T>(c: Caller, address: u64, value: &T) -> Answer {
     // SAFETY: `T` is always `stat` or `statx`, which have no implicit padding and are fully initialized.
-    unsafe { std::slice::from_raw_parts((&raw const *value).cast(), size_of::<T>()) }
+    let bytes = unsafe { std::slice::from_raw_parts((&raw const *value).cast(), size_of::<T>()) };
+    memory::write(c.tid, address, bytes).then_some(Return(0)).ok_or(EFAULT)
 }
 
 impl Engine {
-    /// Converts a real user or group ID to the ID that the caller sees. For a program in a user namespace, root appears
-    /// as the program's configured user.
-    pub(crate) fn owner(&self, c: Caller, user: u32) -> u32 {
-        let _ = user;
+    /// Returns the user ID of the caller.
+    pub(crate) fn owner(&self, c: Caller, _: u32) -> u32 {
         self.credentials_of(c.process).0
     }
-    fn inode(&mut self, device: u64, inode: u64) -> u64 {
-        let next = FIRST_INODE + self.inodes.len() as u64;
-        *self.inodes.entry((device, inode)).or_insert(next)
-    }
-    /// Returns the path and flags with which the supervisor can stat the caller's file. Returns `None` if the kernel
-    /// should execute the call instead. The kernel handles files whose metadata is the same in every run or is specific
-    /// to the calling process.
-    fn stat_path(
+    /// Returns the file that a call with a directory, a path and `AT_` flags refers to, and the path. Without a path,
+    /// that is the descriptor `directory` itself.
+    pub(super) fn file_at(
         &mut self,
         c: Caller,
         directory: i32,
         path: Option<u64>,
         flags: i32,
-    ) -> Result<Option<(CString, i32)>, i32> {
-        let name = path.map_or(String::new(), |address| memory::read_text(c.tid, address));
-        if let Some(file) = self.host_file(c, directory, &name, O_PATH, 0) {
-            return file.map(|_| Some((c"/etc/passwd".into(), 0)));
-        }
-        if name.starts_with("/proc") || name.starts_with("/dev") {
-            return Ok(None);
-        }
+    ) -> Result<(File, Vec<u8>), i32> {
+        let name = path.map(|address| read_path(c, address)).transpose()?.unwrap_or_default();
         if name.is_empty() && path.is_some() && flags & AT_EMPTY_PATH == 0 {
             return Err(ENOENT);
         }
-        if name.is_empty() && directory < 0 {
-            return Ok(None);
-        }
-        if name.is_empty() && std::fs::symlink_metadata(self.reachable(c, directory, "")).is_err() {
-            return Err(EBADF);
-        }
-        // A descriptor is accessed through its link in /proc, which must be followed.
-        let flags = if name.is_empty() { 0 } else { flags & AT_SYMLINK_NOFOLLOW };
-        Ok(CString::new(self.reachable(c, directory, &name)).ok().map(|path| (path, flags)))
+        let how = O_PATH | if flags & AT_SYMLINK_NOFOLLOW == 0 { 0 } else { O_NOFOLLOW };
+        let stand_in =
+            (!name.is_empty()).then(|| self.host_file(c, directory, &String::from_utf8_lossy(&name), how, 0));
+        Ok((stand_in.flatten().unwrap_or_else(|| self.locate(c, directory, &name, how))?, name))
+    }
+
+    fn attributes(&mut self, c: Caller, (file, name): (File, Vec<u8>)) -> Result<Attributes, i32> {
+        let data = file.metadata().map_err(errno)?;
+        let inodes = &mut self.files.inodes;
+        let (number, links, size, times) = if inodes.is_synthetic(&file, &data) {
+            (synthetic_number(path_of(&file).file_name().unwrap_or_default()), 1, data.len(), Times::default())
+        } else {
+            let size = if data.is_dir() { BLOCK } else { data.len() };
+            (inodes.number(c.node, &data), inodes.of(&data).links(&data), size, inodes.of(&data).times)
+        };
+        // Python uses a compiled module only if it records the modification time of its source.
+        let is_real = self.is_outside(c.node) || (data.is_file() && name.ends_with(b".py"));
+        let old = if is_real { (data.mtime(), 0) } else { (self.config.epoch_s as i64 - OLD_AGE_S, 0) };
+        let times = [times.accessed, times.modified, times.changed, times.born].map(|time| time.unwrap_or(old));
+        let owner = self.credentials_of(c.process);
+        Ok(Attributes { mode: data.mode(), number, links, size, represents: data.rdev(), owner, times })
     }
 
     pub(crate) fn stat(&mut self, c: Caller) -> Answer {
         let a = c.args;
         let (directory, path, buffer, flags) = match c.number {
+            SYS_fstat if (a[0] as i32) < 0 => return Err(EBADF),
             SYS_fstat => (a[0] as i32, None, a[1], 0),
             SYS_newfstatat => (a[0] as i32, Some(a[1]), a[2], a[3] as i32),
             SYS_lstat => (AT_FDCWD, Some(a[0]), a[1], AT_SYMLINK_NOFOLLOW),
             _ => (AT_FDCWD, Some(a[0]), a[1], 0),
         };
-        let Some((path, flags)) = self.stat_path(c, directory, path, flags)? else { return Ok(Kernel) };
+        let file = self.file_at(c, directory, path, flags)?;
+        let file = self.attributes(c, file)?;
         // SAFETY: `stat` consists of integers, so all zeros is a valid value.
         let mut found: libc::stat = unsafe { std::mem::zeroed() };
-        // SAFETY: `path` is null-terminated, and `found` is valid for writes.
-        if unsafe { fstatat(AT_FDCWD, path.as_ptr(), &mut found, flags) } != 0 {
-            return Err(Error::last_os_error().raw_os_error().unwrap_or(ENOENT));
-        }
-        found.st_ino = self.inode(found.st_dev, found.st_ino);
-        (found.st_uid, found.st_gid) = (self.owner(c, found.st_uid), self.owner(c, found.st_gid));
-        let began = self.began_s;
-        let times = [(&mut found.st_mtime, &mut found.st_mtime_nsec), (&mut found.st_ctime, &mut found.st_ctime_nsec)];
-        for (seconds, rest) in times {
-            if *seconds >= began {
-                (*seconds, *rest) = (self.config.epoch_s as i64, 0);
-            }
-        }
-        (found.st_atime, found.st_atime_nsec) = (found.st_mtime, found.st_mtime_nsec);
-        if !memory::write(c.tid, buffer, bytes_of(&found)) {
-            return Err(EFAULT);
-        }
-        Ok(Return(0))
+        (found.st_dev, found.st_ino, found.st_rdev) = (makedev(DEVICE.0, DEVICE.1), file.number, file.represents);
+        (found.st_mode, found.st_nlink, (found.st_uid, found.st_gid)) = (file.mode, file.links, file.owner);
+        (found.st_size, found.st_blksize, found.st_blocks) = (file.size as i64, BLOCK as i64, file.sectors() as i64);
+        let [accessed, modified, changed, _] = file.times.map(|(seconds, rest)| (seconds, i64::from(rest)));
+        (found.st_atime, found.st_atime_nsec) = accessed;
+        (found.st_mtime, found.st_mtime_nsec) = modified;
+        (found.st_ctime, found.st_ctime_nsec) = changed;
+        give(c, buffer, &found)
     }
 
     pub(crate) fn statx(&mut self, c: Caller) -> Answer {
-        let [directory, path, flags, mask, buffer, _] = c.args;
-        let path = (path != 0).then_some(path);
-        let Some((path, flags)) = self.stat_path(c, directory as i32, path, flags as i32)? else { return Ok(Kernel) };
-        // SAFETY: `statx` consists of integers, so all zeros is a valid value.
-        let mut found: libc::statx = unsafe { std::mem::zeroed() };
-        // SAFETY: `path` is null-terminated, and `found` is valid for writes.
-        if unsafe { statx(AT_FDCWD, path.as_ptr(), flags, mask as u32, &mut found) } != 0 {
-            return Err(Error::last_os_error().raw_os_error().unwrap_or(ENOENT));
-        }
-        let device = makedev(found.stx_dev_major, found.stx_dev_minor);
-        found.stx_ino = self.inode(device, found.stx_ino);
-        (found.stx_uid, found.stx_gid) = (self.owner(c, found.stx_uid), self.owner(c, found.stx_gid));
-        for time in [&mut found.stx_mtime, &mut found.stx_ctime, &mut found.stx_btime] {
-            if time.tv_sec >= self.began_s {
-                (time.tv_sec, time.tv_nsec) = (self.config.epoch_s as i64, 0);
-            }
-        }
-        found.stx_atime = found.stx_mtime;
-        if !memory::write(c.tid, buffer, bytes_of(&found)) {
+        let [directory, path, flags, _, buffer, _] = c.args;
+        if path == 0 && flags as i32 & AT_EMPTY_PATH == 0 {
             return Err(EFAULT);
         }
-        Ok(Return(0))
+        let file = self.file_at(c, directory as i32, (path != 0).then_some(path), flags as i32)?;
+        let file = self.attributes(c, file)?;
+        // SAFETY: `statx` consists of integers, so all zeros is a valid value.
+        let mut found: libc::statx = unsafe { std::mem::zeroed() };
+        found.stx_mask = STATX_BASIC_STATS | STATX_BTIME;
+        ((found.stx_dev_major, found.stx_dev_minor), found.stx_ino) = (DEVICE, file.number);
+        (found.stx_rdev_major, found.stx_rdev_minor) = (major(file.represents), minor(file.represents));
+        (found.stx_mode, found.stx_nlink) = (file.mode as u16, file.links as u32);
+        (found.stx_uid, found.stx_gid) = file.owner;
+        (found.stx_size, found.stx_blksize, found.stx_blocks) = (file.size, BLOCK as u32, file.sectors());
+        let times = [&mut found.stx_atime, &mut found.stx_mtime, &mut found.stx_ctime, &mut found.stx_btime];
+        for (field, time) in times.into_iter().zip(file.times) {
+            (field.tv_sec, field.tv_nsec) = time;
+        }
+        give(c, buffer, &found)
     }
 }

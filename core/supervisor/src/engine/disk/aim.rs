@@ -1,0 +1,112 @@
+//! Faults that are aimed at events. A node that meets the event is paused at that very moment, and stays so until the
+//! harness kills it, cuts its power or resumes it.
+use super::Disk;
+use crate::engine::Engine;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+/// The number of sites that are counted on one disk.
+const SITES_MAX: usize = 1024;
+/// A site is rare if another site has been reached this many times as often.
+const RARITY: u64 = 10;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Moment {
+    BeforeSync,
+    /// The sync's time has passed, but it has not taken effect.
+    DuringSync,
+    AfterSync,
+    BeforeRename,
+    AfterRename,
+    /// The node has sent something to another node while it has unsynced data.
+    UnsyncedSend,
+    /// The node has sent something to a client while it has unsynced data.
+    UnsyncedReply,
+}
+
+const MOMENTS: [(&str, Moment); 7] = [
+    ("before-sync", Moment::BeforeSync),
+    ("during-sync", Moment::DuringSync),
+    ("after-sync", Moment::AfterSync),
+    ("before-rename", Moment::BeforeRename),
+    ("after-rename", Moment::AfterRename),
+    ("unsynced-send", Moment::UnsyncedSend),
+    ("unsynced-reply", Moment::UnsyncedReply),
+];
+
+impl Moment {
+    pub fn read(name: &str) -> Result<Moment, String> {
+        let found = MOMENTS.iter().find(|(known, _)| *known == name).map(|(_, moment)| *moment);
+        found.ok_or_else(|| format!("unknown event {name:?}; expected one of {}", MOMENTS.map(|one| one.0).join(", ")))
+    }
+}
+
+pub struct Aim {
+    pub fault: String,
+    pub moment: Moment,
+    /// The time until which only rare sites count.
+    pub selective_until: u64,
+    /// The time that is added to each sync, which widens the window in which data are unsynced.
+    pub sync_delay: u64,
+    /// The file at which the node met the event.
+    pub hit: Option<String>,
+}
+
+#[derive(Default)]
+pub struct Aiming {
+    pub aim: Option<Aim>,
+    /// How often each site has been reached. A site is a moment and a file's name without its digits.
+    visits: BTreeMap<Moment, BTreeMap<Vec<u8>, u64>>,
+}
+
+impl Aiming {
+    /// Counts a visit to a site, and returns whether the site is rare.
+    fn visit(&mut self, moment: Moment, path: &Path) -> bool {
+        let name = path.file_name().unwrap_or_default().as_encoded_bytes();
+        let site: Vec<u8> = name.iter().copied().filter(|byte| !byte.is_ascii_digit()).collect();
+        let sites = self.visits.entry(moment).or_default();
+        if sites.len() >= SITES_MAX && !sites.contains_key(&site) {
+            return false;
+        }
+        let count = *sites.entry(site).and_modify(|count| *count += 1).or_insert(1);
+        self.waiting().is_some() && self.visits[&moment].values().any(|other| *other >= count * RARITY)
+    }
+    fn waiting(&self) -> Option<&Aim> {
+        self.aim.as_ref().filter(|aim| aim.hit.is_none())
+    }
+}
+
+impl Disk {
+    /// Returns the time that an aimed fault adds to a sync.
+    pub fn aimed_delay(&self) -> u64 {
+        self.aiming.waiting().map_or(0, |aim| aim.sync_delay)
+    }
+}
+
+impl Engine {
+    /// Reports that `node` has reached `moment` at the file `path`. Returns `true` if that has paused the node.
+    pub(crate) fn reach(&mut self, node: usize, moment: Moment, path: &Path) -> bool {
+        let Some(disk) = self.disks.get_mut(&node) else { return false };
+        let (is_rare, now) = (disk.aiming.visit(moment, path), self.clock.now());
+        let is_met = |aim: &&Aim| aim.moment == moment && (is_rare || aim.selective_until <= now);
+        let Some(fault) = disk.aiming.waiting().filter(is_met).map(|aim| aim.fault.clone()) else { return false };
+        let name = disk.short_name(path);
+        for (other, disk) in &mut self.disks {
+            if let Some(aim) = disk.aiming.aim.as_mut().filter(|aim| aim.fault == fault) {
+                // The fault's other nodes have little time left, so any site will do for them.
+                aim.selective_until = 0;
+                aim.hit = aim.hit.take().or_else(|| (*other == node).then(|| name.clone()));
+            }
+        }
+        self.world.nodes[node].paused = true;
+        true
+    }
+
+    /// Reports that node `from` has sent data over the network to node `to`.
+    pub(crate) fn sent_between(&mut self, from: usize, to: usize) {
+        let Some(disk) = self.disks.get(&from).filter(|disk| disk.aiming.waiting().is_some()) else { return };
+        let Some(file) = disk.files.values().max_by_key(|file| file.last_stamp).filter(|_| from != to) else { return };
+        let moment = if self.is_outside(to) { Moment::UnsyncedReply } else { Moment::UnsyncedSend };
+        self.reach(from, moment, &file.path.clone());
+    }
+}

@@ -1,0 +1,136 @@
+//! The control commands that concern disks: `power`, `impair`, `repair`, `aim`, `hits` and `disarm`.
+use super::aim::{Aim, Moment};
+use super::faults::Impairment;
+use super::power::{FileLoss, Loss};
+use super::Disk;
+use crate::engine::clock::MILLISECOND;
+use crate::engine::random::Random;
+use crate::engine::Engine;
+use serde_json::{json, Value};
+
+type Reply = Result<Value, String>;
+
+/// The ID of the first random number stream for power losses. Each power loss of each node has its own stream.
+const POWER_STREAMS: u64 = 1 << 48;
+/// The number of files and of names that the reply to `power` describes.
+const DETAILS_MAX: usize = 8;
+
+impl Engine {
+    /// Executes a command that concerns disks.
+    pub(crate) fn disk_command(&mut self, command: &Value) -> Reply {
+        match command["do"].as_str().unwrap_or("") {
+            "power" => self.cut_power(command),
+            "impair" => self.impair_disk(command),
+            "repair" => self.repair_disks(command),
+            "aim" => self.aim(command),
+            "hits" => self.hits(command),
+            "disarm" => {
+                let (hits, fault) = (self.hits(command)?, Self::fault(command)?);
+                for disk in self.disks.values_mut() {
+                    disk.aiming.aim.take_if(|aim| aim.fault == fault);
+                }
+                Ok(hits)
+            }
+            other => Err(format!("unknown command {other:?}")),
+        }
+    }
+    fn disk_of(&mut self, node: usize) -> Result<&mut Disk, String> {
+        self.disks.get_mut(&node).ok_or_else(|| "this node has no simulated disk".into())
+    }
+
+    /// Cuts a node's power. The node stops sending packets, including connection resets, and its disk loses unsynced
+    /// changes.
+    fn cut_power(&mut self, command: &Value) -> Reply {
+        let node = self.node(&command["node"])?;
+        let loses_all = match command["loses"].as_str() {
+            None | Some("some") => false,
+            Some("all") => true,
+            Some(other) => return Err(format!("loses: expected some or all, found {other:?}")),
+        };
+        self.start_waiting_writes(node);
+        self.world.power_off(node);
+        self.world.nodes[node].paused = false;
+        self.kill_all(&self.processes_of(node));
+        self.clear_memory_files(node);
+
+        let (root, seed, now) = (self.root(node), self.config.seed, self.clock.now());
+        let disk = self.disk_of(node)?;
+        disk.age(now);
+        disk.power_losses += 1;
+        let mut random = Random::stream(seed, POWER_STREAMS + ((node as u64) << 32) + disk.power_losses);
+        let loss = disk.lose_power(&root, &mut random, loses_all);
+        self.files.after_power_loss(node, &loss.replaced);
+        Ok(describe(&loss))
+    }
+
+    fn impair_disk(&mut self, command: &Value) -> Reply {
+        let node = self.node(&command["node"])?;
+        let (delay_ms, error) = (command["delay_ms"].as_f64(), command["error"].as_str());
+        let kind = command["kind"].as_str().unwrap_or("");
+        let impairment = Impairment::read(kind, delay_ms.unwrap_or(0.0), error.unwrap_or(""))?;
+        if !self.disk_of(node)?.impair(Self::fault(command)?, impairment) {
+            return Err("another fault is active on this disk".into());
+        }
+        Ok(json!({}))
+    }
+    fn repair_disks(&mut self, command: &Value) -> Reply {
+        let name = Self::fault(command)?;
+        let repaired: Vec<(u64, Vec<i32>)> = self.disks.values_mut().filter_map(|disk| disk.repair(name)).collect();
+        let mut total = 0;
+        for (hits, waiting) in repaired {
+            total += hits;
+            for tid in waiting {
+                self.retry_call(tid);
+            }
+        }
+        Ok(json!({"hits": total}))
+    }
+
+    /// Arms a node to pause at an event. The reply is `false` if another fault is already aimed at the node.
+    fn aim(&mut self, command: &Value) -> Reply {
+        let node = self.node(&command["node"])?;
+        let duration = |name: &str| (command[name].as_f64().unwrap_or(0.0).min(1e9) * MILLISECOND as f64) as u64;
+        let aim = Aim {
+            fault: Self::fault(command)?.into(),
+            moment: Moment::read(command["at"].as_str().unwrap_or(""))?,
+            selective_until: self.clock.now() + duration("selective_ms"),
+            sync_delay: duration("sync_delay_ms"),
+            hit: None,
+        };
+        let armed = &mut self.disk_of(node)?.aiming.aim;
+        let is_free = armed.is_none();
+        armed.get_or_insert(aim);
+        Ok(is_free.into())
+    }
+    /// Returns the file at which each node of a fault has met its event.
+    fn hits(&self, command: &Value) -> Reply {
+        let fault = Self::fault(command)?;
+        let hit = |(node, disk): (&usize, &Disk)| {
+            let file = disk.aiming.aim.as_ref().filter(|aim| aim.fault == fault)?.hit.clone()?;
+            Some((self.world.nodes[*node].name.clone(), file.into()))
+        };
+        Ok(Value::Object(self.disks.iter().filter_map(hit).collect()))
+    }
+}
+
+fn describe(loss: &Loss) -> Value {
+    let total = |count: fn(&FileLoss) -> u64| loss.files.iter().map(count).sum::<u64>();
+    let file = |file: &FileLoss| {
+        let [synced, before, after] = file.sizes;
+        json!({
+            "file": file.name, "lost_bytes": file.lost, "kept_bytes": file.kept, "torn_pages": file.torn_pages,
+            "synced_size": synced, "size_before": before, "size": after,
+        })
+    };
+    let changed = loss.files.iter().filter(|file| file.lost + file.kept > 0 || file.sizes[1] != file.sizes[2]);
+    json!({
+        "bytes": total(|file| file.lost),
+        "kept_bytes": total(|file| file.kept),
+        "torn_pages": total(|file| file.torn_pages),
+        "names": loss.lost_names.len(),
+        "kept_names": loss.kept_names,
+        "reordered": loss.is_reordered,
+        "files": Value::from_iter(changed.rev().take(DETAILS_MAX).map(file)),
+        "reverted": loss.lost_names[..loss.lost_names.len().min(DETAILS_MAX)],
+    })
+}

@@ -1,0 +1,90 @@
+//! Access to real files through descriptors, which may be `O_PATH` descriptors.
+use super::FileId;
+use std::fs::{self, File, Metadata, OpenOptions, Permissions};
+use std::io::{ErrorKind, Result};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+pub fn id_of(data: &Metadata) -> FileId {
+    (data.dev(), data.ino())
+}
+
+/// Returns a path that leads to `file` while it is open, even if the file has no name.
+pub fn link_to(file: &File) -> PathBuf {
+    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
+}
+
+/// Returns the path of `file` as its node sees it.
+pub fn path_of(file: &File) -> PathBuf {
+    fs::read_link(link_to(file)).unwrap_or_default()
+}
+
+/// Opens an `O_PATH` descriptor, which needs no permissions and has no effect on the file.
+pub fn pin(path: impl AsRef<Path>, flags: i32) -> Result<File> {
+    File::options().read(true).custom_flags(libc::O_PATH | flags).open(path)
+}
+
+/// Opens a regular file again. A program may write to a file whose mode forbids that, so the mode is lifted if
+/// necessary.
+pub fn reopen(link: &Path, is_writable: bool) -> Result<File> {
+    let open = || OpenOptions::new().read(true).write(is_writable).open(link);
+    match open() {
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+            let permissions = fs::metadata(link)?.permissions();
+            fs::set_permissions(link, Permissions::from_mode(permissions.mode() | 0o600))?;
+            let file = open();
+            fs::set_permissions(link, permissions)?;
+            file
+        }
+        result => result,
+    }
+}
+
+/// Returns the ID of the mount through which `file` was opened.
+pub fn mount_of(file: &File) -> u64 {
+    // SAFETY: `statx` consists of integers, the path is null-terminated, and `found` is valid for writes.
+    unsafe {
+        let mut found: libc::statx = std::mem::zeroed();
+        libc::statx(file.as_raw_fd(), c"".as_ptr(), libc::AT_EMPTY_PATH, libc::STATX_MNT_ID, &mut found);
+        found.stx_mnt_id
+    }
+}
+
+/// Fills `bytes` from offset `at` and returns the number of bytes that the file holds there. The rest becomes zero.
+pub fn read_padded(file: &File, bytes: &mut [u8], at: u64) -> usize {
+    let mut filled = 0;
+    while filled < bytes.len() {
+        match file.read_at(&mut bytes[filled..], at + filled as u64) {
+            Ok(count @ 1..) => filled += count,
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            _ => break,
+        }
+    }
+    bytes[filled..].fill(0);
+    filled
+}
+
+/// Returns the first offset at or after `from` that is not in a hole. The preallocated logs of databases are large and
+/// mostly empty.
+pub fn next_data(file: &File, from: u64) -> Option<u64> {
+    // SAFETY: `lseek` takes no pointers, and the file is open.
+    u64::try_from(unsafe { libc::lseek(file.as_raw_fd(), i64::try_from(from).ok()?, libc::SEEK_DATA) }).ok()
+}
+
+pub fn is_zero(bytes: &[u8]) -> bool {
+    bytes.chunks(512).all(|chunk| *chunk == [0; 512][..chunk.len()])
+}
+
+/// Copies the contents of a file to an empty file, and leaves holes in place of blocks of zeros.
+pub fn copy_sparse(source: &File, copy: &File) -> Result<()> {
+    let (mut block, mut from) = (vec![0; 1 << 16], 0);
+    while let Some(at) = next_data(source, from) {
+        let count = read_padded(source, &mut block, at);
+        if !is_zero(&block) {
+            copy.write_all_at(&block[..count], at)?;
+        }
+        from = at + block.len() as u64;
+    }
+    copy.set_len(source.metadata()?.len())
+}

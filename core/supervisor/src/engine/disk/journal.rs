@@ -1,0 +1,235 @@
+//! The changes to a disk's metadata that are not yet durable, in order. Each entry is atomic.
+//!
+//! An entry names files by the paths that they had at the time. These paths are valid again when the entry is reverted,
+//! because entries are reverted newest first, and an entry never becomes durable before one on a related path.
+use super::handles::{copy_sparse, id_of, link_to, pin, reopen};
+use super::{FileId, Stamp};
+use crate::engine::kernel::root::Root;
+use std::collections::BTreeMap;
+use std::ffi::CString;
+use std::fs::{self, File};
+use std::io::{Error, ErrorKind, Result};
+use std::ops::Range;
+use std::os::fd::AsRawFd;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::{symlink, MetadataExt};
+use std::path::{Path, PathBuf};
+
+/// The capacity of the journal. When it is full, its older half is committed.
+const ENTRIES_MAX: usize = 1024;
+/// The number of removed files that the journal can bring back. Each needs a descriptor.
+const REMOVED_MAX: usize = 32;
+
+/// A file that has lost a name.
+pub struct Removed {
+    pub id: FileId,
+    /// An `O_PATH` descriptor, which preserves the file's contents.
+    pub file: File,
+    pub was_last_name: bool,
+}
+
+pub enum Action {
+    /// A new name, for a new file or an existing one.
+    Create(PathBuf),
+    Remove(PathBuf, Removed),
+    /// A rename from the first path to the second, and the file that it replaced.
+    Rename(PathBuf, PathBuf, Option<Removed>),
+    /// A `RENAME_EXCHANGE`, and the file that had the second path.
+    Exchange(PathBuf, PathBuf, FileId),
+    /// A truncation or an `fallocate`, and the bytes that it discarded.
+    Resize(Range<u64>),
+}
+
+pub struct Entry {
+    pub stamp: Stamp,
+    pub file: FileId,
+    pub action: Action,
+}
+
+/// Returns whether `path` is `above` or lies below it. Both paths are canonical, so their bytes can be compared.
+fn is_within(path: &Path, above: &Path) -> bool {
+    let rest = path.as_os_str().as_bytes().strip_prefix(above.as_os_str().as_bytes());
+    rest.is_some_and(|rest| matches!(rest.first(), None | Some(b'/')))
+}
+
+impl Entry {
+    pub fn paths(&self) -> impl Iterator<Item = &PathBuf> {
+        let paths = match &self.action {
+            Action::Create(path) | Action::Remove(path, _) => [Some(path), None],
+            Action::Rename(from, to, _) | Action::Exchange(from, to, _) => [Some(from), Some(to)],
+            Action::Resize(_) => [None, None],
+        };
+        paths.into_iter().flatten()
+    }
+    pub fn removed(&self) -> Option<&Removed> {
+        match &self.action {
+            Action::Remove(_, removed) | Action::Rename(_, _, Some(removed)) => Some(removed),
+            _ => None,
+        }
+    }
+    fn other_file(&self) -> Option<FileId> {
+        match self.action {
+            Action::Exchange(_, _, other) => Some(other),
+            _ => self.removed().map(|removed| removed.id),
+        }
+    }
+    pub fn concerns(&self, file: FileId) -> bool {
+        self.file == file || self.other_file() == Some(file)
+    }
+    /// Returns whether the entry changes a name in `directory`.
+    pub fn is_in(&self, directory: &Path) -> bool {
+        self.paths().any(|path| path.parent() == Some(directory))
+    }
+    /// Returns whether the entry changes `path` or a directory above it.
+    pub fn leads_to(&self, path: &Path) -> bool {
+        self.paths().any(|above| is_within(path, above))
+    }
+    fn depends_on(&self, earlier: &Entry) -> bool {
+        earlier.concerns(self.file)
+            || self.other_file().is_some_and(|other| earlier.concerns(other))
+            || self.paths().any(|path| earlier.leads_to(path))
+            || earlier.paths().any(|path| self.leads_to(path))
+    }
+}
+
+#[derive(Default)]
+pub struct Journal {
+    pub entries: Vec<Entry>,
+    /// The stamp of the latest entry that is durable.
+    pub latest_durable: Stamp,
+}
+
+impl Journal {
+    /// Adds an entry. If the journal is then too full, returns the stamp up to which it must be committed.
+    pub fn add(&mut self, entry: Entry) -> Option<Stamp> {
+        self.entries.push(entry);
+        if self.entries.len() > ENTRIES_MAX {
+            return Some(self.entries[ENTRIES_MAX / 2].stamp);
+        }
+        self.entries.last()?.removed()?;
+        self.entries.iter().rev().filter(|entry| entry.removed().is_some()).nth(REMOVED_MAX).map(|entry| entry.stamp)
+    }
+    pub fn removed(&self, file: FileId) -> Option<&Removed> {
+        self.entries.iter().filter_map(Entry::removed).find(|removed| removed.id == file)
+    }
+    pub fn forget(&mut self, file: FileId) {
+        self.entries.retain(|entry| entry.file != file);
+    }
+    /// Removes and returns the selected entries up to `stamp`, and the earlier entries on which they depend.
+    pub fn take(&mut self, stamp: Stamp, is_selected: impl Fn(&Entry) -> bool) -> Vec<Entry> {
+        let mut taken: Vec<Entry> = vec![];
+        for place in (0..self.entries.partition_point(|entry| entry.stamp <= stamp)).rev() {
+            let entry = &self.entries[place];
+            if is_selected(entry) || taken.iter().any(|later| later.depends_on(entry)) {
+                self.latest_durable = self.latest_durable.max(entry.stamp);
+                taken.push(self.entries.remove(place));
+            }
+        }
+        taken.reverse();
+        taken
+    }
+}
+
+/// Reverts journal entries on the real file system.
+pub struct Reverter<'a> {
+    root: &'a Root,
+    /// The copy of each removed file that had to be created again.
+    copies: BTreeMap<FileId, File>,
+    /// The files that were deleted, and the files that were created again with the IDs of their copies, in order.
+    pub replaced: Vec<(FileId, Option<FileId>)>,
+}
+
+/// Calls a function of the C library that takes two paths.
+fn with_paths(first: &Path, second: &Path, call: impl FnOnce(*const i8, *const i8) -> i32) -> Result<()> {
+    let (first, second) = (CString::new(first.as_os_str().as_bytes())?, CString::new(second.as_os_str().as_bytes())?);
+    match call(first.as_ptr(), second.as_ptr()) {
+        0 => Ok(()),
+        _ => Err(Error::last_os_error()),
+    }
+}
+
+impl<'a> Reverter<'a> {
+    pub fn new(root: &'a Root) -> Self {
+        Reverter { root, copies: BTreeMap::new(), replaced: vec![] }
+    }
+    /// Reverts `entry`. Fails if something other than the node has since changed the names, which then stay as they
+    /// are.
+    pub fn revert(&mut self, entry: &Entry) -> Result<()> {
+        match &entry.action {
+            Action::Create(path) => self.remove(path),
+            Action::Remove(path, removed) => self.restore(path, removed),
+            Action::Rename(from, to, replaced) => {
+                self.rename(to, from, libc::RENAME_NOREPLACE)?;
+                replaced.as_ref().map_or(Ok(()), |replaced| self.restore(to, replaced))
+            }
+            Action::Exchange(first, second, _) => self.rename(first, second, libc::RENAME_EXCHANGE),
+            Action::Resize(_) => Ok(()),
+        }
+    }
+    /// Returns the directory of the node's `path`, and a host path that is valid while that directory is open.
+    fn reach(&self, path: &Path) -> Result<(File, PathBuf)> {
+        let (parent, name) = path.parent().zip(path.file_name()).ok_or(ErrorKind::InvalidInput)?;
+        let directory = self.root.open(parent.as_os_str().as_bytes(), libc::O_PATH)?;
+        let path = link_to(&directory).join(name);
+        Ok((directory, path))
+    }
+    fn remove(&mut self, path: &Path) -> Result<()> {
+        let (_directory, path) = self.reach(path)?;
+        let data = fs::symlink_metadata(&path)?;
+        if data.is_dir() {
+            // Sockets are not in the journal, and do not outlive their directory.
+            for entry in fs::read_dir(&path)?.flatten() {
+                if entry.metadata()?.mode() & libc::S_IFMT == libc::S_IFSOCK {
+                    fs::remove_file(entry.path())?;
+                }
+            }
+            fs::remove_dir(&path)?;
+        } else {
+            fs::remove_file(&path)?;
+        }
+        if data.is_dir() || data.nlink() == 1 {
+            self.replaced.push((id_of(&data), None));
+        }
+        Ok(())
+    }
+    fn rename(&self, from: &Path, to: &Path, flags: u32) -> Result<()> {
+        let ((_first, from), (_second, to)) = (self.reach(from)?, self.reach(to)?);
+        // SAFETY: both paths are null-terminated.
+        with_paths(&from, &to, |from, to| unsafe { libc::renameat2(libc::AT_FDCWD, from, libc::AT_FDCWD, to, flags) })
+    }
+    fn restore(&mut self, path: &Path, removed: &Removed) -> Result<()> {
+        let (_directory, path) = self.reach(path)?;
+        let source = link_to(self.copies.get(&removed.id).unwrap_or(&removed.file));
+        // SAFETY: both paths are null-terminated.
+        let link =
+            |from, to| unsafe { libc::linkat(libc::AT_FDCWD, from, libc::AT_FDCWD, to, libc::AT_SYMLINK_FOLLOW) };
+        if !removed.was_last_name && with_paths(&source, &path, link).is_ok() {
+            return Ok(());
+        }
+        // Linux cannot give a name to a file that has none, so a copy takes the file's place.
+        let data = removed.file.metadata()?;
+        match data.mode() & libc::S_IFMT {
+            libc::S_IFREG => copy_sparse(&reopen(&source, false)?, &File::create_new(&path)?)?,
+            libc::S_IFDIR => fs::create_dir(&path)?,
+            libc::S_IFLNK => symlink(link_target(&removed.file)?, &path)?,
+            // SAFETY: the path is null-terminated.
+            _ => with_paths(&path, &path, |path, _| unsafe { libc::mknod(path, data.mode(), data.rdev()) })?,
+        }
+        if !data.is_symlink() {
+            fs::set_permissions(&path, data.permissions())?;
+        }
+        let copy = pin(&path, libc::O_NOFOLLOW)?;
+        self.replaced.push((removed.id, Some(id_of(&copy.metadata()?))));
+        self.copies.insert(removed.id, copy);
+        Ok(())
+    }
+}
+
+/// Returns the target of the symbolic link that the `O_PATH` descriptor `link` refers to.
+fn link_target(link: &File) -> Result<PathBuf> {
+    let mut target = [0u8; libc::PATH_MAX as usize];
+    // SAFETY: the path is null-terminated, and the call writes at most `target.len()` bytes.
+    let length = unsafe { libc::readlinkat(link.as_raw_fd(), c"".as_ptr(), target.as_mut_ptr().cast(), target.len()) };
+    let length = usize::try_from(length).map_err(|_| Error::last_os_error())?;
+    Ok(std::ffi::OsStr::from_bytes(&target[..length]).into())
+}

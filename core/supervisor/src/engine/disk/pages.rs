@@ -1,0 +1,179 @@
+//! The unsynced data of one file: the earlier contents of each dirty page, and the file's earlier sizes.
+use super::handles::{is_zero, next_data, read_padded};
+use super::Stamp;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+pub const PAGE: u64 = 4096;
+/// The number of bytes that are read from a file at once.
+pub const CHUNK: u64 = 64 * PAGE;
+/// The memory that a change occupies in addition to the bytes that it replaced, including its share of the map.
+const CHANGE_MEMORY: usize = 128;
+
+/// One change to one page.
+pub struct Change {
+    pub stamp: Stamp,
+    /// The changed bytes, as offsets in the page.
+    within: Range<u16>,
+    /// The previous contents of those bytes. Empty if they were all zero.
+    old: Box<[u8]>,
+    /// Whether the change may allocate or free blocks. Such a change survives only if the journal is committed up to
+    /// it.
+    pub needs_journal: bool,
+    /// The stamp at which writing the page failed, or `Stamp::MAX`.
+    failed_at: Stamp,
+}
+
+/// A page's number and a change to that page.
+pub type Overwritten = (u64, Change);
+
+impl Change {
+    /// Describes a change to the bytes that start at the file offset `at`, hold `old` and lie within one page.
+    pub fn of(at: u64, old: &[u8]) -> Overwritten {
+        let (start, needs_journal) = ((at % PAGE) as u16, is_zero(old));
+        let within = start..start + old.len() as u16;
+        let old = if needs_journal { Box::default() } else { old.into() };
+        (at / PAGE, Change { stamp: 0, within, old, needs_journal, failed_at: Stamp::MAX })
+    }
+    pub fn has_failed(&self) -> bool {
+        self.failed_at != Stamp::MAX
+    }
+    pub fn revert(&self, page: &mut [u8]) {
+        let bytes = &mut page[self.within.start.into()..self.within.end.into()];
+        match self.old.is_empty() {
+            true => bytes.fill(0),
+            false => bytes.copy_from_slice(&self.old),
+        }
+    }
+    fn memory(&self) -> usize {
+        CHANGE_MEMORY + self.old.len()
+    }
+}
+
+/// Returns the numbers of the pages that overlap `bytes`.
+pub fn pages_of(bytes: Range<u64>) -> Range<u64> {
+    bytes.start / PAGE..bytes.end.div_ceil(PAGE).max(bytes.start / PAGE)
+}
+
+/// Returns the changes that describe overwriting `bytes` of a file whose size is `size`.
+pub fn overwritten(file: &File, bytes: Range<u64>, size: u64) -> Vec<Overwritten> {
+    let mut changes = vec![];
+    let mut chunk = vec![0; (bytes.end - bytes.start).min(CHUNK) as usize];
+    let mut at = bytes.start;
+    while at < bytes.end {
+        let end = bytes.end.min(at - at % PAGE + CHUNK);
+        let mut rest = &mut chunk[..(end - at) as usize];
+        let (present, absent) = rest.split_at_mut((size.clamp(at, end) - at) as usize);
+        read_padded(file, present, at);
+        absent.fill(0);
+        while !rest.is_empty() {
+            let (old, after) = rest.split_at_mut(rest.len().min((PAGE - at % PAGE) as usize));
+            changes.push(Change::of(at, old));
+            (at, rest) = (at + old.len() as u64, after);
+        }
+    }
+    changes
+}
+
+/// The state of a file before a truncation or an `fallocate`.
+pub struct Resize {
+    pub(super) size: u64,
+    pub(super) bytes: Range<u64>,
+    /// The data in `bytes`, or `None` if there is too much to keep.
+    pub(super) discarded: Option<Vec<Overwritten>>,
+}
+
+impl Resize {
+    pub(super) fn prepare(file: &File, size: u64, bytes: Range<u64>, memory_max: usize) -> Resize {
+        let (mut discarded, mut memory) = (vec![], 0);
+        let (mut from, end) = (bytes.start, bytes.end.min(size));
+        while let Some(at) = next_data(file, from).filter(|at| *at < end && memory <= memory_max) {
+            from = end.min(at - at % PAGE + CHUNK);
+            for (page, change) in overwritten(file, at..from, size).into_iter().filter(|(_, one)| !one.old.is_empty()) {
+                memory += change.memory();
+                discarded.push((page, Change { needs_journal: true, ..change }));
+            }
+        }
+        Resize { size, bytes, discarded: (memory <= memory_max).then_some(discarded) }
+    }
+}
+
+pub struct DirtyFile {
+    /// The file's path when it became dirty. The file may have been renamed since.
+    pub path: PathBuf,
+    pub first_stamp: Stamp,
+    pub last_stamp: Stamp,
+    /// The changes to each dirty page, oldest first.
+    pub pages: BTreeMap<u64, Vec<Change>>,
+    /// The stamp of each change to the size, and the size before that change.
+    pub sizes: Vec<(Stamp, u64)>,
+}
+
+impl DirtyFile {
+    pub fn new(path: &Path, stamp: Stamp) -> Self {
+        DirtyFile { path: path.into(), first_stamp: stamp, last_stamp: stamp, pages: BTreeMap::new(), sizes: vec![] }
+    }
+    /// Adds one change, and returns the memory that it occupies.
+    pub fn add(&mut self, stamp: Stamp, pages: Vec<Overwritten>, size: Option<u64>) -> usize {
+        self.last_stamp = stamp;
+        self.sizes.extend(size.map(|size| (stamp, size)));
+        let mut memory = CHANGE_MEMORY;
+        for (page, change) in pages {
+            memory += change.memory();
+            self.pages.entry(page).or_insert_with(|| Vec::with_capacity(1)).push(Change { stamp, ..change });
+        }
+        memory
+    }
+    pub fn memory(&self) -> usize {
+        self.pages.values().flatten().map(Change::memory).sum::<usize>() + CHANGE_MEMORY * self.sizes.len()
+    }
+    pub fn is_clean(&self) -> bool {
+        self.pages.is_empty() && self.sizes.is_empty()
+    }
+    /// Returns whether a change up to `stamp` may have allocated blocks.
+    pub fn allocates(&self, stamp: Stamp) -> bool {
+        self.sizes.first().is_some_and(|(first, _)| *first <= stamp)
+            || self.pages.values().flatten().any(|change| change.stamp <= stamp && change.needs_journal)
+    }
+
+    /// Makes the pages that overlap `bytes` durable as they were at `stamp`, when the file's size was `size`.
+    pub fn write_back(&mut self, stamp: Stamp, bytes: Range<u64>, size: u64) {
+        // A page is written whole, so rewriting any part of it also saves the changes that failed earlier.
+        let is_dirty = |change: &Change| change.stamp <= stamp && stamp < change.failed_at;
+        self.drop_changes(stamp, bytes.clone(), |changes| changes.iter().any(is_dirty));
+        if bytes.end >= size {
+            return self.sizes.retain(|(changed, _)| *changed > stamp);
+        }
+        for (_, before) in self.sizes.iter_mut().filter(|(changed, _)| *changed <= stamp) {
+            *before = bytes.end.max(*before);
+        }
+    }
+    /// Makes the truncation or `fallocate` at `stamp` durable, so that what it discarded cannot return.
+    pub fn commit_resize(&mut self, stamp: Stamp, bytes: Range<u64>) {
+        self.drop_changes(stamp, bytes, |_| true);
+        self.sizes.retain(|(changed, _)| *changed > stamp);
+    }
+    fn drop_changes(&mut self, stamp: Stamp, bytes: Range<u64>, is_written: impl Fn(&[Change]) -> bool) {
+        let mut clean = vec![];
+        for (page, changes) in self.pages.range_mut(pages_of(bytes)).filter(|(_, changes)| is_written(changes)) {
+            changes.retain(|change| change.stamp > stamp);
+            if changes.is_empty() {
+                clean.push(*page);
+            }
+        }
+        for page in clean {
+            self.pages.remove(&page);
+        }
+    }
+    /// Marks the pages that overlap `bytes` as clean without writing them. Returns whether any was dirty.
+    pub fn fail(&mut self, now: Stamp, bytes: Range<u64>) -> bool {
+        let changes = self.pages.range_mut(pages_of(bytes)).flat_map(|(_, changes)| changes);
+        let mut was_dirty = false;
+        for change in changes.filter(|change| !change.has_failed()) {
+            (change.failed_at, was_dirty) = (now, true);
+        }
+        was_dirty
+    }
+}

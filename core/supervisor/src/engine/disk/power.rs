@@ -1,0 +1,235 @@
+//! Power loss: the seeded choice of which unsynced changes survive, and its application to the real files.
+use super::handles::{id_of, link_to, read_padded, reopen};
+use super::journal::{Action, Entry, Reverter};
+use super::pages::{Change, DirtyFile, PAGE};
+use super::{Disk, FileId, Stamp};
+use crate::engine::kernel::root::Root;
+use crate::engine::random::Random;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::Result;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+/// The unit that a disk writes atomically.
+const SECTOR: usize = 512;
+/// The probability that a power loss takes everything, as it usually does on a machine that has just written the data.
+const TOTAL_LOSS: f64 = 0.25;
+/// The probability that a page that was being written is torn.
+const TEARING: f64 = 0.2;
+
+/// What a power loss did to one file.
+#[derive(Default, Debug)]
+pub struct FileLoss {
+    pub name: String,
+    /// The numbers of unsynced bytes that were lost and that survived.
+    pub lost: u64,
+    pub kept: u64,
+    pub torn_pages: u64,
+    /// The file's durable size, its size just before the power loss, and its size afterwards.
+    pub sizes: [u64; 3],
+}
+
+/// What a power loss did to a disk.
+#[derive(Default, Debug)]
+pub struct Loss {
+    pub files: Vec<FileLoss>,
+    /// A description of each change to a name that was lost.
+    pub lost_names: Vec<String>,
+    pub kept_names: usize,
+    /// Whether a change to a name was lost although a later one was durable.
+    pub is_reordered: bool,
+    /// See [`Reverter::replaced`].
+    pub replaced: Vec<(FileId, Option<FileId>)>,
+}
+
+/// How far the write-back of one file had come when the power failed.
+#[derive(Clone, Copy)]
+enum Progress {
+    /// The changes up to this stamp were written, and no others.
+    UpTo(Stamp),
+    /// Each page was written with this probability, and the size independently of the pages.
+    Scattered(f64),
+}
+
+struct Chooser<'a> {
+    random: &'a mut Random,
+    progress: Progress,
+    /// The stamp of the first lost journal entry. No later change that needs the journal survives.
+    horizon: Stamp,
+}
+
+impl Chooser<'_> {
+    fn below(&mut self, end: usize) -> usize {
+        self.random.within((0, end as u64)) as usize
+    }
+    /// Returns how many of a page's changes survive, and whether writing them was interrupted.
+    fn page(&mut self, changes: &[Change]) -> (usize, bool) {
+        let possible = changes.iter().take_while(|one| !one.needs_journal || one.stamp < self.horizon).count();
+        let (count, is_torn) = match self.progress {
+            Progress::UpTo(stamp) => (changes[..possible].partition_point(|change| change.stamp <= stamp), false),
+            Progress::Scattered(share) if possible > 0 && self.random.bernoulli(share) => {
+                let count = if self.random.bernoulli(0.5) { possible } else { 1 + self.below(possible) };
+                (count, self.random.bernoulli(TEARING))
+            }
+            Progress::Scattered(_) => (0, false),
+        };
+        let count = changes[..count].iter().rposition(|change| !change.has_failed()).map_or(0, |last| last + 1);
+        (count, is_torn)
+    }
+    fn size(&mut self, changes: &[(Stamp, u64)], current: u64) -> u64 {
+        let after = |count: usize| changes.get(count).map_or(current, |(_, before)| *before);
+        let possible = changes.partition_point(|(stamp, _)| *stamp < self.horizon);
+        match self.progress {
+            Progress::UpTo(last) => after(changes[..possible].partition_point(|(stamp, _)| *stamp <= last)),
+            Progress::Scattered(_) => match self.below(4) {
+                0 => after(self.below(possible + 1)),
+                // Write-back extends a file page by page.
+                1 => (self.random.within((after(0), after(possible) + 1)) / PAGE * PAGE).max(after(0)),
+                _ => after(possible),
+            },
+        }
+    }
+}
+
+fn differences(first: &[u8], second: &[u8]) -> u64 {
+    first.iter().zip(second).filter(|(first, second)| first != second).count() as u64
+}
+
+/// Leaves in `file` what survives of its unsynced changes.
+fn damage(file: &File, dirty: &DirtyFile, mut chooser: Chooser) -> Result<FileLoss> {
+    let before = file.metadata()?.len();
+    let size = chooser.size(&dirty.sizes, before);
+    let sizes = [dirty.sizes.first().map_or(before, |(_, size)| *size), before, size];
+    let mut loss = FileLoss { lost: before.saturating_sub(size), sizes, ..FileLoss::default() };
+    file.set_len(size)?;
+    for (page, changes) in dirty.pages.range(..size.div_ceil(PAGE)) {
+        let (count, is_torn) = chooser.page(changes);
+        let mut cached = [0; PAGE as usize];
+        read_padded(file, &mut cached, page * PAGE);
+        let mut survivor = cached;
+        changes[count..].iter().rev().for_each(|change| change.revert(&mut survivor));
+        let mut durable = survivor;
+        changes[..count].iter().rev().for_each(|change| change.revert(&mut durable));
+
+        let length = PAGE.min(size - page * PAGE) as usize;
+        let (survivor, cached, durable) = (&mut survivor[..length], &cached[..length], &durable[..length]);
+        let sectors = survivor.chunks(SECTOR).zip(durable.chunks(SECTOR)).zip((0..).step_by(SECTOR));
+        // The write stops before one of the changed sectors, other than the first.
+        let stops: Vec<usize> = sectors.filter(|((new, old), _)| new != old).map(|(_, at)| at).skip(1).collect();
+        if is_torn && !stops.is_empty() {
+            let stop = stops[chooser.below(stops.len())];
+            survivor[stop..].copy_from_slice(&durable[stop..]);
+            loss.torn_pages += 1;
+        }
+        loss.lost += differences(survivor, cached);
+        loss.kept += differences(survivor, durable);
+        if survivor != cached {
+            file.write_all_at(survivor, page * PAGE)?;
+        }
+    }
+    Ok(loss)
+}
+
+impl Disk {
+    /// Discards a seeded part of the unsynced changes, or all of them if `loses_all` is set. No process of the node may
+    /// be alive.
+    pub fn lose_power(&mut self, root: &Root, random: &mut Random, loses_all: bool) -> Loss {
+        self.check_mapped_files(|_| false);
+        let loses_all = loses_all || random.bernoulli(TOTAL_LOSS);
+        let count = self.journal.entries.len();
+        let surviving = match random.within((0, 4)) {
+            _ if loses_all => 0,
+            0 | 1 => count,
+            _ => random.within((0, count as u64 + 1)) as usize,
+        };
+        let has_name = |entry: &&Entry| entry.paths().next().is_some();
+        let kept_names = self.journal.entries[..surviving].iter().filter(has_name).count();
+        let horizon = self.journal.entries.get(surviving).map_or(Stamp::MAX, |entry| entry.stamp);
+        self.commit(horizon - 1, |_| true);
+
+        let paths = self.find_dirty_files(root);
+        let mut dirty: Vec<_> = std::mem::take(&mut self.files).into_iter().collect();
+        dirty.sort_by_key(|(_, file)| file.first_stamp);
+        let mut files = vec![];
+        for (id, dirty) in dirty {
+            let progress = match random.within((0, 8)) {
+                _ if loses_all => Progress::UpTo(0),
+                0 => Progress::UpTo(0),
+                1 => Progress::UpTo(Stamp::MAX),
+                2 | 3 => Progress::UpTo(random.within((dirty.first_stamp, dirty.last_stamp + 1))),
+                other => Progress::Scattered([0.0, 0.5, 0.5, 0.9][other as usize - 4]),
+            };
+            let path = paths.get(&id).unwrap_or(&dirty.path);
+            // A file that cannot be found or written keeps all its changes, which a power loss may also do.
+            let Some(file) = self.open_dirty_file(root, id, path) else { continue };
+            if let Ok(loss) = damage(&file, &dirty, Chooser { random, progress, horizon }) {
+                files.push(FileLoss { name: self.short_name(path), ..loss });
+            }
+        }
+
+        let journal = std::mem::take(&mut self.journal);
+        let mut reverter = Reverter::new(root);
+        let mut lost: Vec<_> = journal.entries.iter().rev().filter(|entry| reverter.revert(entry).is_ok()).collect();
+        lost.reverse();
+        let lost_names = lost.iter().filter_map(|entry| self.describe(entry)).collect();
+        let is_reordered = lost.first().is_some_and(|entry| entry.stamp < journal.latest_durable);
+        (self.ages, self.memory, self.has_protected_mapping) = Default::default();
+        Loss { files, lost_names, kept_names, is_reordered, replaced: reverter.replaced }
+    }
+
+    fn describe(&self, entry: &Entry) -> Option<String> {
+        let name = |path: &Path| self.short_name(path);
+        Some(match &entry.action {
+            Action::Create(path) => format!("create {}", name(path)),
+            Action::Remove(path, _) => format!("remove {}", name(path)),
+            Action::Rename(from, to, _) => format!("rename {} to {}", name(from), name(to)),
+            Action::Exchange(first, second, _) => format!("exchange {} and {}", name(first), name(second)),
+            Action::Resize(_) => return None,
+        })
+    }
+
+    /// Opens the dirty file `id` for writing, if it is at `path` or the journal preserves it.
+    fn open_dirty_file(&self, root: &Root, id: FileId, path: &Path) -> Option<File> {
+        match self.journal.removed(id) {
+            Some(removed) => reopen(&link_to(&removed.file), true).ok(),
+            None => reopen(&link_to(&open_if(root, path, id)?), true).ok(),
+        }
+    }
+    /// Returns the current paths of the dirty files that have been renamed. Searching for them now is cheaper than
+    /// keeping a descriptor for every dirty file.
+    fn find_dirty_files(&self, root: &Root) -> BTreeMap<FileId, PathBuf> {
+        let has_moved = |(id, file): &(&FileId, &DirtyFile)| {
+            self.journal.removed(**id).is_none() && open_if(root, &file.path, **id).is_none()
+        };
+        let mut missing: BTreeSet<FileId> = self.files.iter().filter(has_moved).map(|(id, _)| *id).collect();
+        // The directories to search, the likeliest last.
+        let mut directories = self.directories.clone();
+        directories.sort_by_key(|directory| directory.components().count());
+        directories.extend(missing.iter().filter_map(|id| Some(self.files[id].path.parent()?.to_owned())));
+        let (mut found, mut searched) = (BTreeMap::new(), BTreeSet::new());
+        while let Some(path) = directories.pop().filter(|_| !missing.is_empty()) {
+            let Ok(directory) = root.open(path.as_os_str().as_bytes(), libc::O_PATH) else { continue };
+            if !self.holds(root, &path, &directory) || !searched.insert(path.clone()) {
+                continue;
+            }
+            let entries = fs::read_dir(link_to(&directory)).into_iter().flatten().flatten();
+            let entries: BTreeMap<_, _> = entries.filter_map(|e| Some((e.file_name(), e.metadata().ok()?))).collect();
+            for (name, data) in entries {
+                if data.is_dir() {
+                    directories.push(path.join(name));
+                } else if missing.remove(&id_of(&data)) {
+                    found.insert(id_of(&data), path.join(name));
+                }
+            }
+        }
+        found
+    }
+}
+
+/// Returns an `O_PATH` descriptor for the node's `path` if that path names the file `id`.
+fn open_if(root: &Root, path: &Path, id: FileId) -> Option<File> {
+    let file = root.open(path.as_os_str().as_bytes(), libc::O_PATH).ok()?;
+    (id_of(&file.metadata().ok()?) == id).then_some(file)
+}

@@ -1,0 +1,135 @@
+//! The attributes of files that would differ between hosts or runs: inode numbers, link counts and times.
+use crate::engine::disk::handles::id_of;
+use crate::engine::disk::FileId;
+use std::collections::{BTreeMap, VecDeque};
+use std::fs::{File, Metadata};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+
+const FIRST_NUMBER: u64 = 1_000_000;
+/// The number of deleted files, pipes and sockets that are remembered, because a program may still have them open.
+const NAMELESS_MAX: usize = 1 << 14;
+
+/// A time on a node's wall clock, as seconds and nanoseconds.
+pub type Time = (i64, u32);
+
+/// The times of a file. `None` stands for a time before the run.
+#[derive(Default, Clone, Copy)]
+pub struct Times {
+    pub accessed: Option<Time>,
+    pub modified: Option<Time>,
+    pub changed: Option<Time>,
+    pub born: Option<Time>,
+}
+
+#[derive(Default, Clone)]
+pub struct Inode {
+    /// The nodes that have seen the file, and its number on each.
+    numbers: Vec<(usize, u64)>,
+    pub times: Times,
+    /// The number of additional names that the file had before the run. They depend on how it was installed.
+    other_links: u64,
+    is_deleted: bool,
+    /// Identifies the file's place in `Inodes::nameless`.
+    serial: u64,
+}
+
+impl Inode {
+    pub fn links(&self, data: &Metadata) -> u64 {
+        match data.nlink() {
+            0 => 0,
+            // btrfs and overlayfs do not count subdirectories either.
+            _ if data.is_dir() => 1,
+            links => links.saturating_sub(self.other_links).max(1),
+        }
+    }
+}
+
+#[derive(Default)]
+pub struct Inodes {
+    known: BTreeMap<FileId, Inode>,
+    /// The number of files that each node has seen.
+    seen: BTreeMap<usize, u64>,
+    /// The files that have no name, oldest first, with their serial numbers.
+    nameless: VecDeque<(FileId, u64)>,
+    serial: u64,
+    /// Whether each device is `/proc` or `/sys`.
+    is_synthetic: BTreeMap<u64, bool>,
+}
+
+impl Inodes {
+    /// Returns the attributes of the file that has the metadata `data`.
+    pub fn of(&mut self, data: &Metadata) -> &mut Inode {
+        let id = id_of(data);
+        // A deleted file cannot get a name, so the host has reused its inode number.
+        if self.known.get(&id).is_none_or(|inode| inode.is_deleted && data.nlink() > 0) {
+            self.known.insert(id, Inode { other_links: data.nlink().saturating_sub(1), ..Inode::default() });
+            if data.nlink() == 0 || data.file_type().is_fifo() || data.file_type().is_socket() {
+                self.forget_later(id);
+            }
+        }
+        self.known.entry(id).or_default()
+    }
+    /// Returns a file's inode number on `node`. Each node numbers the files in the order in which it sees them.
+    pub fn number(&mut self, node: usize, data: &Metadata) -> u64 {
+        let next = FIRST_NUMBER + self.seen.get(&node).unwrap_or(&0);
+        let numbers = &mut self.of(data).numbers;
+        if let Some((_, number)) = numbers.iter().find(|(other, _)| *other == node) {
+            return *number;
+        }
+        numbers.push((node, next));
+        *self.seen.entry(node).or_default() += 1;
+        next
+    }
+    /// Returns whether `file` is in `/proc` or `/sys`, where the kernel may change a file's inode number at any time.
+    pub fn is_synthetic(&mut self, file: &File, data: &Metadata) -> bool {
+        *self.is_synthetic.entry(data.dev()).or_insert_with(|| {
+            // SAFETY: `statfs` consists of integers, and `found` is valid for writes.
+            let kind = unsafe {
+                let mut found: libc::statfs = std::mem::zeroed();
+                libc::fstatfs(file.as_raw_fd(), &mut found);
+                found.f_type
+            };
+            matches!(kind, libc::PROC_SUPER_MAGIC | libc::SYSFS_MAGIC)
+        })
+    }
+
+    pub fn created(&mut self, data: &Metadata, now: Time) {
+        let now = Some(now);
+        let times = Times { accessed: now, modified: now, changed: now, born: now };
+        self.known.insert(id_of(data), Inode { times, ..Inode::default() });
+    }
+    /// Notes that a file has got another name, or its first one after `O_TMPFILE`.
+    pub fn linked(&mut self, data: &Metadata, now: Time) {
+        let inode = self.of(data);
+        (inode.times.changed, inode.serial) = (Some(now), 0);
+    }
+    /// Sets the modification and change times of a file that is already known.
+    pub fn modified(&mut self, id: FileId, now: Time) {
+        if let Some(inode) = self.known.get_mut(&id) {
+            (inode.times.modified, inode.times.changed) = (Some(now), Some(now));
+        }
+    }
+    /// Notes that a file has lost its last name.
+    pub fn deleted(&mut self, id: FileId) {
+        self.known.entry(id).or_default().is_deleted = true;
+        self.forget_later(id);
+    }
+    /// Gives the attributes of the deleted file `old` to its copy `new`.
+    pub fn transfer(&mut self, old: FileId, new: FileId) {
+        let inode = self.known.remove(&old).unwrap_or_default();
+        self.known.insert(new, Inode { other_links: 0, is_deleted: false, serial: 0, ..inode });
+    }
+    pub fn forget_later(&mut self, id: FileId) {
+        self.serial += 1;
+        self.known.entry(id).or_default().serial = self.serial;
+        self.nameless.push_back((id, self.serial));
+        if self.nameless.len() > NAMELESS_MAX {
+            let oldest = self.nameless.pop_front();
+            if let Some((id, _)) = oldest.filter(|(id, serial)| self.known.get(id).is_some_and(|i| i.serial == *serial))
+            {
+                self.known.remove(&id);
+            }
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! The calls that create, remove and rename directory entries. A call that fails changes nothing.
+use super::paths::{read_path, Name};
+use super::waits::retry_at;
+use crate::engine::disk::handles::id_of;
+use crate::engine::disk::{Access, Action, FileId, Moment, Removed};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
+use crate::engine::Engine;
+use libc::*;
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
+
+/// A directory descriptor and the address of a path.
+type Place = (i32, u64);
+
+/// Returns the two names of a call in the `link` or the `rename` family.
+fn both_places(c: Caller) -> [Place; 2] {
+    match c.number {
+        SYS_link | SYS_rename => [(AT_FDCWD, c.args[0]), (AT_FDCWD, c.args[1])],
+        _ => [(c.args[0] as i32, c.args[1]), (c.args[2] as i32, c.args[3])],
+    }
+}
+
+impl Engine {
+    fn name_at(&self, c: Caller, (directory, address): Place) -> Option<Name> {
+        self.name(c, directory, &read_path(c, address).ok()?)
+    }
+    /// Lets the node's own shared memory handle a call that names it.
+    fn change_in_shared_memory(&mut self, c: Caller, first: Place, second: Option<Place>) -> Option<Answer> {
+        let text =
+            |(_, address): Place| String::from_utf8_lossy(&read_path(c, address).unwrap_or_default()).into_owned();
+        self.change_shared_name(c, &text(first), second.map(text).as_deref())
+    }
+    /// Applies the disk's fault to a change of `name`. Returns the name's path if it is on the caller's disk.
+    fn admit(&mut self, c: Caller, name: &Name, access: Access) -> Result<Option<PathBuf>, Answer> {
+        let path = self.disks.contains_key(&c.node).then(|| name.path());
+        let Some(path) = path.filter(|path| self.is_on_disk(c.node, path, &name.directory)) else { return Ok(None) };
+        self.disk_effect(c, access).map(|_| Some(path))
+    }
+    fn journal(&mut self, node: usize, file: FileId, action: Option<Action>) {
+        if let Some((disk, action)) = self.disks.get_mut(&node).zip(action) {
+            disk.renamed(file, action);
+        }
+    }
+    /// Takes hold of the file that has `name` and the metadata `data`, before it loses that name.
+    fn preserve(&mut self, c: Caller, name: &Name, data: &Metadata) -> Option<Removed> {
+        self.take_from_other_nodes(c.node, id_of(data));
+        let was_last_name = data.is_dir() || data.nlink() <= 1;
+        self.files.inodes.of(data);
+        Some(Removed { id: id_of(data), file: name.pin()?, was_last_name })
+    }
+    fn lost_name(&mut self, node: usize, removed: &Removed) {
+        if let Ok(data) = removed.file.metadata() {
+            self.files.inodes.of(&data).times.changed = Some(self.file_time(node));
+        }
+        if removed.was_last_name {
+            self.files.inodes.deleted(removed.id);
+        }
+    }
+
+    /// Handles the `mkdir`, `link`, `symlink` and `mknod` families.
+    pub(crate) fn create_name(&mut self, c: Caller) -> Answer {
+        let a = c.args;
+        let (source, place) = match c.number {
+            SYS_mkdir | SYS_mknod => (None, (AT_FDCWD, a[0])),
+            SYS_mkdirat | SYS_mknodat => (None, (a[0] as i32, a[1])),
+            SYS_symlink => (None, (AT_FDCWD, a[1])),
+            SYS_symlinkat => (None, (a[1] as i32, a[2])),
+            _ => (Some(both_places(c)[0]), both_places(c)[1]),
+        };
+        if let Some(answer) = source.and_then(|source| self.change_in_shared_memory(c, source, Some(place))) {
+            return answer;
+        }
+        // The JVM works without its directory of performance counters, whose files `host_file` hides.
+        if c.number == SYS_mkdir && read_path(c, a[0])?.starts_with(b"/tmp/hsperfdata_") {
+            return Err(EACCES);
+        }
+        let follows = c.number == SYS_linkat && a[4] as i32 & AT_SYMLINK_FOLLOW != 0;
+        let source = source.and_then(|(directory, address)| {
+            let file = self.locate(c, directory, &read_path(c, address).ok()?, if follows { 0 } else { O_NOFOLLOW });
+            file.ok()?.metadata().ok()
+        });
+        match self.name_at(c, place).filter(|name| name.metadata().is_none()) {
+            Some(name) => self.create(c, name, source),
+            None => Ok(Kernel),
+        }
+    }
+    /// Lets the kernel create `name`, which does not exist, for a new file or for the file `source`.
+    pub(super) fn create(&mut self, c: Caller, name: Name, source: Option<Metadata>) -> Answer {
+        let path = match self.admit(c, &name, Access::Grow) {
+            Ok(path) => path,
+            Err(answer) => return answer,
+        };
+        if let Some(source) = &source {
+            self.files.inodes.of(source);
+        }
+        let now = self.file_time(c.node);
+        self.execute_then(move |engine| {
+            let Some(data) = name.metadata() else { return };
+            match source {
+                Some(_) => engine.files.inodes.linked(&data, now),
+                None => engine.files.inodes.created(&data, now),
+            }
+            engine.touch(&name.directory, now);
+            engine.journal(c.node, id_of(&data), path.map(Action::Create));
+        })
+    }
+
+    /// Handles `unlink`, `unlinkat` and `rmdir`.
+    pub(crate) fn remove_name(&mut self, c: Caller) -> Answer {
+        let place = if c.number == SYS_unlinkat { (c.args[0] as i32, c.args[1]) } else { (AT_FDCWD, c.args[0]) };
+        if let Some(answer) = self.change_in_shared_memory(c, place, None) {
+            return answer;
+        }
+        let Some(name) = self.name_at(c, place) else { return Ok(Kernel) };
+        let path = match self.admit(c, &name, Access::Change) {
+            Ok(path) => path,
+            Err(answer) => return answer,
+        };
+        let Some(removed) = name.metadata().and_then(|data| self.preserve(c, &name, &data)) else { return Ok(Kernel) };
+        let now = self.file_time(c.node);
+        self.execute_then(move |engine| {
+            if name.metadata().is_none() {
+                engine.touch(&name.directory, now);
+                engine.lost_name(c.node, &removed);
+                engine.journal(c.node, removed.id, path.map(|path| Action::Remove(path, removed)));
+            }
+        })
+    }
+
+    pub(crate) fn rename(&mut self, c: Caller) -> Answer {
+        let [first, second] = both_places(c);
+        if let Some(answer) = self.change_in_shared_memory(c, first, Some(second)) {
+            return answer;
+        }
+        let Some((from, to)) = self.name_at(c, first).zip(self.name_at(c, second)) else { return Ok(Kernel) };
+        let paths = match self.admit(c, &to, Access::Change) {
+            Ok(path) => path.map(|path| (from.path(), path)),
+            Err(answer) => return answer,
+        };
+        let Some(moved) = from.metadata().as_ref().map(id_of) else { return Ok(Kernel) };
+        if paths.as_ref().is_some_and(|(_, to)| self.reach(c.node, Moment::BeforeRename, to)) {
+            return retry_at(Some(self.clock.now()));
+        }
+        self.take_from_other_nodes(c.node, moved);
+        let replaced = to.metadata().and_then(|data| self.preserve(c, &to, &data));
+        let now = self.file_time(c.node);
+        self.execute_then(move |engine| {
+            let (left, Some(data)) = (from.metadata().as_ref().map(id_of), to.metadata()) else { return };
+            if left == Some(moved) {
+                return;
+            }
+            engine.files.inodes.of(&data).times.changed = Some(now);
+            engine.touch(&from.directory, now);
+            engine.touch(&to.directory, now);
+            if let Some(replaced) = replaced.as_ref().filter(|_| left.is_none()) {
+                engine.lost_name(c.node, replaced);
+            }
+            let Some((from, to)) = paths else { return };
+            engine.reach(c.node, Moment::AfterRename, &to);
+            let action = match left {
+                Some(other) => Action::Exchange(from, to, other),
+                None => Action::Rename(from, to, replaced),
+            };
+            engine.journal(c.node, id_of(&data), Some(action));
+        })
+    }
+}

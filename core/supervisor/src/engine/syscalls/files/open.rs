@@ -1,0 +1,61 @@
+//! `open`, `openat` and `creat`.
+use super::paths::{descriptor_link, read_path};
+use crate::engine::disk::handles::{id_of, path_of};
+use crate::engine::disk::Access;
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
+use crate::engine::Engine;
+use libc::*;
+
+impl Engine {
+    pub(crate) fn open(&mut self, c: Caller) -> Answer {
+        let (directory, address, flags, mode) = match c.number {
+            SYS_creat => (AT_FDCWD, c.args[0], O_CREAT | O_WRONLY | O_TRUNC, c.args[1]),
+            SYS_open => (AT_FDCWD, c.args[0], c.args[1] as i32, c.args[2]),
+            _ => (c.args[0] as i32, c.args[1], c.args[2] as i32, c.args[3]),
+        };
+        let path = read_path(c, address)?;
+        let text = String::from_utf8_lossy(&path);
+        self.record.trace_line(&format!("  opens {text}"));
+        if let Some(answer) = self.open_pipe_by_name(c, directory, &text, flags) {
+            return answer;
+        }
+        if let Some(file) = self.host_file(c, directory, &text, flags, mode as u32) {
+            return self.answer_with_open_file(c, &file?, flags & O_CLOEXEC != 0);
+        }
+        if flags & O_TMPFILE == O_TMPFILE {
+            return self.open_nameless(c);
+        }
+        let is_impaired = self.disks.get(&c.node).is_some_and(|disk| disk.is_impaired());
+        if flags & O_PATH != 0 || path.is_empty() || (flags & (O_CREAT | O_TRUNC) == 0 && !is_impaired) {
+            return Ok(Kernel);
+        }
+
+        let is_exclusive = flags & (O_CREAT | O_EXCL) == O_CREAT | O_EXCL;
+        let follows = flags & O_NOFOLLOW == 0 && !is_exclusive;
+        match self.locate(c, directory, &path, if follows { 0 } else { O_NOFOLLOW }) {
+            Ok(_) if is_exclusive => Ok(Kernel),
+            Ok(file) if flags & O_TRUNC != 0 => self.resize(c, file, Some(0), 0..0),
+            Ok(file) if is_impaired && self.is_on_disk(c.node, &path_of(&file), &file) => {
+                let access = if flags & O_ACCMODE == O_RDONLY { Access::Read } else { Access::Change };
+                self.disk_effect(c, access).map_or_else(|answer| answer, |_| Ok(Kernel))
+            }
+            Err(ENOENT) if flags & O_CREAT != 0 => {
+                let name = self.name(c, directory, &path).and_then(|name| self.follow(c, name));
+                name.map_or(Ok(Kernel), |name| self.create(c, name, None))
+            }
+            _ => Ok(Kernel),
+        }
+    }
+
+    /// Handles `O_TMPFILE`. The new file may have the host's inode number of a deleted one.
+    fn open_nameless(&mut self, c: Caller) -> Answer {
+        let link = (0..i32::MAX).map(|number| descriptor_link(c, number)).find(|link| !link.is_symlink());
+        let now = self.file_time(c.node);
+        self.execute_then(move |engine| {
+            if let Some(data) = link.and_then(|link| link.metadata().ok()) {
+                engine.files.inodes.created(&data, now);
+                engine.files.inodes.forget_later(id_of(&data));
+            }
+        })
+    }
+}

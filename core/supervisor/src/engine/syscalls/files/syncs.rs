@@ -1,0 +1,134 @@
+//! The `fsync` family. A sync takes virtual time, takes effect when it returns, and never reaches the real disk.
+use super::paths::descriptor_link;
+use super::waits::{retry_at, Work};
+use crate::engine::disk::{Access, FileId, Moment, OpenFile, Scope, WHOLE};
+use crate::engine::syscalls::{sleep_until, Answer, Caller, Outcome::*};
+use crate::engine::Engine;
+use libc::*;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
+use std::rc::Rc;
+
+impl Engine {
+    /// Returns the file behind a descriptor that can be synced.
+    pub(super) fn file_to_sync(&mut self, c: Caller, number: i32) -> Result<Rc<OpenFile>, i32> {
+        match self.open_file(c, number) {
+            Some(file) if file.flags & O_PATH == 0 => Ok(file),
+            None if number >= 0 && descriptor_link(c, number).is_symlink() => Err(EINVAL),
+            _ => Err(EBADF),
+        }
+    }
+    /// Returns what syncing the caller's descriptor `number` covers.
+    pub(super) fn scope_of(c: Caller, number: i32, file: &OpenFile, is_data_only: bool) -> Scope {
+        let path = fs::read_link(descriptor_link(c, number)).unwrap_or_default();
+        match file.is_directory {
+            true => Scope::Directory(path),
+            false => Scope::File { id: file.id, path, bytes: WHOLE, size: 0, is_data_only },
+        }
+    }
+    /// Returns what the caller's sync covers on its disk.
+    fn scopes(&mut self, c: Caller) -> Result<Vec<Scope>, i32> {
+        let number = c.args[0] as i32;
+        let scope = match c.number {
+            SYS_msync => return self.mapped_scopes(c),
+            SYS_sync => self.disks.contains_key(&c.node).then_some(Scope::Everything),
+            SYS_syncfs => self.file_to_sync(c, number)?.is_on_disk.then_some(Scope::Everything),
+            _ => {
+                let file = self.file_to_sync(c, number)?;
+                file.is_on_disk.then(|| Self::scope_of(c, number, &file, c.number == SYS_fdatasync))
+            }
+        };
+        Ok(scope.into_iter().collect())
+    }
+
+    pub(crate) fn sync(&mut self, c: Caller) -> Answer {
+        if c.number == SYS_msync && c.args[2] as i32 != MS_SYNC && c.args[2] as i32 != MS_SYNC | MS_INVALIDATE {
+            // `MS_ASYNC` does nothing on Linux, and the kernel rejects other flags.
+            return Ok(Kernel);
+        }
+        if self.is_in_disk_wait(c.tid) {
+            return self.end_sync(c);
+        }
+        let scopes = self.scopes(c)?;
+        let Some(site) = scopes.first().map(Scope::path).map(PathBuf::from) else {
+            let time = if self.is_outside(c.node) { 0 } else { self.disk_random.within(self.config.sync_ns) };
+            return sleep_until(self.clock.now() + time, 0);
+        };
+        if self.reach(c.node, Moment::BeforeSync, &site) {
+            return retry_at(Some(self.clock.now()));
+        }
+        let delay = match self.disk_effect(c, Access::Sync) {
+            Ok(delay) => delay,
+            Err(Err(error)) => {
+                scopes.into_iter().for_each(|scope| self.fail_sync(c, c.args[0] as i32, scope, error));
+                return if c.number == SYS_sync { Ok(Return(0)) } else { Err(error) };
+            }
+            Err(waiting) => return waiting,
+        };
+        let disk = self.disks.get_mut(&c.node).ok_or(EIO)?;
+        let syncs = scopes.into_iter().map(|scope| disk.begin_sync(scope)).collect();
+        self.wait_for_disk(c, delay, Work::Syncs(syncs))
+    }
+
+    fn end_sync(&mut self, c: Caller) -> Answer {
+        if let Some(answer) = self.go_on_waiting(c) {
+            return answer;
+        }
+        let site = match self.files.waits.get(&c.tid).map(|wait| &wait.work) {
+            Some(Work::Syncs(syncs)) => syncs.first().map(|sync| sync.path().to_owned()).unwrap_or_default(),
+            _ => PathBuf::new(),
+        };
+        if self.reach(c.node, Moment::DuringSync, &site) {
+            return retry_at(Some(self.clock.now()));
+        }
+        let work = self.files.waits.remove(&c.tid).map(|wait| wait.work);
+        if let (Some(Work::Syncs(syncs)), Some(disk)) = (work, self.disks.get_mut(&c.node)) {
+            syncs.into_iter().for_each(|sync| disk.finish_sync(sync));
+        }
+        self.reach(c.node, Moment::AfterSync, &site);
+        let file =
+            if matches!(c.number, SYS_fsync | SYS_fdatasync) { self.open_file(c, c.args[0] as i32) } else { None };
+        file.and_then(|file| file.error.take()).map_or(Ok(Return(0)), Err)
+    }
+
+    /// Fails a sync through the caller's descriptor `number`. As on Linux, every other descriptor that is open for an
+    /// affected file reports the error at its next sync.
+    pub(super) fn fail_sync(&mut self, c: Caller, number: i32, scope: Scope, error: i32) {
+        let Some(disk) = self.disks.get_mut(&c.node) else { return };
+        let sync = disk.begin_sync(scope);
+        let affected: Vec<FileId> = disk.fail_sync(sync);
+        let is_reported = !matches!(c.number, SYS_sync | SYS_syncfs | SYS_msync);
+        for other in self.threads_by_process(c).into_iter().filter(|_| !affected.is_empty()) {
+            for entry in fs::read_dir(format!("/proc/{}/fd", other.tid)).into_iter().flatten().flatten() {
+                let is_affected = fs::metadata(entry.path()).is_ok_and(|d| affected.contains(&(d.dev(), d.ino())));
+                let descriptor = entry.file_name().to_str().and_then(|name| name.parse().ok()).filter(|_| is_affected);
+                if let Some(file) = descriptor.and_then(|descriptor| self.open_file(other, descriptor)) {
+                    let has_seen = is_reported && other.process == c.process && descriptor == Some(number);
+                    file.error.set((!has_seen).then_some(error));
+                }
+            }
+        }
+    }
+    /// Returns one thread of each process on the caller's node.
+    fn threads_by_process(&self, c: Caller) -> Vec<Caller> {
+        let threads = self.threads.values().filter(|thread| self.processes[thread.process].node == c.node);
+        let tids: std::collections::BTreeMap<usize, i32> = threads.map(|thread| (thread.process, thread.tid)).collect();
+        tids.into_iter().map(|(process, tid)| Caller { process, tid, ..c }).collect()
+    }
+
+    /// Handles `sync_file_range`, which makes nothing durable: it commits no metadata and does not flush the disk's
+    /// cache.
+    pub(crate) fn sync_file_range(&mut self, c: Caller) -> Answer {
+        let file =
+            self.file_to_sync(c, c.args[0] as i32).map_err(|error| if error == EINVAL { ESPIPE } else { error })?;
+        let known = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+        if c.args[3] as u32 & !known != 0 || (c.args[1] as i64) < 0 || (c.args[2] as i64) < 0 {
+            return Err(EINVAL);
+        }
+        match if file.is_on_disk { self.disk_effect(c, Access::Read) } else { Ok(0) } {
+            Ok(_) => Ok(Return(0)),
+            Err(answer) => answer,
+        }
+    }
+}

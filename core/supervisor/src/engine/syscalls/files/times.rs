@@ -1,0 +1,78 @@
+//! The times of files, which follow the node's virtual wall clock.
+use super::inodes::Time;
+use crate::engine::clock::SECOND;
+use crate::engine::disk::handles::link_to;
+use crate::engine::kernel::{memory, sys::errno};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
+use crate::engine::Engine;
+use libc::*;
+use std::ffi::CString;
+use std::fs::File;
+use std::io::Error;
+use std::os::unix::ffi::OsStringExt;
+
+impl Engine {
+    pub(super) fn file_time(&self, node: usize) -> Time {
+        let now = self.clock.now() as i64 + self.clock.wall_offset(node);
+        (now.div_euclid(SECOND as i64), now.rem_euclid(SECOND as i64) as u32)
+    }
+    /// Sets the modification time of `file` to `now`.
+    pub(super) fn touch(&mut self, file: &File, now: Time) {
+        if let Ok(data) = file.metadata() {
+            let times = &mut self.files.inodes.of(&data).times;
+            (times.modified, times.changed) = (Some(now), Some(now));
+        }
+    }
+
+    /// Handles the `utime` family.
+    pub(crate) fn set_times(&mut self, c: Caller) -> Answer {
+        let a = c.args;
+        let (directory, path, address, flags) = match c.number {
+            SYS_utimensat => (a[0] as i32, a[1], a[2], a[3] as i32),
+            SYS_futimesat => (a[0] as i32, a[1], a[2], 0),
+            _ => (AT_FDCWD, a[0], a[1], 0),
+        };
+        let now = self.file_time(c.node);
+        let [accessed, modified] = if address == 0 { [Some(now); 2] } else { read_times(c, address, now)? };
+        match () {
+            _ if flags & !(AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) != 0 => return Err(EINVAL),
+            _ if accessed.or(modified).is_none() => return Ok(Return(0)),
+            _ if path == 0 && directory == AT_FDCWD => return Err(EFAULT),
+            _ => {}
+        }
+        let (file, _) = self.file_at(c, directory, (path != 0).then_some(path), flags)?;
+
+        // The real file gets the times too, so that the kernel checks permissions and notifies watchers.
+        let link = CString::new(link_to(&file).into_os_string().into_vec()).map_err(|_| EINVAL)?;
+        let spec = |time: Option<Time>| match time {
+            Some((tv_sec, rest)) => timespec { tv_sec, tv_nsec: rest.into() },
+            None => timespec { tv_sec: 0, tv_nsec: UTIME_OMIT },
+        };
+        let given = [spec(accessed), spec(modified)];
+        let given = if address == 0 { std::ptr::null() } else { given.as_ptr() };
+        // SAFETY: `link` is null-terminated, and `given` is null or points to two times.
+        if unsafe { utimensat(AT_FDCWD, link.as_ptr(), given, 0) } != 0 {
+            return Err(errno(Error::last_os_error()));
+        }
+        let times = &mut self.files.inodes.of(&file.metadata().map_err(errno)?).times;
+        (times.accessed, times.modified) = (accessed.or(times.accessed), modified.or(times.modified));
+        times.changed = Some(now);
+        Ok(Return(0))
+    }
+}
+
+/// Reads the access and modification times that a call asks for. `None` leaves a time as it is.
+fn read_times(c: Caller, address: u64, now: Time) -> Result<[Option<Time>; 2], i32> {
+    let word = |place: u64| memory::read_u64(c.tid, address.wrapping_add(8 * place)).map(|w| w as i64).ok_or(EFAULT);
+    let time = |place: u64| match c.number {
+        SYS_utime => Ok(Some((word(place)?, 0))),
+        _ => match (c.number == SYS_utimensat, word(2 * place)?, word(2 * place + 1)?) {
+            (true, _, UTIME_NOW) => Ok(Some(now)),
+            (true, _, UTIME_OMIT) => Ok(None),
+            (true, seconds, rest @ 0..1_000_000_000) => Ok(Some((seconds, rest as u32))),
+            (false, seconds, rest @ 0..1_000_000) => Ok(Some((seconds, rest as u32 * 1000))),
+            _ => Err(EINVAL),
+        },
+    };
+    Ok([time(0)?, time(1)?])
+}

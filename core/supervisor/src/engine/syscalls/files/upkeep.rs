@@ -1,0 +1,53 @@
+//! The work on files that the main loop does between system calls.
+use crate::engine::clock::SECOND;
+use crate::engine::syscalls::{Answer, Caller, Outcome::Kernel};
+use crate::engine::Engine;
+
+/// The interval at which stores to mapped files are looked for, so that they expire like other writes.
+const MAPPING_INTERVAL: u64 = 5 * SECOND;
+
+pub(super) type FollowUp = Box<dyn FnOnce(&mut Engine)>;
+
+#[derive(Default)]
+pub(super) struct Timetable {
+    /// The last time at which a program may have run.
+    previous: u64,
+    next_aging: u64,
+    next_mapping_check: u64,
+}
+
+impl Engine {
+    /// Lets the kernel execute the current call, and runs `follow_up` before any other call or command is handled.
+    pub(super) fn execute_then(&mut self, follow_up: impl FnOnce(&mut Engine) + 'static) -> Answer {
+        self.files.follow_up = Some(Box::new(follow_up));
+        Ok(Kernel)
+    }
+
+    /// Records the result of the last file call, and completes the disk work that is due.
+    pub(crate) fn run_disks(&mut self) {
+        if let Some(follow_up) = self.files.follow_up.take() {
+            follow_up(self);
+        }
+        let now = self.clock.now();
+        self.complete_aio(now);
+        let previous = std::mem::replace(&mut self.files.timetable.previous, now);
+        if now < self.files.timetable.next_aging {
+            return;
+        }
+        self.files.timetable.next_aging = now + SECOND;
+        if self.files.timetable.next_mapping_check <= now {
+            self.files.timetable.next_mapping_check = now + MAPPING_INTERVAL;
+            self.check_mappings();
+        }
+        for disk in self.disks.values_mut() {
+            disk.note_time(previous);
+            disk.age(now);
+        }
+    }
+
+    /// Reports that the caller has sent data over the network to node `to`.
+    #[allow(dead_code)]
+    pub(crate) fn has_sent(&mut self, c: Caller, to: usize) {
+        self.sent_between(c.node, to);
+    }
+}

@@ -1,0 +1,66 @@
+//! Disk faults as a program sees them, and the threads that wait for their disk.
+use super::writes::Write;
+use crate::engine::disk::{Access, Effect, Sync};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
+use crate::engine::threads::WaitFor;
+use crate::engine::Engine;
+
+/// What a thread does when its disk has finished.
+pub(super) enum Work {
+    Syncs(Vec<Sync>),
+    /// A write to a file that was opened with `O_DSYNC`.
+    Write(Write),
+}
+
+pub(super) struct DiskWait {
+    pub caller: Caller,
+    ends: u64,
+    pub work: Work,
+}
+
+/// Blocks the caller until `time`, or until its call is retried for another reason.
+pub(super) fn retry_at(time: Option<u64>) -> Answer {
+    Ok(Wait(WaitFor::Objects(vec![]), time))
+}
+
+impl Engine {
+    /// Applies the disk's active fault to an access. Returns the extra delay, or `Err` with the call's result if the
+    /// access fails or blocks.
+    pub(super) fn disk_effect(&mut self, c: Caller, access: Access) -> Result<u64, Answer> {
+        match self.disks.get_mut(&c.node).map_or(Effect::None, |disk| disk.effect(access, c.tid)) {
+            Effect::None => Ok(0),
+            Effect::Delay(time) => Ok(time),
+            Effect::Fail(error) => Err(Err(error)),
+            Effect::Wait => Err(retry_at(None)),
+        }
+    }
+    /// Returns the time at which a sync that begins now ends.
+    pub(super) fn sync_end(&mut self, node: usize, delay: u64) -> u64 {
+        let aimed = self.disks.get(&node).map_or(0, |disk| disk.aimed_delay());
+        self.clock.now() + self.disk_random.within(self.config.sync_ns) + delay + aimed
+    }
+
+    /// Blocks the caller for the duration of a sync.
+    pub(super) fn wait_for_disk(&mut self, c: Caller, delay: u64, work: Work) -> Answer {
+        let ends = self.sync_end(c.node, delay);
+        self.forget_dead_waits();
+        self.files.waits.insert(c.tid, DiskWait { caller: c, ends, work });
+        retry_at(Some(ends))
+    }
+    pub(super) fn forget_dead_waits(&mut self) {
+        self.files.waits.retain(|tid, wait| self.threads.get(tid).is_some_and(|t| t.call.id == wait.caller.id));
+    }
+    /// Returns whether the current call of thread `tid` has begun to wait for its disk.
+    pub(crate) fn is_in_disk_wait(&self, tid: i32) -> bool {
+        let call = self.threads.get(&tid).map(|thread| thread.call.id);
+        self.files.waits.get(&tid).is_some_and(|wait| Some(wait.caller.id) == call)
+    }
+    /// Returns the result of a retried call that has to go on waiting, or `None` if its disk has finished.
+    pub(super) fn go_on_waiting(&mut self, c: Caller) -> Option<Answer> {
+        let ends = self.files.waits.get(&c.tid)?.ends;
+        if self.clock.now() < ends {
+            return Some(retry_at(Some(ends)));
+        }
+        self.disk_effect(c, Access::Read).err()
+    }
+}

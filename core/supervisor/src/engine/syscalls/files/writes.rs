@@ -1,0 +1,262 @@
+//! The calls that change the contents or the size of a regular file.
+use super::descriptors::{is_writable, Snapshot};
+use super::paths::{descriptor_link, read_path};
+use super::waits::{retry_at, Work};
+use crate::engine::disk::handles::{id_of, link_to, mount_of, path_of, pin, reopen};
+use crate::engine::disk::{Access, Moment, OpenFile, Scope};
+use crate::engine::kernel::{memory, procfs, sys::errno};
+use crate::engine::syscalls::{Answer, Caller, Outcome::*};
+use crate::engine::Engine;
+use libc::*;
+use std::fs::{File, Metadata};
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+use std::rc::Rc;
+
+/// The most bytes that Linux transfers in one call.
+const COUNT_MAX: u64 = 0x7fff_f000;
+/// The flags of `preadv2`, `pwritev2` and AIO that are supported.
+pub(super) const KNOWN_FLAGS: i32 = RWF_HIPRI | RWF_DSYNC | RWF_SYNC | RWF_APPEND;
+
+/// A write to a regular file.
+#[derive(Clone)]
+pub(super) struct Write {
+    pub descriptor: i32,
+    /// Where the write begins, or `None` for the descriptor's offset.
+    pub offset: Option<u64>,
+    pub length: u64,
+    /// The addresses and lengths of the data. Empty if the data are not in the program's memory.
+    pub buffers: Vec<(u64, usize)>,
+    /// The `RWF_` flags.
+    pub flags: i32,
+}
+
+impl Write {
+    pub fn of(descriptor: i32, offset: Option<u64>, buffers: Vec<(u64, usize)>, flags: i32) -> Self {
+        let length = buffers.iter().fold(0u64, |sum, (_, length)| sum.saturating_add(*length as u64));
+        Write { descriptor, offset, length, buffers, flags }
+    }
+    pub fn bytes(&self, now: &Snapshot) -> Range<u64> {
+        let appends = now.flags & O_APPEND != 0 || self.flags & RWF_APPEND != 0;
+        let start = if appends { now.data.len() } else { self.offset.unwrap_or(now.offset) };
+        start..start.saturating_add(self.length.min(COUNT_MAX))
+    }
+    pub fn is_synchronous(&self, file: &OpenFile) -> bool {
+        file.flags & O_DSYNC != 0 || self.flags & (RWF_DSYNC | RWF_SYNC) != 0
+    }
+    /// Returns what the write makes durable, if it is synchronous and has written `bytes`.
+    pub fn scope(&self, file: &OpenFile, now: &Snapshot, bytes: Range<u64>) -> Scope {
+        let is_data_only = file.flags & O_SYNC != O_SYNC && self.flags & RWF_SYNC == 0;
+        let size = now.file().metadata().map_or(0, |data| data.len());
+        Scope::File { id: file.id, path: path_of(now.file()), bytes, size, is_data_only }
+    }
+}
+
+pub(super) fn access_for(bytes: &Range<u64>, data: &Metadata) -> Access {
+    if bytes.end > data.len() {
+        Access::Grow
+    } else {
+        Access::Change
+    }
+}
+
+impl Engine {
+    /// Handles the `write` family on a descriptor that is not a simulated object.
+    pub(crate) fn write_file(&mut self, c: Caller) -> Answer {
+        let a = c.args;
+        let Some(file) = self.open_file(c, a[0] as i32).filter(|file| is_writable(file)) else { return Ok(Kernel) };
+        let offset = match c.number {
+            SYS_pwritev2 if a[3] as i64 == -1 => None,
+            SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 if (a[3] as i64) < 0 => return Ok(Kernel),
+            SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 => Some(a[3]),
+            _ => None,
+        };
+        let buffers = match c.number {
+            SYS_write | SYS_pwrite64 => vec![(a[1], a[2] as usize)],
+            _ => self.buffers(c, a[1], a[2]),
+        };
+        let flags = if c.number == SYS_pwritev2 { a[5] as i32 } else { 0 };
+        self.let_kernel_write(c, &file, Write::of(a[0] as i32, offset, buffers, flags))
+    }
+    /// Prepares for at most `length` bytes to be written to the caller's descriptor at `offset`, or at its own offset.
+    /// The write may go ahead if the result is `Kernel`.
+    pub(crate) fn prepare_write(&mut self, c: Caller, descriptor: i32, offset: Option<u64>, length: u64) -> Answer {
+        let Some(file) = self.open_file(c, descriptor).filter(|file| is_writable(file)) else { return Ok(Kernel) };
+        self.let_kernel_write(c, &file, Write { descriptor, offset, length, buffers: vec![], flags: 0 })
+    }
+
+    fn let_kernel_write(&mut self, c: Caller, file: &Rc<OpenFile>, write: Write) -> Answer {
+        if write.length == 0 {
+            return Ok(Kernel);
+        }
+        let Some(now) = file.is_on_disk.then(|| self.inspect(c, write.descriptor, file)).flatten() else {
+            self.files.inodes.modified(file.id, self.file_time(c.node));
+            return Ok(Kernel);
+        };
+        let bytes = write.bytes(&now);
+        if !self.is_in_disk_wait(c.tid) {
+            if write.is_synchronous(file) && self.reach(c.node, Moment::BeforeSync, &file.path) {
+                return retry_at(Some(self.clock.now()));
+            }
+            if let Err(answer) = self.disk_effect(c, access_for(&bytes, &now.data)) {
+                return answer;
+            }
+            if !write.is_synchronous(file) {
+                self.record_write(c.node, file, &now, bytes);
+                return Ok(Kernel);
+            }
+            // The kernel cannot be stopped after it has written, so a synchronous write waits first.
+            return match self.disk_effect(c, Access::Sync) {
+                Ok(delay) => self.wait_for_disk(c, delay, Work::Write(write)),
+                Err(answer) => answer,
+            };
+        }
+        if let Some(answer) = self.go_on_waiting(c) {
+            return answer;
+        }
+        if self.reach(c.node, Moment::DuringSync, &file.path) {
+            return retry_at(Some(self.clock.now()));
+        }
+        self.files.waits.remove(&c.tid);
+        self.record_write(c.node, file, &now, bytes.clone());
+        let file = file.clone();
+        self.execute_then(move |engine| {
+            if let Some(disk) = engine.disks.get_mut(&c.node) {
+                let sync = disk.begin_sync(write.scope(&file, &now, bytes));
+                disk.finish_sync(sync);
+            }
+            engine.reach(c.node, Moment::AfterSync, &file.path);
+        })
+    }
+    fn record_write(&mut self, node: usize, file: &OpenFile, now: &Snapshot, bytes: Range<u64>) {
+        self.files.inodes.modified(file.id, self.file_time(node));
+        if let Some(disk) = self.disks.get_mut(&node).filter(|_| file.is_on_disk) {
+            disk.before_write(now.file(), &now.data, &file.path, bytes);
+        }
+    }
+
+    /// Executes a write in the supervisor, without a sync, and returns the number of bytes written.
+    pub(super) fn write_for(&mut self, c: Caller, file: &OpenFile, now: &Snapshot, write: &Write) -> Result<u64, i32> {
+        let bytes = write.bytes(now);
+        let target = reopen(&link_to(now.file()), true).map_err(errno)?;
+        let mut at = bytes.start;
+        while at < bytes.end {
+            let part = match self.gather(c, &write.buffers, (at - bytes.start) as usize, memory::TRANSFER_MAX) {
+                Ok(part) if !part.is_empty() => part,
+                _ if at == bytes.start => return Err(EFAULT),
+                _ => break,
+            };
+            if at == bytes.start {
+                self.record_write(c.node, file, now, bytes.clone());
+            }
+            target.write_all_at(&part, at).map_err(errno)?;
+            at += part.len() as u64;
+        }
+        Ok(at - bytes.start)
+    }
+    /// Puts the data of the synchronous writes that `node` is waiting for into their files, so that a power loss can
+    /// keep a part of them.
+    pub(crate) fn start_waiting_writes(&mut self, node: usize) {
+        self.forget_dead_waits();
+        let waiting = self.files.waits.values().filter_map(|wait| match &wait.work {
+            Work::Write(write) if wait.caller.node == node => Some((wait.caller, write.clone())),
+            _ => None,
+        });
+        let mut waiting: Vec<_> = waiting.collect();
+        waiting.sort_by_key(|(c, _)| (c.process, self.threads[&c.tid].order));
+        for (c, write) in waiting {
+            let Some(file) = self.open_file(c, write.descriptor) else { continue };
+            if let Some(now) = self.inspect(c, write.descriptor, &file) {
+                // If the write fails, none of it has reached the disk.
+                let _ = self.write_for(c, &file, &now, &write);
+            }
+        }
+    }
+
+    /// Handles `preadv2` and `pwritev2`. `RWF_NOWAIT` is refused, because its result depends on the host's page cache.
+    pub(crate) fn transfer_with_flags(&mut self, c: Caller) -> Answer {
+        let is_plain = c.args[3] as i64 == -1;
+        match c.number {
+            _ if c.args[5] as i32 & !KNOWN_FLAGS != 0 => Err(EOPNOTSUPP),
+            SYS_preadv2 if is_plain => self.read(Caller { number: SYS_readv, ..c }),
+            SYS_preadv2 => Ok(Kernel),
+            _ if is_plain && self.object(c, c.args[0]).is_some() => self.write(Caller { number: SYS_writev, ..c }),
+            _ => self.write_file(c),
+        }
+    }
+
+    /// Handles `copy_file_range`, and `sendfile` to a descriptor that is not a simulated object.
+    pub(crate) fn copy_to_file(&mut self, c: Caller) -> Answer {
+        let a = c.args;
+        let (from, from_offset, to, to_offset, length) = match c.number {
+            SYS_sendfile => (a[1] as i32, a[2], a[0] as i32, 0, a[3]),
+            _ => (a[0] as i32, a[1], a[2] as i32, a[3], a[4]),
+        };
+        let offset = |address: u64| (address != 0).then(|| memory::read_u64(c.tid, address).ok_or(EFAULT)).transpose();
+        let source = self.locate(c, from, b"", 0)?;
+        // Whether Linux copies between mounts depends on their file systems.
+        if c.number == SYS_copy_file_range && mount_of(&source) != mount_of(&self.locate(c, to, b"", 0)?) {
+            return Err(EXDEV);
+        }
+        let start = offset(from_offset)?.unwrap_or_else(|| procfs::descriptor(c.tid, from).0);
+        let available = source.metadata().ok().filter(Metadata::is_file).map(|data| data.len().saturating_sub(start));
+        self.prepare_write(c, to, offset(to_offset)?, length.min(available.unwrap_or(u64::MAX)))
+    }
+
+    /// Handles `truncate` and `ftruncate`.
+    pub(crate) fn truncate(&mut self, c: Caller) -> Answer {
+        let file = match c.number {
+            SYS_truncate => self.locate(c, AT_FDCWD, &read_path(c, c.args[0])?, 0).ok(),
+            _ => self.writable_file(c),
+        };
+        match file {
+            Some(file) if c.args[1] as i64 >= 0 => self.resize(c, file, Some(c.args[1]), 0..0),
+            _ => Ok(Kernel),
+        }
+    }
+    pub(crate) fn fallocate(&mut self, c: Caller) -> Answer {
+        let (mode, start, length) = (c.args[1] as i32, c.args[2] as i64, c.args[3] as i64);
+        let end = start.checked_add(length).filter(|_| start >= 0 && length > 0);
+        let Some((file, end)) = self.writable_file(c).zip(end) else { return Ok(Kernel) };
+        let zeroed = match mode & !FALLOC_FL_KEEP_SIZE {
+            0 => 0..0,
+            FALLOC_FL_PUNCH_HOLE if mode & FALLOC_FL_KEEP_SIZE != 0 => start as u64..end as u64,
+            // As on tmpfs, which has the fewest modes.
+            _ => return Err(EOPNOTSUPP),
+        };
+        let size = file.metadata().map_err(errno)?.len();
+        let grown = (mode & FALLOC_FL_KEEP_SIZE == 0 && end as u64 > size).then_some(end as u64);
+        self.resize(c, file, grown, zeroed)
+    }
+    fn writable_file(&mut self, c: Caller) -> Option<File> {
+        self.open_file(c, c.args[0] as i32).filter(|file| is_writable(file))?;
+        pin(descriptor_link(c, c.args[0] as i32), 0).ok()
+    }
+
+    /// Lets the kernel execute a call that gives `file` the size `size`, or else punches a hole at `zeroed`.
+    pub(super) fn resize(&mut self, c: Caller, file: File, size: Option<u64>, zeroed: Range<u64>) -> Answer {
+        let Some(data) = file.metadata().ok().filter(Metadata::is_file) else { return Ok(Kernel) };
+        self.take_from_other_nodes(c.node, id_of(&data));
+        let (path, now) = (path_of(&file), self.file_time(c.node));
+        let bytes = size.map_or(zeroed, |size| size.min(data.len())..u64::MAX);
+        let mut resize = None;
+        if self.is_on_disk(c.node, &path, &file) {
+            if let Err(answer) = self.disk_effect(c, access_for(&(0..size.unwrap_or(0)), &data)) {
+                return answer;
+            }
+            let readable =
+                reopen(&link_to(&file), false).ok().filter(|_| size != Some(data.len()) && !bytes.is_empty());
+            resize =
+                self.disks.get_mut(&c.node).zip(readable).map(|(disk, file)| disk.before_resize(&file, &data, bytes));
+        }
+        self.execute_then(move |engine| {
+            let Some(data) = file.metadata().ok().filter(|data| size.is_none_or(|size| size == data.len())) else {
+                return;
+            };
+            engine.touch(&file, now);
+            if let Some((disk, resize)) = engine.disks.get_mut(&c.node).zip(resize) {
+                disk.resized(&data, &path, resize);
+            }
+        })
+    }
+}

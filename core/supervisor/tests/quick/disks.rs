@@ -1,0 +1,139 @@
+//! Tests of what a power loss keeps and loses after real system calls. `disk_script.c` describes the operations.
+use crate::power_cycles::simulate;
+use crate::support::{is_possible, Folder};
+
+fn check(name: &str, script: &str, expected: &str) {
+    if let Some(text) = is_possible().then(|| simulate(&Folder::new(&format!("disks-{name}")), script)).flatten() {
+        assert_eq!(text.trim(), expected.trim());
+    }
+}
+
+/// Asserts that each script leaves the given state if the power loss takes everything that it may take.
+fn check_worst_cases(name: &str, cases: &[(&str, &str)]) {
+    let script = cases.iter().map(|(script, _)| format!("print({script:?}, '|', outcome({script:?}, 'all'))\n"));
+    let expected = cases.iter().map(|(script, state)| format!("{script} | {state}\n"));
+    check(name, &script.collect::<String>(), &expected.collect::<String>());
+}
+
+#[test]
+fn what_was_synced_survives() {
+    check_worst_cases(
+        "synced",
+        &[
+            ("write f 0 3 a; fsync f", "f=a3"),
+            ("mkdir d; append d/f 0 3 a; fdatasync d/f", "d/ d/f=a3"),
+            ("write f 0 3 a; rename f g; fsync g", "g=a3"),
+            ("write f 0 3 a; fsync f; link f g; symlink f l; remove f; fsync .", "g=a3 l->f"),
+            ("write a 0 1 a; write b 0 1 b; syncfs; rename-new a b", "a=a1 b=b1"),
+            ("write f 0 3 a; syncfs; store f 0 0 a; dsync f 0 3 b", "f=b3"),
+            ("rwf-dsync f 0 3 a; aio-dsync g 0 3 b", "f=a3 g=b3"),
+            ("truncate f 0; hold f; truncate f 3; store f 0 3 a; fsync f", "f=a3"),
+            ("write f 0 8192 a; syncfs; store f 0 8192 b; msync f 4096 1", "f=a4096,b4096"),
+            ("write f 0 3 a; write g 0 3 a; store g 0 3 b; sleep 37000; write f 0 3 c", "f=a3 g=b3"),
+        ],
+    );
+}
+
+#[test]
+fn what_was_not_synced_can_be_lost() {
+    check_worst_cases(
+        "unsynced",
+        &[
+            ("write f 0 3 a; syncfs; seek-write f 1 5 b; append f 0 2 c; aio f 0 1 d", "f=a3"),
+            ("write f 0 3 a; syncfs; write f 0 3 b; sync-range f", "f=a3"),
+            ("write f 0 3 a; syncfs; store f 0 3 b; msync-async f 0 3", "f=a3"),
+            ("write f 0 3 a; syncfs; protect-store f 0 3 b", "f=a3"),
+            ("write s 0 3 b; hold f; hold g; syncfs; sendfile f s; copy g s", "f= g= s=b3"),
+            ("write f 0 8192 a; syncfs; write f 0 1 b; dsync f 8191 1 c", "f=a8191,c1"),
+            ("write f 0 9000 a; syncfs; punch f 0 4096; truncate f 5000; replace f 0 1 b; fallocate f 0 20000", "f=a9000"),
+            ("mkdir d; hold d/old; syncfs; rename d/old d/new; write other 0 1 a; fsync other", "d/ d/old= other=a1"),
+            ("write f 0 3 a; syncfs; rename f g; write g 0 3 b; fdatasync g", "f=b3"),
+            ("write f 0 3 a; fsync .", "f="),
+            ("mkdir d; write d/f 0 1 a; syncfs; write d/f 0 1 b; rename d e; mkdir d; link e/f d/g", "d/ d/f=a1"),
+            ("mkdir d; write d/f 0 1 a; symlink f d/l; link d/f g; syncfs; remove d/f; remove d/l; remove d; remove g", "d/ d/f=a1 d/l->f g=a1"),
+            ("write a 0 1 a; write b 0 1 b; write c 0 1 c; syncfs; exchange a b; write c 0 1 x; rename a c", "a=a1 b=b1 c=c1"),
+        ],
+    );
+}
+
+#[test]
+fn a_sync_counts_when_it_returns_and_covers_what_came_before_it() {
+    let script = r#"
+for wait in (1, 10):
+    start("hold f; syncfs; sleep 1000; write f 0 3 a; fsync-in-child f; sleep 100; write f 1 3 b")
+    time.sleep(0.5); do("impair", fault="slow", node="n1", kind="slow", delay_ms=5000); time.sleep(wait)
+    do("power", node="n1", loses="all"); do("repair", fault="slow")
+    print(state())
+"#;
+    check("returns", script, "f=\nf=a3");
+}
+
+#[test]
+fn a_failed_sync_drops_its_pages_and_every_descriptor_reports_it() {
+    let script = r#"
+start("hold f; syncfs; sleep 1000; write f 0 3 a; fsync f; sleep 1000; fsync-held; fsync-held; fsync f")
+time.sleep(0.5); do("impair", fault="error", node="n1", kind="error"); time.sleep(1); do("repair", fault="error")
+finish(); print(output(), state()); do("power", node="n1"); print(state())
+"#;
+    check("failed", script, "['fsync f: Input/output error', 'fsync-held: Input/output error', 'done'] f=a3\nf=.3");
+}
+
+#[test]
+fn an_interrupted_synchronous_write_can_survive_in_part() {
+    let script = r#"
+found = set()
+for _ in range(30):
+    start("write f 0 8192 a; syncfs; sleep 1000; dsync f 0 8192 b")
+    time.sleep(0.5); do("impair", fault="slow", node="n1", kind="slow", delay_ms=5000); time.sleep(1)
+    do("power", node="n1"); do("repair", fault="slow")
+    found.add(state())
+print("f=a8192" in found, "f=b8192" in found, any("," in one for one in found))
+"#;
+    check("interrupted", script, "True True True");
+}
+
+#[test]
+fn the_reply_says_what_was_lost_and_kept() {
+    let script = r#"
+start("write f 0 3 a; hold old; syncfs; rename old new; write g 0 1 a; fsync g; append f 0 5 b"); finish()
+print(do("power", node="n1", loses="all"))
+print(do("power", node="n1", loses="most"))
+"#;
+    let expected =
+        "{'bytes': 5, 'files': [{'file': 'f', 'kept_bytes': 0, 'lost_bytes': 5, 'size': 3, 'size_before': 8, \
+        'synced_size': 3, 'torn_pages': 0}], 'kept_bytes': 0, 'kept_names': 0, 'names': 1, 'reordered': True, \
+        'reverted': ['rename old to new'], 'torn_pages': 0}\n{'error': 'loses: expected some or all, found \"most\"'}";
+    check("reply", script, expected);
+}
+
+#[test]
+fn the_harness_edits_files_durably() {
+    let script = r#"
+start("write f 0 3 a; syncfs; write f 0 3 b"); finish()
+with open(DISK + "/f", "r+") as file: file.write("c")
+do("power", node="n1", loses="all"); print(state())
+"#;
+    check("harness", script, "f=c1,b2");
+}
+
+#[test]
+fn an_aimed_node_stops_at_its_event() {
+    let script = r#"
+for moment in ("before-sync", "during-sync", "after-sync", "before-rename", "after-rename"):
+    do("aim", fault="f", node="n1", at=moment)
+    start("write f 0 3 a; fsync f; rename f g; write g 0 3 b"); time.sleep(1)
+    print(moment, do("disarm", fault="f"), do("state")["n1"], state(), end=" | ")
+    do("power", node="n1", loses="all"); print(state() or "nothing")
+do("aim", fault="f", node="n1", at="before-sync", selective_ms=5000)
+start("; ".join(["hold wal1", "hold wal2", *["fsync wal1", "fsync wal2"] * 5, "hold snapshot", "fsync snapshot"]))
+time.sleep(1); print(do("disarm", fault="f")); do("resume", node="n1"); finish()
+"#;
+    let expected = "
+before-sync {'n1': 'f'} paused f=a3 | nothing
+during-sync {'n1': 'f'} paused f=a3 | nothing
+after-sync {'n1': 'f'} paused f=a3 | f=a3
+before-rename {'n1': 'g'} paused f=a3 | f=a3
+after-rename {'n1': 'g'} paused g=a3 | f=a3
+{'n1': 'snapshot'}";
+    check("aimed", script, expected);
+}

@@ -1,0 +1,15 @@
+//! Runs Python scripts that use `tests/programs/power_cycles.py`.
+use crate::support::{compile, python, Folder, Simulation};
+
+pub const HELPERS: &str = include_str!("../programs/power_cycles.py");
+
+/// Runs `script` as the harness of a simulation, and returns its output. Returns `None` if the test is skipped.
+pub fn simulate(folder: &Folder, script: &str) -> Option<String> {
+    let (python, program, script) = (python()?, compile("disk_script", folder), format!("{HELPERS}\n{script}"));
+    let simulation = Simulation { programs: vec![], ..Simulation::of(folder, 1, &[]) };
+    let (report, text) =
+        simulation.and("main", "harness", 0, &[&python, "-BSc", &script, &program, &folder.path("n1")]).run();
+    assert_eq!(report["status"].as_f64(), Some(0.0), "{report}\n{text}");
+    assert_eq!(report["unsupported"].to_string(), "{}");
+    Some(text)
+}
