@@ -142,8 +142,8 @@ def test_a_promise_is_broken_by_a_read_that_comes_too_late_to_miss_anything() ->
         (cut().op(1, f="write", value=1), "nothing was read after a heal"),
         (cut().op(1, f="add", value=1).op(2, f="add", value=1), "updates of key x cannot be distinguished"),
         (cut().op(1, f="write", value=1).op(2, value=7), "returned a value that was never written"),
-        (cut().op(1, f="write", value=1).op(2, value=1).op(3, value=[1]), "return neither a single value"),
-        (cut().op(2, value={"a": 1}), "return neither a single value"),
+        (cut().op(1, f="write", value=1).op(2, value=1).op(3, value=[1]), "must return a single value"),
+        (cut().op(2, value={"a": 1}), "must return a single value"),
     ],
 )
 def test_where_nothing_can_be_told_the_reason_is_given(script: Script, why: str) -> None:

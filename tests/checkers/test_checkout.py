@@ -103,9 +103,9 @@ def test_bad_input_is_refused() -> None:
     with pytest.raises(UsageError, match="no_oversell: stock"):
         NoOversell(stock=-1)
     for ops, message in [
-        ([order(0, 7, -2)], "event 1: an order needs the value"),
+        ([order(0, 7, -2)], "event 1: the value of an order must be"),
         ([order(0, 7, 2), order(9, 7, 1)], "event 3: order 7 was already placed"),
-        ([read(0)._replace(got=[1])], "event 1: a read of a shop must return"),
+        ([read(0)._replace(got=[1])], "event 1: a read in the shop workload must return"),
         ([Did(0, 1, "buy", 3, None)], "event 0: unknown operation 'buy', expected one of order, read"),
     ]:
         with pytest.raises(HistoryError, match=message):

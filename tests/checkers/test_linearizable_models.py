@@ -217,7 +217,7 @@ def test_a_model_lacks_nothing() -> None:
     class Half:
         initial = 0
 
-    with pytest.raises(UsageError, match="lacks at least one"):
+    with pytest.raises(UsageError, match="must define `initial`"):
         Linearizable(model=Half())  # type: ignore[arg-type]  # what the test is about
     with pytest.raises(UsageError, match="permits"):
         Linearizable(model="semaphore", permits=0)

@@ -58,7 +58,7 @@ def test_wrong_questions() -> None:
         ("list-append", {"level": "nonsense"}, "there is no level 'nonsense'"),
         ("queue", {"level": "causal"}, "register and cas-register only"),
         ("bank", {"nonsense": 1}, "nonsense"),
-        (7, {}, "initial, reads and step"),
+        (7, {}, "`initial`, `reads` and `step`"),
     ):
         with pytest.raises(UsageError, match=message):
             check(one, model, **options)  # type: ignore[arg-type]

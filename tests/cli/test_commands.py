@@ -139,7 +139,7 @@ def test_only_the_html_report_has_a_timeline_to_limit(
     splitbrain: Splitbrain, tmp_path: Path, refused: Callable[[subprocess.CompletedProcess[str], int], str]
 ) -> None:
     done = splitbrain("report", str(tmp_path), "--kind", "compare", "--embed-ops-max", "50")
-    assert "--embed-ops-max is for --kind html" in refused(done, 2)
+    assert "--embed-ops-max applies only to --kind html" in refused(done, 2)
 
 
 def test_a_history_that_nobody_reads_to_its_end_is_no_error(splitbrain: Splitbrain, tmp_path: Path) -> None:

@@ -43,7 +43,7 @@ def test_a_name_that_is_not_there_is_a_usage_error(splitbrain: Splitbrain) -> No
     for words, hint in (
         (("nemeses", "partitoin"), "did you mean partition?"),
         (("bugs", "rafd"), "did you mean raft?"),
-        (("nemeses", "--markdown", "pages"), "--markdown writes all kinds"),
+        (("nemeses", "--markdown", "pages"), "--markdown covers every kind"),
     ):
         done = splitbrain("list", *words)
         assert done.returncode == 2

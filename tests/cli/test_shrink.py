@@ -57,9 +57,9 @@ def test_mistakes_are_told_in_a_sentence(splitbrain: Splitbrain, refused: DONE) 
     assert "violated no claim: there is nothing to shrink" in refused(splitbrain("shrink", passed), 2)
     plan, verdict = (Path(splitbrain.folder, run, name) for name in ("plan.yaml", "verdict.json"))
     whole = plan.read_text()
-    assert "--repeat is for real clusters" in refused(splitbrain("shrink", run, "--repeat", "2"), 2)
+    assert "--repeat applies only to real clusters" in refused(splitbrain("shrink", run, "--repeat", "2"), 2)
     plan.write_text(whole.replace("faults: []", "faults: [clock-1]"))
-    assert "clock-1 belongs to no nemesis of this plan, which has partition, kill" in refused(
+    assert "clock-1 does not match any nemesis of this plan; its nemeses are partition, kill" in refused(
         splitbrain("shrink", run), 2
     )
     plan.write_text(whole.replace("faults: []", "faults: [../x]"))

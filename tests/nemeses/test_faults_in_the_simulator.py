@@ -498,7 +498,7 @@ def test_every_behaviour_is_drawn_and_has_its_amount() -> None:
         (Disk, {"delay": 0}, "disk: delay must be between"),
         (Power, {"targets": 3}, "power: targets must be one or more of"),
         (Corruption, {"kinds": "melt"}, "corruption: kinds must be one or more of flip, truncate, rollback"),
-        (Corruption, {"targets": ["one", "all"]}, "corruption: targets must be a single choice"),
+        (Corruption, {"targets": ["one", "all"]}, "corruption: targets must be a single value"),
         (Corruption, {"files": ""}, "corruption: files must be a pattern"),
         (Corruption, {"probability": 2}, "corruption: probability"),
         (Corruption, {"chunk_bytes": 0}, "corruption: chunk_bytes"),

@@ -163,7 +163,7 @@ def test_a_peer_is_removed_only_while_all_replicas_are_up_to_date(current: bool)
 
 def test_a_message_without_a_receiver_was_not_stored() -> None:
     assert answers("set", [Operation("add", 3, 42)], NOT_THERE) == [
-        (Failed, {"type": "nats", "code": NO_RESPONDERS, "text": "no server answers this request"})
+        (Failed, {"type": "nats", "code": NO_RESPONDERS, "text": "no server responded to the request"})
     ]
 
 
@@ -180,7 +180,7 @@ def test_an_answer_that_never_comes_leaves_a_message_open_and_not_a_poll() -> No
         (b"HTTP/1.1 400 Bad Request\r\n", "not a line of NATS"),
         (b"MSG %b 1 huge\r\n", "not the size of a message"),
         (b"MSG %b 1 99999999999\r\n", "not the size of a message"),
-        (b"MSG %b 1 1\r\n[]\r\n", "longer than it says"),
+        (b"MSG %b 1 1\r\n[]\r\n", "longer than its size field"),
         (b"MSG %b 1 2\r\n[]\r\n", "no object"),
         (b"MSG %b 1 3\r\n{a}\r\n", "no JSON"),
         (b'MSG %b 1 11\r\n{"error":5}\r\n', "an error without a description"),

@@ -114,7 +114,7 @@ def test_what_is_claimed_depends_on_the_options(options: dict[str, Any], claimed
 @pytest.mark.parametrize(
     ("options", "why"),
     [
-        ({"r": 2}, "r requires n, the number of replicas, to be set as well"),
+        ({"r": 2}, "r can be set only together with n, the number of replicas"),
         ({"n": 3, "w": 4}, "w must be an integer from 1 to 3"),
         ({"write_back": "yes"}, "write_back must be true or false, not 'yes'"),
     ],

@@ -114,15 +114,15 @@ def test_replies_of_every_kind(answer: bytes, value: Any) -> None:
 @pytest.mark.parametrize(
     ("answer", "why"),
     [
-        (b"HTTP/1.1 400 Bad Request\r\n", "not a reply of Redis"),
-        (b"\r\n", "not a reply of Redis"),
+        (b"HTTP/1.1 400 Bad Request\r\n", "not a Redis reply"),
+        (b"\r\n", "not a Redis reply"),
         (b":five\r\n", "not a number"),
         (b":" + b"9" * 100 + b"\r\n", "not a number"),
         (b"$x\r\n", "not a number"),
-        (b"$2\r\nabcd", "does not end where it says"),
+        (b"$2\r\nabcd", "does not match its length prefix"),
         (b"$999999999\r\n", "more than 64 MiB"),
         (b"*99999999\r\n", "more than 64 MiB or 4,000,000 items"),
-        (b"*1\r\n" * 50, "not a reply of Redis"),
+        (b"*1\r\n" * 50, "not a Redis reply"),
         (b"+" + b"x" * 200_000 + b"\r\n", "limit"),
     ],
 )

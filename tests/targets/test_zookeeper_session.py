@@ -68,7 +68,7 @@ def test_an_answer_is_read_as_it_was_written() -> None:
         ([GRANTED], Broken, "IncompleteReadError"),
         ([GRANTED, answer()[:9]], Broken, "IncompleteReadError"),
         ([GRANTED, answer(number=2)], Malformed, "request 2 instead of request 1"),
-        ([GRANTED, text(b"xy")], Malformed, "ends too soon"),
+        ([GRANTED, text(b"xy")], Malformed, "is truncated"),
         ([GRANTED, struct.pack(">i", 1 << 30)], Malformed, "bytes"),
         ([GRANTED, answer(error=-101)], Refusal, "-101"),
     ],

@@ -39,7 +39,7 @@ def test_what_is_assumed_of_the_strictest_level_is_assumed_of_no_other() -> None
     assert Txn().checker_options("strict-serializable") == {"model": "rw-register", "linearizable_keys": True}
     assert Txn().checker_options("serializable") == {"model": "rw-register"}
     assert serializable(model="rw-register", linearizable_keys=True).linearizable_keys
-    with pytest.raises(UsageError, match="an assumption about rw-register"):
+    with pytest.raises(UsageError, match="applies only to the model rw-register"):
         read_committed(linearizable_keys=True)
 
 

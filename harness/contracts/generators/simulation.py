@@ -130,7 +130,7 @@ class _Simulation:
     def _pass_time(self, pending: Pending) -> None:
         if pending.until <= self._ctx.time:
             raise HarnessError(
-                f"simulate: at {self._ctx.time} ns, the generator asked to wait until {pending.until} ns, which has passed"
+                f"simulate: at {self._ctx.time} ns, the generator asked to wait until {pending.until} ns, in the past"
             )
         soonest = min(pending.until, self._open[0][0] if self._open else NEVER)
         if soonest == NEVER:

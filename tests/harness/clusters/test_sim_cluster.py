@@ -357,7 +357,7 @@ def test_a_failing_run_may_still_use_the_cluster_to_clean_up() -> None:
     with pytest.raises(HarnessError, match="is deadlocked"):
         cluster.run(main)
     assert cleaned == ["background", "main"]
-    with pytest.raises(RuntimeError, match="a simulated cluster runs once"):
+    with pytest.raises(RuntimeError, match="a simulated cluster can run only once"):
         cluster.run(main)
 
 

@@ -237,7 +237,7 @@ def test_wrong_addresses_are_found_before_anything_starts(rig: Rig) -> None:
     wrong = [machine.address for machine in rig.machines.values()][::-1]
     with pytest.raises(ClusterError, match="set 'addresses' to those by which the nodes reach one another"):
         on_cluster(cluster(rig, addresses=wrong), _nothing)
-    with pytest.raises(UsageError, match="2 machines are named for 3 nodes"):
+    with pytest.raises(UsageError, match="3 nodes but 2 machines"):
         cluster(rig, hosts=rig.hosts()[:2])
 
 

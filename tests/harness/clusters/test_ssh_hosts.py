@@ -84,7 +84,7 @@ def test_an_option_that_makes_no_sense_is_told(options: dict[str, object], says:
 
 def test_a_plan_has_as_many_nodes_as_machines() -> None:
     assert Plan.build({"target": "raft", "cluster": {"ssh": {"hosts": ["a", "b", "c"]}}}).nodes == 3
-    with pytest.raises(UsageError, match="3 machines are named for 5 nodes"):
+    with pytest.raises(UsageError, match="5 nodes but 3 machines"):
         resolve(Plan.build({"target": "raft", "nodes": 5, "cluster": {"ssh": {"hosts": ["a", "b", "c"]}}}))
 
 
@@ -101,7 +101,7 @@ def test_a_file_of_machines(tmp_path: Path) -> None:
     [
         ("a\nops:hunter2@b\n", r":2: .*without a password"),
         ("a b c\n", r":1: expected a machine"),
-        ("a 198.18.0.1\nb\n", "either all machines or none must have an address"),
+        ("a 198.18.0.1\nb\n", "an address for every machine, or for none"),
     ],
 )
 def test_a_file_with_a_mistake_is_told_with_its_line(tmp_path: Path, text: str, says: str) -> None:

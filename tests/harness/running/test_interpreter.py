@@ -298,12 +298,12 @@ def test_a_next_interpretation_goes_on_where_the_last_one_ended() -> None:
 
 @pytest.mark.parametrize("processes", [[0, 1], [1, 0, 2], [0, 1, 2, 3], [-1, 1, 2]])
 def test_processes_that_do_not_fit_the_threads_are_refused(processes: list[int]) -> None:
-    with pytest.raises(UsageError, match="client thread i"):
+    with pytest.raises(UsageError, match="its thread's number modulo"):
         play(READ, processes=processes)
 
 
 def test_clients_without_nodes_are_refused() -> None:
-    with pytest.raises(UsageError, match="at least one node"):
+    with pytest.raises(UsageError, match="no node to connect to"):
         play(READ, nodes=[])
 
 
@@ -337,7 +337,7 @@ def test_remarks_are_logged_and_not_recorded(caplog: pytest.LogCaptureFixture) -
 @pytest.mark.parametrize(
     ("generator", "problem"),
     [
-        (lambda ctx: PENDING, "no operation is open"),
+        (lambda ctx: PENDING, "no operation is in progress"),
         (lambda ctx: Pending(0), "which has passed"),
         ([Operation("a", process=2), lambda ctx: 1], "not a generator"),
         (repeat(Operation("a", value=object())), "cannot be recorded"),

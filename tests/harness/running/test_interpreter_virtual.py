@@ -125,5 +125,5 @@ def test_a_blocking_client_cannot_live_in_virtual_time() -> None:
 
         def close(self) -> None: ...
 
-    with pytest.raises(Unsupported, match="virtual time cannot wait for a thread"):
+    with pytest.raises(Unsupported, match="is synchronous, which the simulator does not support"):
         simulate(READ, clients=lambda node: Blocking())

@@ -105,7 +105,7 @@ def test_a_version_names_a_package(target: Any) -> None:
 @pytest.mark.parametrize(
     ("fields", "why"),
     [
-        ({"target": "etcd@latest"}, "the number of a release"),
+        ({"target": "etcd@latest"}, "a release number"),
         ({"target": {"name": "etcd", "version": 3.10}}, "in quotes"),
         ({"target": "raft@1"}, "version"),
         ({"target": "etcd@3.5.1", "cluster": "docker"}, "use --cluster sim or process"),

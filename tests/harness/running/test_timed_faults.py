@@ -76,7 +76,7 @@ def test_a_plan_keeps_them_and_refuses_those_of_no_nemesis() -> None:
     plan = Plan.build({**fields, "fault_times": {"kill-2": {"at": "3.2s", "lasts": "500ms"}}})
     assert plan.fault_times["kill-2"] == FaultTime(at=3.2, lasts=0.5)
     assert "kill-2:\n    at: 3.2s\n    lasts: 500ms" in plan.to_yaml()
-    with pytest.raises(UsageError, match="fault_times: pause-1 belongs to no nemesis"):
+    with pytest.raises(UsageError, match="fault_times: pause-1 does not match any nemesis"):
         resolve(Plan.build({**fields, "fault_times": {"pause-1": {"at": 1, "lasts": 1}}}))
     with pytest.raises(UsageError, match="such as partition-2"):
         Plan.build({**fields, "fault_times": {"pause": {"at": 1, "lasts": 1}}})

@@ -350,7 +350,7 @@ def test_what_is_no_fault_is_refused(tmp_path: Path) -> None:
         ):
             with pytest.raises(UsageError):
                 await refused
-        with pytest.raises(ClusterError, match="n1 has no file system of its own"):
+        with pytest.raises(ClusterError, match="n1 has no separate file system"):
             await lab.impair("full")
 
     lab.run(main)

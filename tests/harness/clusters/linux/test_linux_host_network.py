@@ -356,7 +356,7 @@ def test_only_ipv4_addresses_become_part_of_rules(address: str) -> None:
         network.reject("a", {"n1": ["n2"]}),
         network.shape("a", ["n1"], Shape(loss=1)),
     ):
-        with pytest.raises(UsageError, match="need its IPv4 address, not"):
+        with pytest.raises(UsageError, match="need an IPv4 address, but"):
             run(act)
 
 

@@ -98,7 +98,7 @@ def test_every_way_to_ask_for_the_time_is_shifted_and_monotonic_is_not() -> None
                 assert clock.offset_ns() == vdso.offset_ns(child.pid) == wanted_s * SECOND
                 assert child.is_ahead(wanted_s)
                 assert time.monotonic_ns() <= child.tell("")[3] <= time.monotonic_ns()
-            with pytest.raises(ValueError, match="more than a century"):
+            with pytest.raises(ValueError, match="the limit of 100 years"):
                 clock.set(vdso.MAX_OFFSET_NS + 1)
 
 

@@ -70,7 +70,7 @@ def test_services_answer() -> None:
     [
         (b"started", "only messages may be written to standard output.*started"),
         (b"{'src': 1}", "not a line of JSON.*{'src': 1}"),
-        (b'{"src": "n0", "dest": "n1"}', "needs the strings src and dest"),
+        (b'{"src": "n0", "dest": "n1"}', "must have the strings `src` and `dest`"),
         (b'{"src": "n0", "dest": "n9", "body": {"type": "x"}}', "no node called 'n9'"),
         (b'{"src": "me", "dest": "n1", "body": {"type": "x"}}', "must have the src 'n0'"),
     ],

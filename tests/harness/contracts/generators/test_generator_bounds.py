@@ -221,7 +221,7 @@ def test_negative_bounds_are_refused(wrong: object) -> None:
 
 
 def test_a_generator_that_can_never_go_on_is_an_error_not_a_hang() -> None:
-    with pytest.raises(HarnessError, match="waits for an event"):
+    with pytest.raises(HarnessError, match="is waiting for an event"):
         simulate(lambda ctx: PENDING)
 
 

@@ -89,7 +89,7 @@ def test_on_takes_threads_or_a_function_of_the_thread() -> None:
     "wrong", [on([77], A), on([], A), on(lambda thread: False, A), clients(nemesis(0, A)), nemesis(0, clients(A))]
 )
 def test_a_generator_left_with_no_thread_is_an_error(wrong: Generator) -> None:
-    with pytest.raises(UsageError, match="available threads matches"):
+    with pytest.raises(UsageError, match="the filter excludes all"):
         simulate(wrong, nemeses=["x"])
 
 
