@@ -55,7 +55,7 @@ def test_a_fault_that_the_cluster_cannot_do_is_refused_before_anything_starts(
 ) -> None:
     done = splitbrain("run", "raft", "--nemesis", "limits", "--expect", "linearizable")
     message = refused(done, 2)
-    assert "cluster sim cannot do limits" in message
+    assert "cluster sim does not support limits" in message
     assert not (tmp_path / "runs").exists()
 
 

@@ -126,7 +126,7 @@ def test_a_planted_bug_stays_planted_and_no_faults_are_none() -> None:
         ("raft", {"families": ("parttion",)}, "did you mean partition?"),
         ("raft", {"families": ("limits",)}, "cluster sim cannot inject limits: simulated nodes"),
         ("paxos", {"families": ("membership",)}, "its members are fixed"),
-        ("paxos", {"families": ("corruption",)}, "claims nothing for any workload under corruption"),
+        ("paxos", {"families": ("corruption",)}, "has no claim for any workload under corruption"),
         ("raft", {"cluster": "moon"}, "no cluster is called 'moon'"),
     ],
 )

@@ -226,7 +226,7 @@ def test_a_generator_that_can_never_go_on_is_an_error_not_a_hang() -> None:
 
 
 def test_a_generator_that_waits_for_the_past_is_an_error_not_a_hang() -> None:
-    with pytest.raises(HarnessError, match="waits until 0 ns"):
+    with pytest.raises(HarnessError, match="wait until 0 ns"):
         simulate(lambda ctx: Pending(0))
 
 
