@@ -32,6 +32,7 @@
 //! | `epoch_s` | The initial wall-clock time. Default: 2026-01-01. |
 //! | `namespaces` | If `false`, namespaces are not used even where they are available. |
 //! | `shortcuts` | If `false`, Go programs also make the system calls that would find nothing. This affects only performance, except that shortcuts send consecutive output lines together. |
+//! | `split_input` | If `true`, a read of a Maelstrom program's standard input may return part of a line or several lines. |
 //! | `trace` | The path of a file in which every emulated system call is logged. |
 //! | `messages` | The path of a JSON Lines log of the messages between nodes. Sending logs `{"number", "ns", "from", "to", "source", "target", "fate", "end", "data"}`, where `data` is Latin-1 and `fate` is `sent`, `dropped` or `rejected`. Delivery logs `{"number", "ns", "fate"}`, where `fate` is `arrived`, or `refused` if the socket is closed. Dropped TCP data is delivered after the link heals. |
 //! | `copy` | `{"at_ms": 12500, "folders": [["n1", "/to"], ...]}`: copies directories at the given virtual time. Source paths may be relative to `directory`. |

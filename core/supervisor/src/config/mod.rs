@@ -34,6 +34,8 @@ pub struct Config {
     pub namespaces: bool,
     /// Whether programs may complete some system calls without the supervisor.
     pub shortcuts: bool,
+    /// Whether the standard input of Maelstrom programs is split and coalesced, as a pipe may do it.
+    pub split_input: bool,
     pub trace: Option<String>,
     pub messages: Option<String>,
     pub copy: Option<Snapshot>,
@@ -120,6 +122,7 @@ impl Config {
             compute_ns: nanoseconds(&value, "compute_ms", 1000.0, 1e6)?,
             namespaces: value["namespaces"] != false,
             shortcuts: value["shortcuts"] != false,
+            split_input: value["split_input"] == true,
             trace: value["trace"].as_str().map(String::from),
             messages: value["messages"].as_str().map(String::from),
             copy: Snapshot::read(&value["copy"])?,

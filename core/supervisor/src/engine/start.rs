@@ -26,6 +26,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 const LINKS_STREAM: u64 = 1;
 const STALLS_STREAM: u64 = 2;
 const DISKS_STREAM: u64 = 3;
+const INPUT_STREAM: u64 = 16;
 
 impl Engine {
     pub(super) fn start(config: Config) -> Result<Engine, String> {
@@ -112,6 +113,8 @@ impl Engine {
             engine.world.messages =
                 Some(BufWriter::new(File::create(path).map_err(text("cannot create the message log"))?));
         }
+        let Config { split_input, seed, .. } = engine.config;
+        engine.world.maelstrom.split_input = split_input.then(|| Random::stream(seed, INPUT_STREAM));
         engine.begin();
         Ok(engine)
     }

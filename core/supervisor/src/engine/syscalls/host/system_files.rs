@@ -23,7 +23,7 @@ pub const SYS_FILES: [(&str, &str); 12] = [
     ("/sys/class/net/eth0/operstate", "up\n"),
 ];
 
-const PROC_FILES: [(&str, &str); 27] = [
+const PROC_FILES: &[(&str, &str)] = &[
     (
         "meminfo",
         "MemTotal:        4194304 kB\nMemFree:         2097152 kB\nMemAvailable:    3145728 kB\n\
@@ -58,6 +58,8 @@ const PROC_FILES: [(&str, &str); 27] = [
     ("sys/fs/pipe-max-size", "1048576\n"),
     ("sys/net/core/somaxconn", "4096\n"),
     ("sys/net/ipv4/ip_local_port_range", "32768\t60999\n"),
+    ("sys/net/core/rmem_max", "212992\n"),
+    ("sys/net/core/wmem_max", "212992\n"),
     ("sys/vm/max_map_count", "262144\n"),
     ("sys/vm/overcommit_memory", "1\n"),
     ("sys/vm/swappiness", "0\n"),
