@@ -34,15 +34,17 @@ def plan_from(target: str | None, plan_file: Path | None, given: dict[str, Any],
 
     `plain` is ignored; it is accepted for compatibility. Raises `PlanError` or `UsageError`.
     """
-    if target is not None and plan_file is None and given["workload"] is None:
-        given = {**given, "workload": first_workload(_part(target))}
+    # Expanded only once, because reading a compose file builds its images.
+    described = None if target is None else target_files.expanded(target, Path.cwd())
+    if described is not None and plan_file is None and given["workload"] is None:
+        given = {**given, "workload": first_workload(PluginSpec.of(described))}
     overrides = {
         name: given[name]
         for name in ("cluster", "nodes", "concurrency", "time", "timeout", "settle", "seed", "keep_quorum", "watchdog")
         if given[name] is not None
     }
     if target is not None:
-        overrides["target"] = target if given["bug"] is None else {"name": target, "bug": given["bug"]}
+        overrides["target"] = described if given["bug"] is None else {"name": target, "bug": given["bug"]}
     elif given["bug"] is not None:
         raise UsageError("--bug needs a TARGET on the command line; in a plan, write target: {name: ..., bug: ...}")
     if given.get("stop_on_violation") is not None:
@@ -51,16 +53,12 @@ def plan_from(target: str | None, plan_file: Path | None, given: dict[str, Any],
         overrides["expect"] = [_inline_yaml(text) for text in given["expect"]]
     machines = machines_from(given)
     sized = given["nodes"] is not None or plan_file or machines
-    if target is not None and not sized and (nodes := needed_nodes(_part(target))):
+    if target is not None and not sized and (nodes := needed_nodes(PluginSpec.of(described))):
         overrides["nodes"] = nodes
     if machines:
         overrides.setdefault("cluster", "ssh")
     base = Plan.build(_nemeses(given) | overrides, plan_file)
     return _with_workload(_with_machines(base, machines, given) if machines else base, given)
-
-
-def _part(target: str) -> PluginSpec:
-    return PluginSpec.of(target_files.expanded(target, Path.cwd()))
 
 
 def _nemeses(given: dict[str, Any]) -> dict[str, Any]:

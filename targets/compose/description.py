@@ -1,0 +1,112 @@
+"""Converts a compose file and its settings into the description that a plan stores."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from pydantic import ValidationError
+
+from splitbrain.harness.contracts.suggestions import listed, no_such
+from splitbrain.harness.running.planning import documents, target_files
+from splitbrain.harness.running.planning.documents import Document
+from splitbrain.harness.running.planning.literal_secrets import withheld
+from splitbrain.harness.running.planning.plan import NODES_MAX
+from splitbrain.targets.compose import planning, references, service_images, settings
+from splitbrain.targets.compose.planned import PlannedService, escaped, role_of
+from splitbrain.targets.compose.project import SETTINGS, Project
+from splitbrain.targets.compose.settings import Settings
+from splitbrain.targets.program import start_dates
+from splitbrain.targets.program.fields import TestFields
+
+NOTHING_TO_CHECK = """\
+there is nothing to check. Add a test command, or a client and its claims:
+
+  x-splitbrain:
+    test:
+      - {{node: {service}, command: /path/in/the/image}}  # must exit with 0
+
+or
+
+  x-splitbrain:
+    clients: [{service}]
+    client: {{python: client.py:Client}}
+    claims: [linearizable]
+
+`splitbrain new target --from {file}` writes such settings to a separate file (see docs/compose.md)"""
+
+
+def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns a plan's `target`, with the images fetched and the secrets left out. Raises `PlanError`."""
+    project, document = settings.read(file, options)
+    if len(project.content.services) > NODES_MAX:
+        raise project.document.error(f"more than {NODES_MAX} services are not supported", ("services",))
+    folder = file.parent.resolve()
+    # Only the client runs on this machine. The paths in all other commands are paths in an image.
+    chosen = settings.validated(
+        Settings, {key: one for key, one in document.value.items() if key != "client"}, document
+    )
+    on_host = {key: one for key, one in document.value.items() if key == "client"}
+    client = settings.validated(TestFields, on_host, document, folder=folder)
+    _check_names(chosen, project, document)
+    images = service_images.of(project, chosen.images, folder)
+    services = planning.planned(project, images, chosen.one_shot)
+    described = {
+        "folder": str(folder),
+        **chosen.model_dump(mode="json", exclude_unset=True, include=set(TestFields.model_fields)),
+        **client.model_dump(mode="json", exclude_unset=True),
+        "services": {
+            name: escaped(one.model_dump(mode="json", exclude_defaults=True)) for name, one in services.items()
+        },
+    }
+    if on_host or {"port", "clients"} & chosen.model_fields_set:
+        described["clients"] = chosen.clients or _serving(chosen, services, document)
+    elif not getattr(chosen, "test", None) and not any(service.tests for service in services.values()):
+        raise document.error(NOTHING_TO_CHECK.format(service=list(services)[-1], file=project.document.file))
+    if (pool := references.pool(project.content)) and any(service.address for service in services.values()):
+        described["subnet"] = str(pool.subnet)
+    if not chosen.start_date and (date := start_dates.after_certificates(described, project.files[0].parent)):
+        described["start_date"] = date
+    kept = withheld(described, [*project.files, file], project.environment.used)
+    return {"name": _name(chosen, project, file, document), target_files.COMPOSE: kept}
+
+
+def _name(chosen: Settings, project: Project, file: Path, document: Document) -> str:
+    is_separate = Path(project.document.file) != file
+    name = chosen.name or (file.stem if is_separate else project.content.name or project.files[0].parent.name)
+    if chosen.name and name != Path(name).name:
+        raise document.error(f"invalid name {name!r}; expected one like `kv`", ("name",))
+    return name or "compose"
+
+
+def _check_names(chosen: Settings, project: Project, document: Document) -> None:
+    services = project.content.services
+    try:
+        chosen.check_names(list(dict.fromkeys([*map(role_of, services), *services])))
+    except ValidationError as problem:
+        raise documents.explain(problem, document, Settings) from None
+    leader = [chosen.leader] if isinstance(chosen.leader, str) else []
+    known = [*services, *(one.image for one in services.values() if one.image)]
+    for field, names, kind, among in (
+        ("one_shot", chosen.one_shot, "service", services),
+        ("leader", leader, "service", services),
+        ("images", chosen.images, "service or image", known),
+    ):
+        if unknown := [name for name in names if name not in among]:
+            raise references.error(document, (field,), no_such(kind, unknown[0], among))
+    if chosen.logs:
+        raise references.error(document, ("logs",), "not supported: only the output of each service is collected")
+
+
+def _serving(chosen: Settings, services: Mapping[str, PlannedService], document: Document) -> list[str]:
+    """Returns the services to which clients connect if the settings name none. They must all have the same role."""
+    lasting = {name: one for name, one in services.items() if not one.one_shot and not one.tests} or services
+    port = chosen.port if "port" in chosen.model_fields_set else None
+    found = [name for name, one in lasting.items() if (one.has_port(port) if port else one.ports)] or list(lasting)
+    if len(roles := dict.fromkeys(map(role_of, found))) > 1:
+        message = (
+            f"say to which services the client connects: add `clients` to {SETTINGS}, with some of {listed(roles)}"
+        )
+        raise document.error(message, ("client",))
+    return found

@@ -1,0 +1,150 @@
+"""A service as a plan stores it: with its image pinned, and nothing left to look up in the compose file."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Annotated, Any, Literal
+
+from pydantic import BaseModel, ConfigDict, Field
+
+from splitbrain.harness.clusters import voidstar
+from splitbrain.harness.contracts.system import (
+    Command,
+    Condition,
+    Container,
+    HealthCheck,
+    Mount,
+    Restart,
+    SystemNode,
+)
+from splitbrain.harness.contracts.target import Daemon
+from splitbrain.harness.images.archives import DIGEST
+from splitbrain.targets.compose.fields import NAME
+
+ServiceName = Annotated[str, Field(pattern=f"^{NAME.pattern}$")]
+
+
+class _Strict(BaseModel):
+    model_config = ConfigDict(frozen=True, extra="forbid")
+
+
+class PlannedHealth(_Strict):
+    """A health check. Times are seconds."""
+
+    argv: tuple[str, ...]
+    interval: float
+    timeout: float
+    retries: int
+    start_period: float = 0.0
+
+    @property
+    def longest_s(self) -> float:
+        """The time after which a service that never becomes healthy has used up its retries."""
+        return self.start_period + self.retries * (self.interval + self.timeout)
+
+
+class PlannedService(_Strict):
+    """One service.
+
+    - `image`, `source`: the ID of the image, and the reference by which it was found.
+    - `ports`: the ranges of ports that the compose file declares.
+    - `one_shot`: whether another service waits for this one to complete.
+    - `tests`: the files of the image's Antithesis test templates, and whether each is executable.
+    - `has_sdk_stub`: whether the image has the library that would swallow the messages of the Antithesis SDKs.
+    """
+
+    image: str = Field(pattern=f"^{DIGEST.pattern}$")
+    source: str
+    argv: tuple[str, ...] = Field(min_length=1)
+    env: dict[str, str] = {}
+    user: str = Field("0:0", pattern=r"^[0-9]{1,10}:[0-9]{1,10}$")
+    groups: tuple[int, ...] = ()
+    directory: str = "/"
+    hostname: str | None = None
+    aliases: tuple[str, ...] = ()
+    address: str | None = None
+    ports: tuple[tuple[int, int], ...] = ()
+    mounts: tuple[Mount, ...] = ()
+    after: dict[str, Condition] = {}
+    health: PlannedHealth | None = None
+    restart: Literal["no", "on-failure", "always"] = "no"
+    restarts_max: int | None = None
+    one_shot: bool = False
+    init: bool = False
+    privileged: bool = False
+    capabilities: tuple[str, ...] = ()
+    spared: tuple[str, ...] = ()
+    tests: dict[str, bool] = {}
+    has_sdk_stub: bool = False
+
+    def has_port(self, port: int) -> bool:
+        """Returns whether the compose file declares the port for this service."""
+        return any(first <= port <= last for first, last in self.ports)
+
+    def daemon(self, name: str) -> Daemon:
+        """Returns the service's program."""
+        return Daemon(name, self.argv, None, env=self.env, user=self.user, directory=self.directory)
+
+    def node(self, name: str) -> SystemNode:
+        """Returns the service as a node.
+
+        Compose does not mark services that are meant to finish. A service with neither ports nor a health check may
+        therefore exit with 0.
+        """
+        health = self.health and HealthCheck(
+            Command(self.health.argv, timeout_s=self.health.timeout),
+            self.health.interval,
+            self.health.retries,
+            self.health.start_period,
+        )
+        mounts = {mount.at: mount for mount in self.mounts}
+        if self.has_sdk_stub:
+            mounts[voidstar.PATH] = Mount(voidstar.PATH, voidstar.PATH, str(voidstar.library()), read_only=True)
+        container = Container(
+            self.image,
+            tuple(mounts.values()),
+            init=self.init,
+            privileged=self.privileged,
+            capabilities=self.capabilities,
+            groups=self.groups,
+            source=self.source,
+        )
+        return SystemNode(
+            name,
+            role=role_of(name),
+            hostname=self.hostname,
+            aliases=self.aliases,
+            address=self.address,
+            container=container,
+            after=self.after,
+            health=health,
+            restart=Restart(self.restart, self.restarts_max),
+            one_shot=self.one_shot,
+            may_finish=not self.ports and not self.health,
+            spared=frozenset(self.spared),
+        )
+
+
+def role_of(service: str) -> str:
+    """Returns the role of a service, which is its name without a final number."""
+    return re.sub(r"[._-]?[0-9]+$", "", service) or service
+
+
+def escaped(value: Any) -> Any:
+    r"""Returns a JSON value in which each `${` is written `$\{`. In a plan, `${NAME}` would refer to a variable of the
+    machine that executes the plan, but here it is meant for a shell in the container."""
+    return _replaced(value, r"\$(\\*\{)", r"$\\\1")
+
+
+def unescaped(value: Any) -> Any:
+    """Reverses `escaped`."""
+    return _replaced(value, r"\$\\(\\*\{)", r"$\1")
+
+
+def _replaced(value: Any, pattern: str, replacement: str) -> Any:
+    if isinstance(value, Mapping):
+        return {name: _replaced(inner, pattern, replacement) for name, inner in value.items()}
+    if isinstance(value, list):
+        return [_replaced(inner, pattern, replacement) for inner in value]
+    return re.sub(pattern, replacement, value) if isinstance(value, str) else value

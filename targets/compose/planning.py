@@ -1,0 +1,174 @@
+"""Combines each service of a compose file with the defaults of its image, as a container engine does."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Mapping
+
+from splitbrain.harness.clusters import voidstar
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.suggestions import no_such
+from splitbrain.harness.contracts.system import ALL_FAULTS, Condition, Mount
+from splitbrain.harness.images.image import Defaults, Healthcheck, Image
+from splitbrain.targets.compose import references
+from splitbrain.targets.compose.fields import Service
+from splitbrain.targets.compose.planned import PlannedHealth, PlannedService
+from splitbrain.targets.compose.project import Project
+
+PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+"""The search path of an image that sets none."""
+
+TEMPLATES = "/opt/antithesis/test/v1"
+
+SPARING_LABELS = ("com.antithesis.exclude_from_faults", "com.antithesis.exclude.faults")
+"""The labels and annotations that list the faults from which a service is spared."""
+
+_FAMILIES = {"network": ("partition", "packet"), "kill": ("kill", "power"), "stop": (), "pause": ("pause",)}
+"""The fault families for each word of such a label. Together, these words are all that Antithesis can exclude."""
+
+_CONDITIONS: Mapping[str, Condition] = {
+    "service_started": "started",
+    "service_healthy": "healthy",
+    "service_completed_successfully": "completed",
+}
+
+_HEALTH_S, _HEALTH_RETRIES = 30.0, 3
+"""Docker's default interval and timeout of a health check, and its default number of retries."""
+
+
+def planned(
+    project: Project, images: Mapping[str, tuple[Image, str]], one_shot: Collection[str] = ()
+) -> dict[str, PlannedService]:
+    """Returns the services for a plan. Raises `PlanError` with file and line.
+
+    The services in `one_shot` must complete even if no other service waits for them.
+    """
+    services = project.content.services
+    awaited = {
+        other
+        for service in services.values()
+        for other, dependency in service.depends_on.items()
+        if _CONDITIONS[dependency.condition] == "completed"
+    }
+    result = {}
+    for name in services:
+        try:
+            result[name] = _planned(project, name, *images[name], one_shot=name in awaited or name in one_shot)
+        except UsageError as problem:
+            raise references.error(project.document, ("services", name, *problem.fields), str(problem)) from None
+    for name, service in result.items():
+        for other, condition in service.after.items():
+            if condition == "healthy" and result[other].health is None:
+                location = ("services", name, "depends_on", other)
+                raise references.error(project.document, location, f"neither {other} nor its image has a health check")
+    return result
+
+
+def _planned(project: Project, name: str, image: Image, source: str, *, one_shot: bool) -> PlannedService:
+    service, defaults = project.content.services[name], image.defaults()
+    try:
+        account = image.account(service.user or defaults.user or "", tuple(service.group_add))
+    except UsageError as problem:
+        problem.fields = ("user",)
+        raise
+    of_image = {key: value for key, _, value in (pair.partition("=") for pair in defaults.env or ())}
+    env = {"PATH": PATH, "HOSTNAME": service.hostname or name, "HOME": account.home, **of_image, **service.environment}
+    restart, _, limit = service.restart.replace("unless-stopped", "always").partition(":")
+    address = service.attachment.ipv4_address
+    after = {other: _CONDITIONS[dependency.condition] for other, dependency in service.depends_on.items()}
+    return PlannedService.model_validate(
+        {
+            "image": image.id,
+            "source": source,
+            "argv": _argv(service, defaults),
+            "env": {key: value for key, value in env.items() if value is not None},
+            "user": f"{account.uid}:{account.gid}",
+            "groups": account.groups,
+            "directory": service.working_dir or f"/{(defaults.working_dir or '').lstrip('/')}",
+            "hostname": service.hostname,
+            "aliases": [*filter(None, [service.container_name]), *service.attachment.aliases],
+            "address": address and str(address),
+            "ports": [*service.ports, *service.expose],
+            "mounts": _mounts(project, name),
+            "after": {other: condition for other, condition in after.items() if other in project.content.services},
+            "health": _health(service, defaults),
+            "restart": restart,
+            "restarts_max": int(limit or 0) or None,
+            "one_shot": one_shot,
+            "init": service.init,
+            "privileged": service.privileged,
+            "capabilities": service.cap_add,
+            "spared": _spared({**(defaults.labels or {}), **service.labels, **service.annotations}),
+            "tests": _tests(image),
+            "has_sdk_stub": image.find(voidstar.PATH) is not None,
+        }
+    )
+
+
+def _argv(service: Service, defaults: Defaults) -> list[str]:
+    """Returns the entrypoint and the command. A service's own entrypoint discards the image's command."""
+    entrypoint = (defaults.entrypoint or []) if service.entrypoint is None else service.entrypoint
+    command = service.command or (not service.entrypoint and defaults.cmd) or []
+    argv = [*([] if entrypoint == [""] else entrypoint), *command]
+    if not argv or not argv[0]:
+        raise UsageError("neither the service nor its image has a command")
+    return argv
+
+
+def _mounts(project: Project, name: str) -> list[Mount]:
+    service = project.content.services[name]
+    mounts = {at: Mount(at, f"{name}:{at}", temporary=True) for at in service.tmpfs}
+    for one in service.volumes:
+        if one.type == "bind":
+            volume = str(one.source)
+        elif one.type == "volume" and one.source:
+            volume = project.content.volumes[one.source].name or one.source
+        else:
+            volume = f"{name}:{one.target}"
+        source = one.source if one.type == "bind" else None
+        mounts[one.target] = Mount(one.target, volume, source, one.read_only, temporary=one.type == "tmpfs")
+    return list(mounts.values())
+
+
+def _health(service: Service, defaults: Defaults) -> PlannedHealth | None:
+    own, inherited = service.healthcheck, defaults.healthcheck or Healthcheck()
+    kind, *words = own.test or inherited.test or ["NONE"]
+    if own.disable or kind == "NONE" or not words:
+        return None
+    interval_s = own.interval or inherited.interval / 1e9 or _HEALTH_S
+    start_s = own.start_period or inherited.start_period / 1e9
+    retries = own.retries or inherited.retries or _HEALTH_RETRIES
+    if start_s and (sooner_s := own.start_interval or inherited.start_interval / 1e9):
+        start_s, interval_s = start_s + retries * interval_s, sooner_s
+    return PlannedHealth(
+        argv=(*((defaults.shell or ["/bin/sh", "-c"]) if kind == "CMD-SHELL" else ()), *words),
+        interval=interval_s,
+        timeout=own.timeout or inherited.timeout / 1e9 or _HEALTH_S,
+        retries=retries,
+        start_period=start_s,
+    )
+
+
+def _spared(labels: Mapping[str, str | None]) -> list[str]:
+    words = {word for name in SPARING_LABELS for word in (labels.get(name) or "").replace(",", " ").split()}
+    if ALL_FAULTS in words or words >= _FAMILIES.keys():
+        return [ALL_FAULTS]
+    known = {*_FAMILIES, *plugins.names("nemeses")} if words else set()
+    if unknown := sorted(words - known):
+        problem = UsageError(no_such("fault", unknown[0], [ALL_FAULTS, *known]))
+        problem.fields = ("labels",)
+        raise problem
+    return sorted({family for word in words for family in _FAMILIES.get(word, (word,))})
+
+
+def _tests(image: Image) -> dict[str, bool]:
+    """Returns the files of the image's test templates as `TEMPLATE/NAME`, and whether each is executable."""
+
+    def names(path: str) -> list[str]:
+        directory = image.find(path)
+        return sorted(os.listdir(directory)) if directory and directory.is_dir() else []  # noqa: PTH208 - only names
+
+    paths = [f"{template}/{name}" for template in names(TEMPLATES) for name in names(f"{TEMPLATES}/{template}")]
+    files = {path: image.find(f"{TEMPLATES}/{path}") for path in paths}
+    return {path: bool(file.stat().st_mode & 0o111) for path, file in files.items() if file and file.is_file()}

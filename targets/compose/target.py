@@ -1,0 +1,87 @@
+"""The target that a compose file describes. Each service is a node."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from pydantic import Field, ValidationError
+
+from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.system import READY_S, System
+from splitbrain.harness.contracts.target import CommandService
+from splitbrain.harness.images import sources
+from splitbrain.harness.running.planning import documents
+from splitbrain.targets.compose.planned import PlannedService, ServiceName, unescaped
+from splitbrain.targets.program import readiness
+from splitbrain.targets.program.described import Described
+from splitbrain.targets.program.fields import TestFields
+
+
+class Planned(TestFields):
+    """The option `compose` of a plan's target. `subnet` is set if a service has a static address."""
+
+    services: dict[ServiceName, PlannedService] = Field(min_length=1)
+    subnet: str | None = None
+
+
+class Compose(Described):
+    """A target that runs the services of a compose file from their images."""
+
+    def __init__(self, name: str, described: Mapping[str, Any]) -> None:
+        try:
+            planned = Planned.model_validate({**described, "services": unescaped(described.get("services"))})
+        except ValidationError as problem:
+            raise documents.explain(problem, None, Planned) from None
+        super().__init__(name, planned)
+        self._services = services = planned.services
+        self.node_names = list(services)
+        self.nodes_needed = len(services)
+        nodes = tuple(service.node(node) for node, service in services.items())
+        checks_s = sum(service.health.longest_s for service in services.values() if service.health)
+        system = self.completed(System(nodes, ready_timeout_s=READY_S + checks_s, subnet=planned.subnet))
+        self._clients = system.select(planned.clients)
+        servers = (replace(node, may_finish=False) if node.name in self._clients else node for node in system.nodes)
+        self._system = replace(system, nodes=tuple(servers))
+        self.service = CommandService(
+            lambda node, _addresses, _data: [services[node].daemon(node)], (), (), system=lambda _nodes: self._system
+        )
+
+    @staticmethod
+    def read(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
+        """Returns a plan's `target` for a compose file, after fetching its images. Raises `PlanError`."""
+        from splitbrain.targets.compose import description  # not needed to execute a plan
+
+        return description.of(file, options)
+
+    def build(self) -> None:
+        """Fetches the images that are not cached, as when a run is replayed on another machine."""
+        for image, source in {service.image: service.source for service in self._services.values()}.items():
+            sources.ensure(image, source)
+
+    def port_of(self, node: str) -> int | None:
+        """Returns the setting `port` for a service that serves clients, or else the service's first port."""
+        own = next((first for first, _ in self._services[node].ports), None)
+        is_chosen = "port" in self._fields.model_fields_set and node in self._clients
+        return self._fields.port if is_chosen or own is None else own
+
+    async def ready(self, cluster: Cluster) -> None:
+        """Waits until the services of the clients accept connections, and then for the `ready` check."""
+        for node in self._clients:
+            if port := self.port_of(node):
+                failure = f"{node} did not accept connections on port {port}"
+                await readiness.wait_for(partial(_connect, cluster, node, port), failure, self._system.ready_timeout_s)
+        await super().ready(cluster)
+
+
+async def _connect(cluster: Cluster, node: str, port: int) -> str | None:
+    try:
+        async with asyncio.timeout(readiness.ATTEMPT_S_MAX):
+            (await cluster.dial(node, port)).close()
+    except OSError as problem:
+        return str(problem)
+    return None
