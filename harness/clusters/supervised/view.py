@@ -17,10 +17,11 @@ from typing import Any
 FILE = "view.json"
 """The file in the simulation's directory that holds the view."""
 
-DATA = "/splitbrain/data"
-SDK = "/splitbrain/sdk"
-CACHE = "/splitbrain/cache"
-FILES = "/splitbrain/files"
+TOP = "/splitbrain.d"
+"""The directory that holds the fixed paths. It is not `/splitbrain`, where a container may have the user's checkout."""
+
+DATA, SDK, CACHE = f"{TOP}/data", f"{TOP}/sdk", f"{TOP}/cache"
+FILES = f"{TOP}/files"
 """The directory whose numbered entries are the host directories that the nodes' commands name."""
 
 TEMPORARY = ("/tmp", "/var/tmp")
@@ -55,7 +56,7 @@ class View:
         """
         texts = map(cls(True, own).inside, dict.fromkeys(texts))
         named = list(dict.fromkeys(path for text in texts for path in _named_paths(text)))
-        mounts: list[Mapping[str, Any]] = [{"at": path} for path in TEMPORARY if Path(path).is_dir()]
+        mounts: list[Mapping[str, Any]] = [{"at": path} for path in (TOP, *filter(os.path.isdir, TEMPORARY))]
         mounts += _keep_visible([*named, *map(Path, visible)])
         paths = {}
         if any(path.is_relative_to(cache) for path in named):
