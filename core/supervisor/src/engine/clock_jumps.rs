@@ -24,6 +24,10 @@ impl Engine {
             }
         }
 
+        for process in processes {
+            self.move_wall_clock_timers(*process, moved);
+        }
+
         let descriptors = processes.iter().flat_map(|process| self.processes[*process].descriptors.values());
         for object in descriptors.map(|descriptor| descriptor.object).collect::<BTreeSet<_>>() {
             let Kind::Timer(timer) = &mut self.world.object(object).kind else { continue };

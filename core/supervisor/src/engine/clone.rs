@@ -14,11 +14,15 @@ impl Engine {
             parent.made_child = true;
             let (is_vfork, parent_process, clear_on_exit) =
                 (parent.state == State::Vfork, parent.process, parent.child_clear_on_exit);
+            let pidfd = parent.child_pidfd.take();
             let status = Status::of(child);
             let process = match self.pids.get(&status.process()) {
                 Some(process) => *process,
                 None => self.new_process(parent_process, child, status.inner_id()),
             };
+            if let Some(number) = pidfd {
+                self.register_pidfd(parent_process, number, process);
+            }
             let order = self.processes[process].threads_made + 1;
             self.processes[process].threads_made = order;
             let mut thread = Thread::new(child, status.inner_id(), process, order);
@@ -67,8 +71,10 @@ impl Engine {
     /// `tid` is the process ID, regardless of which thread called `execve`.
     pub(super) fn handle_exec(&mut self, tid: i32) {
         let Some(&process) = self.pids.get(&tid) else { return };
-        let others: Vec<i32> = self.threads.values().filter(|t| t.process == process).map(|t| t.tid).collect();
-        for other in others.into_iter().filter(|other| *other != tid) {
+        // A thread that calls `execve` takes the place of the main thread, even if that has exited.
+        let inner_id = self.processes[process].inner_id;
+        self.threads.entry(tid).or_insert_with(|| Thread::new(tid, inner_id, process, 1));
+        for other in self.threads_of(process).into_iter().filter(|other| *other != tid) {
             self.forget_thread(other);
         }
         if let Some(thread) = self.threads.get_mut(&tid) {
@@ -76,6 +82,8 @@ impl Engine {
             (thread.state, thread.wait, thread.clear_on_exit) = (State::Running, WaitFor::Time(0), 0);
         }
         self.processes[process].files.clear();
+        self.processes[process].timers.exec();
+        self.wake_robust_futexes(self.processes[process].node);
         self.assign_hint_page(process);
         let descriptors = &mut self.processes[process].descriptors;
         let closed: Vec<usize> = descriptors.values().filter(|d| d.close_on_exec).map(|d| d.object).collect();

@@ -1,13 +1,22 @@
 //! Termination of threads and processes, whether they exit, receive a fatal signal or are killed by the harness.
 use super::kernel::{procfs, sys};
 use super::record::Record;
+use super::signals::{bit, Signals};
+use super::syscalls::processes::children::Relatives;
 use super::threads::{FutexKey, State};
 use super::{Ending, Engine};
-use libc::{SYS_wait4, SYS_waitid, SIGCHLD, SIGKILL};
+use libc::{SYS_wait4, SYS_waitid, SIGKILL};
+use std::time::{Duration, Instant};
+
+/// The maximum real time to wait for the kernel to finish an exit. An exit normally takes milliseconds.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Engine {
-    fn threads_of(&self, process: usize) -> Vec<i32> {
-        self.threads.values().filter(|thread| thread.process == process).map(|thread| thread.tid).collect()
+    /// Returns the threads of a process in order of creation. The order of kernel thread IDs varies between runs.
+    pub(super) fn threads_of(&self, process: usize) -> Vec<i32> {
+        let mut threads: Vec<_> = self.threads.values().filter(|thread| thread.process == process).collect();
+        threads.sort_unstable_by_key(|thread| thread.order);
+        threads.into_iter().map(|thread| thread.tid).collect()
     }
     pub(super) fn forget_thread(&mut self, tid: i32) {
         self.leave_futex(tid);
@@ -19,6 +28,7 @@ impl Engine {
     pub(super) fn exit(&mut self, tid: i32, is_group: bool) {
         let Some(thread) = self.threads.get(&tid) else { return };
         let (process, call, clear_on_exit) = (thread.process, thread.call.id, thread.clear_on_exit);
+        let is_signalled = thread.is_signalled;
         let (pid, threads) = (self.processes[process].pid, self.threads_of(process));
         if is_group || threads.len() == 1 {
             self.processes[process].cpu_s = procfs::cpu_seconds(&pid.to_string());
@@ -32,6 +42,7 @@ impl Engine {
         if tid == pid {
             // The main thread remains a zombie until the other threads have exited.
             self.listener.pass_on(call);
+            self.await_kernel(pid, |thread| thread.is_zombie);
         } else {
             self.channel.expect_exits(&[tid]);
             self.listener.pass_on(call);
@@ -42,10 +53,28 @@ impl Engine {
             // holds.
             self.futex_wake(FutexKey::Private(process, clear_on_exit), 1, u32::MAX);
         }
+        if is_signalled {
+            self.process_signalled(process);
+        }
+        self.wake_robust_futexes(self.processes[process].node);
+        self.notify_children(process);
+    }
+    /// Waits until an exit that the tracer does not report has reached a state, or the process is gone.
+    fn await_kernel(&mut self, pid: i32, is_reached: impl Fn(Relatives) -> bool) {
+        let began = Instant::now();
+        while !Relatives::of(pid).is_none_or(&is_reached) {
+            if began.elapsed() > EXIT_TIMEOUT {
+                return Record::count(&mut self.record.nondeterminism, "a killed process did not exit");
+            }
+            std::thread::sleep(Duration::from_micros(50));
+        }
     }
 
     /// Kills a process and waits until it has exited.
     pub(super) fn kill_process(&mut self, process: usize) {
+        if !self.processes[process].is_alive {
+            return;
+        }
         let pid = self.processes[process].pid;
         self.processes[process].cpu_s = procfs::cpu_seconds(&pid.to_string());
         let ending = [&self.threads_of(process)[..], &[pid]].concat();
@@ -87,37 +116,64 @@ impl Engine {
         let dead = &mut self.processes[process];
         dead.files.clear();
         let hints = std::mem::take(&mut dead.hints);
-        (dead.is_alive, dead.status, dead.alarm.next) = (false, status, 0);
+        (dead.is_alive, dead.status, dead.timers) = (false, status, Default::default());
         let (pid, parent, descriptors) = (dead.pid, dead.parent, std::mem::take(&mut dead.descriptors));
         self.pids.remove(&pid);
         self.free_hint_pages(hints);
         for descriptor in descriptors.values() {
             self.world.release(descriptor.object);
         }
+        self.notify_pidfds(process);
+        self.undo_semaphore_operations(process);
+        self.wake_robust_futexes(self.processes[process].node);
         self.wake();
         self.finish_launch(process);
         self.end_vfork(process);
         if self.processes[process].is_main && self.config.until.as_ref() == Some(&self.processes[process].program) {
             self.ending = Some(Ending::Until(status));
         }
-        for child in self.processes.iter_mut().filter(|child| child.parent == process) {
-            child.parent = 0; // orphans are adopted by the zygote, which ignores their exit
-        }
-        if parent != 0 {
-            self.notify_parent(parent, process);
+        self.notify_children(process);
+        self.notify_parent(parent);
+    }
+
+    /// Follows what the kernel has done to the children of a process in which a thread has exited. It may have given
+    /// them to another parent, and sent them their `PR_SET_PDEATHSIG`.
+    fn notify_children(&mut self, process: usize) {
+        for child in process + 1..self.processes.len() {
+            if self.processes[child].parent != process || self.processes[child].is_reaped {
+                continue;
+            }
+            let (pid, is_alive) = (self.processes[child].pid, self.processes[child].is_alive);
+            let now = Relatives::of(pid);
+            let parent = now.as_ref().and_then(|now| self.pids.get(&now.parent).copied()).unwrap_or(0);
+            (self.processes[child].parent, self.processes[child].is_reaped) = (parent, now.is_none());
+            if !is_alive {
+                if parent != process {
+                    self.notify_parent(parent);
+                }
+                continue;
+            }
+            match Signals::of(pid).pending() {
+                pending if pending & bit(SIGKILL) != 0 || Relatives::of(pid).is_none_or(|now| !now.is_traced) => {
+                    self.await_kernel(pid, |child| !child.is_traced);
+                    self.remove_process(child, SIGKILL);
+                }
+                0 => {}
+                _ => self.process_signalled(child),
+            }
         }
     }
-    fn notify_parent(&mut self, parent: usize, child: usize) {
-        let pid = self.processes[parent].pid;
-        let ignores = procfs::Status::of(pid).signals("SigIgn:") >> (SIGCHLD - 1) & 1 == 1;
-        self.processes[child].is_reaped = ignores;
-        let waits_for_child = |thread: &super::Thread| {
-            thread.process == parent && thread.state == State::Waiting && thread.is_in(&[SYS_wait4, SYS_waitid])
-        };
-        let waiting: Vec<i32> = self.threads.values().filter(|t| waits_for_child(t)).map(|t| t.tid).collect();
-        for tid in waiting {
-            self.retry_call(tid);
+
+    /// Wakes a process whose child has changed its state, and which has been sent `SIGCHLD`.
+    pub(super) fn notify_parent(&mut self, parent: usize) {
+        if parent == 0 {
+            return;
         }
-        self.signalled(parent, SIGCHLD, None);
+        for tid in self.threads_of(parent) {
+            if self.threads[&tid].is_in(&[SYS_wait4, SYS_waitid]) {
+                self.retry_call(tid);
+            }
+        }
+        self.process_signalled(parent);
     }
 }

@@ -34,6 +34,7 @@ impl Engine {
                 Some(tid) if self.run_thread(tid) => {
                     self.listen(is_interrupted);
                     self.flush_output(tid);
+                    self.charge_cpu_time(tid, self.clock.now() - now);
                 }
                 Some(_) => {}
                 None => match self.world.events.next_time() {
@@ -61,6 +62,7 @@ impl Engine {
                         prepared = call.tid;
                     }
                 }
+                Some(call) if self.is_injected(call) => drop(self.listener.pass_on(call.id)),
                 Some(call) => {
                     let (tid, is_last) = (call.tid, i64::from(call.number) == libc::SYS_close);
                     self.called(call);
@@ -94,6 +96,12 @@ impl Engine {
         self.channel.running.store(0, SeqCst);
     }
 
+    /// Returns whether the tracer made the thread execute `call`, to deliver a signal that is already pending.
+    fn is_injected(&mut self, call: Call) -> bool {
+        let is_suspend = i64::from(call.number) == libc::SYS_rt_sigsuspend;
+        is_suspend && self.threads.get_mut(&call.tid).is_some_and(|thread| std::mem::take(&mut thread.is_suspending))
+    }
+
     fn called(&mut self, call: Call) {
         self.register_new_threads();
         let Some(thread) = self.threads.get_mut(&call.tid) else {
@@ -116,6 +124,7 @@ impl Engine {
                 self.exited(tid, status)
             }
             Notice::Preempted(tid) => {
+                self.register_new_threads();
                 let Some(thread) = self.threads.get_mut(&tid) else { return false };
                 if thread.state != State::Running {
                     // The thread made a system call just before it was preempted.
@@ -124,7 +133,9 @@ impl Engine {
                 }
                 thread.state = State::Held;
                 self.schedule.add(tid);
-                Record::count(&mut self.record.nondeterminism, "a thread was preempted after a long computation");
+                if self.channel.interrupts.spinner.load(SeqCst) != tid {
+                    Record::count(&mut self.record.nondeterminism, "a thread was preempted after a long computation");
+                }
                 self.clock.advance_to(self.clock.now() + PREEMPTION_COST);
                 true
             }
@@ -152,17 +163,15 @@ impl Engine {
             self.copy_folders();
         }
         self.dump_cores();
-        // Notify signalfds only now, after the kernel has posted the signals.
-        for object in std::mem::take(&mut self.signal_objects) {
-            self.world.notify(object);
-        }
+        // The kernel has now posted the signals that the last thread sent.
+        self.assign_signals();
         self.world.poll_file_watches();
         self.wake();
         while let Some(event) = self.world.events.due(self.clock.now()) {
             match event {
                 Event::Timeout { tid, wait } => self.time_out(tid, wait),
                 Event::Timer { object, generation } => self.world.fire_timer(object, generation),
-                Event::Alarm { process, generation } => self.fire_alarm(process, generation),
+                Event::Alarm { process, timer } => self.fire_alarm(process, timer),
                 Event::Arrival(message) => self.world.arrive(message),
                 Event::ConnectFailure { socket, error } => self.world.fail_connect(socket, error),
                 Event::Tcp { socket, timer } => self.world.fire_tcp_timer(socket, timer),
@@ -170,6 +179,7 @@ impl Engine {
                 Event::Start(program) => self.launch(program),
                 Event::Command { client, line } => self.handle_command(client, &line),
             }
+            self.assign_signals();
             self.wake();
         }
     }
@@ -203,8 +213,11 @@ impl Engine {
         use syscalls::Outcome::*;
         let outcome = match outcome {
             Ok(Wait(wait, deadline)) => {
-                self.park(tid, wait, deadline);
-                return false;
+                let Some(interrupted) = self.interruption(tid, &wait, deadline) else {
+                    self.park(tid, wait, deadline);
+                    return false;
+                };
+                interrupted
             }
             Ok(Gone) => return false,
             decided => decided,
@@ -252,7 +265,7 @@ impl Engine {
         self.channel.others_wait.store(self.schedule.others_are_ready(), SeqCst);
         self.channel.running.store(tid as u64, SeqCst);
         if let Some(thread) = self.threads.get_mut(&tid) {
-            thread.state = State::Running;
+            (thread.state, thread.is_signalled) = (State::Running, false);
         }
     }
 }

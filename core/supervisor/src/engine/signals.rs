@@ -1,108 +1,196 @@
-//! Signal delivery. The kernel posts signals, but a blocked thread can handle a signal only after the supervisor
-//! resumes the thread.
-use super::kernel::{procfs::Status, sys};
-use super::threads::{Descriptor, State};
+//! Signal delivery. The kernel posts signals and runs their handlers, but it cannot interrupt a call that the
+//! supervisor holds.
+//!
+//! A thread that may have a signal is therefore marked, and its call is retried. If the call would block again and the
+//! signal is still pending, the call ends as it does on Linux.
+use super::kernel::{memory, procfs::Status, sys};
+use super::syscalls::{Answer, Outcome};
+use super::threads::{State, Thread, WaitFor};
+use super::tracer::interrupts::Action;
 use super::world::object::Kind;
 use super::Engine;
 use libc::*;
 
 /// The kernel-internal errno that restarts a call if the signal's handler has `SA_RESTART`.
 const ERESTARTSYS: i32 = 512;
-const RESTARTED: [i64; 14] = [
-    SYS_read,
-    SYS_readv,
-    SYS_write,
-    SYS_writev,
-    SYS_accept,
-    SYS_accept4,
-    SYS_connect,
-    SYS_recvfrom,
-    SYS_recvmsg,
-    SYS_sendto,
-    SYS_sendmsg,
-    SYS_wait4,
-    SYS_waitid,
-    SYS_flock,
+/// The kernel-internal errno that restarts a call after any handler.
+const ERESTARTNOINTR: i32 = 513;
+
+/// The calls that fail with `EINTR` even if the handler has `SA_RESTART`.
+#[rustfmt::skip]
+const NEVER_RESTARTED: [i64; 15] = [
+    SYS_nanosleep, SYS_clock_nanosleep, SYS_pause, SYS_rt_sigsuspend, SYS_rt_sigtimedwait, SYS_poll, SYS_ppoll,
+    SYS_select, SYS_pselect6, SYS_epoll_wait, SYS_epoll_pwait, SYS_epoll_pwait2, SYS_semop, SYS_semtimedop,
+    SYS_io_getevents,
 ];
-/// The system calls that wait for a signal. They are forwarded to the kernel, because the kernel tracks which signals
-/// each call waits for.
-const WAITS_FOR_SIGNAL: [i64; 3] = [SYS_pause, SYS_rt_sigsuspend, SYS_rt_sigtimedwait];
+/// The waits that have no timeout, although the supervisor may poll for their end.
+const ALWAYS_RESTARTED: [i64; 4] = [SYS_wait4, SYS_waitid, SYS_flock, SYS_fcntl];
+/// The signals that have no effect without a handler. `kill` emulates those that stop a process.
+const HARMLESS: u64 =
+    bit(SIGCHLD) | bit(SIGURG) | bit(SIGWINCH) | bit(SIGCONT) | bit(SIGTSTP) | bit(SIGTTIN) | bit(SIGTTOU);
+
+/// Returns the set that contains only `signal`.
+pub const fn bit(signal: i32) -> u64 {
+    1 << (signal - 1)
+}
+
+/// The signal sets of a thread.
+pub struct Signals {
+    /// The pending signals that were sent to the thread.
+    pub own: u64,
+    /// The pending signals that were sent to the thread's process.
+    pub shared: u64,
+    pub blocked: u64,
+    pub caught: u64,
+    pub ignored: u64,
+}
+
+impl Signals {
+    pub fn of(tid: i32) -> Self {
+        let status = Status::of(tid);
+        let [own, shared, blocked, caught, ignored] =
+            ["SigPnd:", "ShdPnd:", "SigBlk:", "SigCgt:", "SigIgn:"].map(|set| status.signals(set));
+        Signals { own, shared, blocked, caught, ignored }
+    }
+    pub fn pending(&self) -> u64 {
+        self.own | self.shared
+    }
+    /// Returns the signals that run a handler or end the process. A traced process queues the others too.
+    fn effective(&self) -> u64 {
+        self.caught | !(self.ignored | HARMLESS)
+    }
+}
+
+/// Returns the address and the value of the signal mask that replaces the thread's own during its current call.
+fn temporary_mask(thread: &Thread) -> Option<(u64, u64)> {
+    let args = thread.call.args;
+    #[allow(non_upper_case_globals)]
+    let address = match i64::from(thread.call.number) {
+        SYS_rt_sigsuspend => args[0],
+        SYS_ppoll => args[3],
+        SYS_epoll_pwait | SYS_epoll_pwait2 => args[4],
+        SYS_pselect6 if args[5] != 0 => memory::read_u64(thread.tid, args[5])?,
+        _ => 0,
+    };
+    (address != 0).then(|| Some((address, memory::read_u64(thread.tid, address)?)))?
+}
 
 impl Engine {
-    /// Sends a signal to a process. The supervisor chooses the receiving thread, because the kernel's choice depends on
-    /// timing.
+    /// Sends a signal to a process.
     pub(super) fn send_signal(&mut self, process: usize, signal: i32) {
-        let (pid, mask) = (self.processes[process].pid, 1 << (signal - 1));
-        let mut threads: Vec<(usize, i32)> =
-            self.threads.values().filter(|t| t.process == process).map(|t| (t.order, t.tid)).collect();
-        threads.sort_unstable();
-        let takes = |(_, tid): &&(usize, i32)| Status::of(*tid).signals("SigBlk:") & mask == 0;
-        let receiver = threads.iter().find(takes).map(|(_, tid)| *tid);
-        match receiver {
-            Some(tid) => sys::signal_thread(pid, tid, signal),
-            None => sys::signal_process(pid, signal),
+        sys::signal_process(self.processes[process].pid, signal);
+        self.process_signalled(process);
+    }
+    /// Notes that a process has a new signal, or will have one when the running thread's call has returned.
+    pub(super) fn process_signalled(&mut self, process: usize) {
+        self.signal_objects.push(process);
+    }
+    /// Notes that a thread has a new signal, or will have one when the running thread's call has returned.
+    pub(super) fn thread_signalled(&mut self, tid: i32) {
+        let Some(process) = self.threads.get(&tid).map(|thread| thread.process) else { return };
+        self.mark_signalled(tid, true);
+        if !self.signalfds(process).is_empty() {
+            self.process_signalled(process);
         }
-        self.signalled(process, signal, receiver);
+    }
+    fn mark_signalled(&mut self, tid: i32, wakes: bool) {
+        let Some(thread) = self.threads.get_mut(&tid) else { return };
+        thread.is_signalled = true;
+        let thread = &self.threads[&tid];
+        if wakes && thread.state == State::Waiting && self.is_interruptible(thread, &thread.wait) {
+            self.leave_futex(tid);
+            self.retry_call(tid);
+        }
+    }
+    fn signalfds(&self, process: usize) -> Vec<usize> {
+        let objects = self.processes[process].descriptors.values().map(|descriptor| descriptor.object);
+        objects
+            .filter(|object| matches!(self.world.find(*object).map(|o| &o.kind), Some(Kind::Signals { .. })))
+            .collect()
     }
 
-    /// Wakes the thread that receives `signal`, and notifies the signalfds that watch for the signal. `thread` is the
-    /// receiving thread, if known.
-    pub(super) fn signalled(&mut self, process: usize, signal: i32, thread: Option<i32>) {
-        let mask = 1 << (signal - 1);
-        for Descriptor { object, .. } in self.processes[process].descriptors.values() {
-            let kind = self.world.find(*object).map(|object| &object.kind);
-            if matches!(kind, Some(Kind::Signals { mask: wanted, .. }) if wanted & mask != 0) {
-                self.signal_objects.push(*object);
+    /// Notifies the signalfds of each signalled process, and gives each of its signals to the first thread that accepts
+    /// the signal.
+    pub(super) fn assign_signals(&mut self) {
+        for process in std::mem::take(&mut self.signal_objects) {
+            for object in self.signalfds(process) {
+                self.world.notify(object);
+            }
+            let mut unassigned = u64::MAX;
+            for tid in self.threads_of(process) {
+                let (thread, signals) = (&self.threads[&tid], Signals::of(tid));
+                let is_awaiting = thread.state != State::Held && thread.is_in(&[SYS_rt_sigtimedwait]);
+                let awaited = is_awaiting.then(|| memory::read_u64(tid, thread.call.args[0])).flatten().unwrap_or(0);
+                let blocked = temporary_mask(thread).map_or(signals.blocked, |(_, mask)| mask);
+                let accepted = unassigned & signals.shared & (!blocked | awaited);
+                if accepted != 0 {
+                    let wakes = accepted & (signals.effective() | awaited) != 0;
+                    self.redirect(tid, accepted & signals.effective() & !signals.blocked);
+                    self.mark_signalled(tid, wakes);
+                }
+                unassigned &= signals.shared & !accepted;
+                if unassigned == 0 {
+                    break;
+                }
             }
         }
-        if let Some(tid) = thread {
-            return self.interrupt(tid, signal);
-        }
-        // Either every thread blocks the signal, or the kernel picks the first thread that does not. A thread that
-        // blocks it may still be waiting for it.
-        let mut threads: Vec<(usize, i32)> =
-            self.threads.values().filter(|t| t.process == process).map(|t| (t.order, t.tid)).collect();
-        threads.sort_unstable();
-        let takes = |tid: i32| Status::of(tid).signals("SigBlk:") & mask == 0 || self.waits_for_signal(tid);
-        if let Some((_, tid)) = threads.iter().find(|(_, tid)| takes(*tid)) {
-            self.interrupt(*tid, signal);
-        }
     }
-    fn waits_for_signal(&self, tid: i32) -> bool {
-        self.threads.get(&tid).is_some_and(|t| t.state == State::Waiting && t.is_in(&WAITS_FOR_SIGNAL))
+    /// Makes a thread handle its process's `signals`. The kernel prefers the main thread, but does not reveal which
+    /// other thread it has chosen.
+    fn redirect(&self, tid: i32, signals: u64) {
+        if signals != 0 && !self.pids.contains_key(&tid) {
+            self.channel.interrupt(tid, Action::CheckSignals);
+        }
     }
 
-    /// Interrupts the system call of a blocked thread, if `signal` would interrupt that call on Linux.
-    fn interrupt(&mut self, tid: i32, signal: i32) {
-        let Some(thread) = self.threads.get(&tid).filter(|thread| thread.state == State::Waiting) else { return };
-        if self.waits_for_signal(tid) {
-            if let Some(thread) = self.threads.get_mut(&tid) {
-                thread.is_timed_out = true;
-            }
-            return self.retry_call(tid);
+    /// Returns whether a signal ends a wait. Disk waits are uninterruptible: PostgreSQL panics if `fsync` fails.
+    fn is_interruptible(&self, thread: &Thread, wait: &WaitFor) -> bool {
+        let is_for_object = match wait {
+            WaitFor::Objects(objects) => !objects.is_empty(),
+            WaitFor::Futex(..) => true,
+            WaitFor::Time(_) => false,
+        };
+        (is_for_object || thread.is_in(&NEVER_RESTARTED) || thread.is_in(&ALWAYS_RESTARTED))
+            && !self.is_in_disk_wait(thread.tid)
+    }
+
+    /// Returns the result of a call that is about to block, if a signal interrupts the call.
+    pub(super) fn interruption(&mut self, tid: i32, wait: &WaitFor, deadline: Option<u64>) -> Option<Answer> {
+        let thread = self.threads.get(&tid)?;
+        let mask = temporary_mask(thread);
+        if !thread.is_signalled && mask.is_none() || !self.is_interruptible(thread, wait) {
+            return None;
         }
-        // Disk waits are uninterruptible. PostgreSQL panics if a signal interrupts fsync or a write to a file.
-        if thread.is_in(&[SYS_sched_yield, super::clock::code::STALL]) || self.waits_for_disk(thread) {
-            return;
+        let signals = Signals::of(tid);
+        let due = signals.pending() & signals.effective() & !mask.map_or(signals.blocked, |(_, mask)| mask);
+        if due == 0 {
+            return None;
         }
-        let (status, bit) = (Status::of(tid), signal - 1);
-        let is_in = |set: &str| status.signals(set) >> bit & 1 == 1;
-        let harmless = matches!(signal, SIGCHLD | SIGURG | SIGWINCH | SIGCONT);
-        if is_in("SigBlk:") || is_in("SigIgn:") || harmless && !is_in("SigCgt:") {
-            return;
+        if due & signals.own == 0 {
+            self.redirect(tid, due & !signals.blocked);
         }
-        let restarts = thread.is_in(&RESTARTED) || thread.is_in(&[SYS_futex]) && thread.deadline.is_none();
+        if thread.is_in(&[SYS_rt_sigsuspend]) {
+            return Some(Ok(Outcome::Kernel));
+        }
+        let restarts = thread.is_in(&ALWAYS_RESTARTED) || deadline.is_none() && !thread.is_in(&NEVER_RESTARTED);
         let answer = match thread.moved {
             0 => Err(if restarts { ERESTARTSYS } else { EINTR }),
-            moved => Ok(moved as i64),
+            moved => Ok(Outcome::Return(moved as i64)),
         };
-        self.answer_later(tid, answer);
+        self.store_time_left(thread, deadline);
+        if let Some((address, _)) = mask.filter(|_| signals.pending() & signals.effective() & !signals.blocked == 0) {
+            self.channel.interrupt(tid, Action::Suspend(address));
+            self.threads.get_mut(&tid)?.is_suspending = true;
+        }
+        Some(answer)
     }
-    fn waits_for_disk(&self, thread: &super::Thread) -> bool {
-        let number = thread.call.args[0] as i32;
-        let is_file = !self.processes[thread.process].descriptors.contains_key(&number);
-        let writes = [SYS_write, SYS_writev, SYS_pwrite64, SYS_pwritev, SYS_open, SYS_openat, SYS_creat];
-        thread.is_in(&[SYS_fsync, SYS_fdatasync, SYS_sync, SYS_syncfs, SYS_msync, SYS_sync_file_range])
-            || is_file && thread.is_in(&writes)
+
+    /// Makes a signalled thread handle its signals and then repeat its call.
+    pub(super) fn handle_signals_first(&self, tid: i32) -> Result<(), i32> {
+        if !self.threads[&tid].is_signalled {
+            return Ok(());
+        }
+        self.channel.interrupt(tid, Action::CheckSignals);
+        Err(ERESTARTNOINTR)
     }
 }

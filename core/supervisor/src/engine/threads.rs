@@ -2,6 +2,7 @@
 use super::disk::OpenFile;
 use super::kernel::listener::Call;
 use super::random::Random;
+use super::syscalls::processes::timers::Timers;
 use super::sysmon::Sysmon;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -32,12 +33,12 @@ pub enum State {
     Vfork,
 }
 
-/// The identity of a futex. A private futex is identified by process and address, and a shared futex by inode and
-/// offset.
+/// The identity of a futex. A private futex is identified by process and address, and a shared futex by node,
+/// inode and offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FutexKey {
     Private(usize, u64),
-    Shared(u64, u64),
+    Shared(usize, u64, u64),
 }
 
 /// The condition that wakes a blocked thread before its deadline.
@@ -84,6 +85,14 @@ pub struct Thread {
     pub is_repeated: bool,
     /// The value of `clear_on_exit` for the thread that the current call creates.
     pub child_clear_on_exit: u64,
+    /// The number of the pidfd that the current call creates (`CLONE_PIDFD`).
+    pub child_pidfd: Option<i32>,
+    /// Whether a signal may have arrived since the thread last ran.
+    pub is_signalled: bool,
+    /// Whether the thread's next call is the `rt_sigsuspend` that the tracer injects. See `Action::Suspend`.
+    pub is_suspending: bool,
+    /// The virtual time for which the thread has run.
+    pub cpu_ns: u64,
 }
 
 impl Thread {
@@ -104,6 +113,10 @@ impl Thread {
             moved: 0,
             clear_on_exit: 0,
             child_clear_on_exit: 0,
+            child_pidfd: None,
+            is_signalled: false,
+            is_suspending: false,
+            cpu_ns: 0,
             made_child: false,
             consecutive_waits: 0,
             empty_polls: 0,
@@ -122,7 +135,7 @@ impl Thread {
             self.empty_polls = 0;
         }
         (self.deadline, self.is_timed_out, self.has_waited, self.moved) = (None, false, false, 0);
-        self.waits_for_wall_clock = false;
+        (self.waits_for_wall_clock, self.is_suspending) = (false, false);
     }
     pub fn is_in(&self, calls: &[i64]) -> bool {
         calls.contains(&i64::from(self.call.number))
@@ -134,14 +147,6 @@ impl Thread {
 pub struct Descriptor {
     pub object: usize,
     pub close_on_exec: bool,
-}
-
-#[derive(Default, Clone, Copy)]
-pub struct AlarmClock {
-    pub next: u64,
-    pub interval: u64,
-    /// The number of times that the alarm has been set. Used to ignore events from an earlier setting.
-    pub generation: u64,
 }
 
 pub struct Process {
@@ -169,11 +174,18 @@ pub struct Process {
     pub is_alive: bool,
     /// Whether the process was stopped by `SIGSTOP`.
     pub is_stopped: bool,
+    /// The wait status of the last stop or resumption, until the parent has received it.
+    pub job_status: Option<i32>,
     /// The wait status, once the process has exited.
     pub status: i32,
     pub is_reaped: bool,
+    /// The real CPU time, once the process has exited.
     pub cpu_s: f64,
-    pub alarm: AlarmClock,
+    /// The virtual time for which the process's threads have run.
+    pub cpu_ns: u64,
+    pub timers: Timers,
+    /// The pidfd objects that refer to the process.
+    pub pidfds: Vec<usize>,
     pub sysmon: Sysmon,
     /// The features that the process asked for and the supervisor does not emulate.
     pub refused: BTreeSet<String>,
@@ -200,7 +212,10 @@ impl Process {
             status: 0,
             is_reaped: false,
             cpu_s: 0.0,
-            alarm: AlarmClock::default(),
+            cpu_ns: 0,
+            job_status: None,
+            timers: Timers::default(),
+            pidfds: vec![],
             sysmon: Sysmon::default(),
             refused: BTreeSet::new(),
         }

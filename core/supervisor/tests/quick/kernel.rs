@@ -26,3 +26,10 @@ macro_rules! families {
     )*};
 }
 families! { datagrams epoll files ipv6 passing pipes processes shared signals tcp threads timers unix watches }
+families! { job_control messages pidfds posix_timers robust_mutexes semaphores signal_masks splicing tcp_options }
+
+/// Preempting a thread that spins is deterministic, and a thread that computes is not preempted.
+#[test]
+fn only_spinning_threads_are_preempted() {
+    compare("spinning", "20: sigismember(&all, SIGTRAP) = 1\n32: now_ms() - start < 2 = 1\n");
+}

@@ -28,7 +28,6 @@ impl Engine {
     }
 
     /// Returns the features that were refused to any process of `program`, without the routine probes.
-    #[allow(dead_code)]
     pub(crate) fn refused_to(&self, program: &str) -> BTreeSet<&String> {
         self.processes.iter().filter(|process| process.program == program).flat_map(|one| &one.refused).collect()
     }

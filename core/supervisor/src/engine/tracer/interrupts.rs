@@ -100,6 +100,13 @@ impl Tracer {
     pub(super) fn handle_interrupt(&self, tid: i32, signal: c_int, event: c_int) -> bool {
         let mut state = self.channel.interrupts.state();
         let (is_new, stage) = (state.started.insert(tid), state.stages.remove(&tid));
+        if event == PTRACE_EVENT_EXEC {
+            // A thread that calls `execve` takes its process's ID, and the exit of its former ID is never reported.
+            let mut former: c_ulong = 0;
+            // SAFETY: `PTRACE_GETEVENTMSG` writes one `c_ulong`, which `former` is.
+            unsafe { ptrace(PTRACE_GETEVENTMSG, tid, 0, &mut former) };
+            state.started.retain(|started| *started == tid || *started != former as i32);
+        }
         drop(state);
         let is_interrupt = event == PTRACE_EVENT_STOP && signal == SIGTRAP && !is_new && !self.stopped.contains(&tid);
         match stage {

@@ -14,10 +14,10 @@ pub enum Event {
         object: usize,
         generation: u64,
     },
-    /// A process's alarm expires. The event is ignored if the alarm has since been reset.
+    /// A timer that sends a signal expires. The event is ignored if the timer is not due.
     Alarm {
         process: usize,
-        generation: u64,
+        timer: crate::engine::syscalls::processes::timers::TimerId,
     },
     Arrival(Message),
     /// A connection attempt fails with `error`, unless it has already completed.

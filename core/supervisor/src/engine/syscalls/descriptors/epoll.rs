@@ -13,7 +13,11 @@ const EVENT: usize = 12;
 
 impl Engine {
     pub(crate) fn epoll_create(&mut self, c: Caller) -> Answer {
-        let close_on_exec = c.number == SYS_epoll_create1 && c.args[0] as i32 & EPOLL_CLOEXEC != 0;
+        let close_on_exec = match (c.number, c.args[0] as i32) {
+            (SYS_epoll_create, 1..) | (SYS_epoll_create1, 0) => false,
+            (SYS_epoll_create1, EPOLL_CLOEXEC) => true,
+            _ => return Err(EINVAL),
+        };
         self.answer_with_new(c, Kind::Epoll(Epoll::default()), false, close_on_exec)
     }
 
@@ -25,6 +29,9 @@ impl Engine {
             // Go relies on EPERM for regular files.
             return Err(if is_open { EPERM } else { EBADF });
         };
+        if object == poll || !matches!(operation as i32, EPOLL_CTL_ADD | EPOLL_CTL_MOD | EPOLL_CTL_DEL) {
+            return Err(EINVAL);
+        }
         let key = (number as i32, object);
         if operation as i32 == EPOLL_CTL_DEL {
             self.world.unwatch(poll, key)?;

@@ -8,6 +8,10 @@ use crate::engine::Engine;
 use libc::*;
 
 const DESCRIPTORS_MAX: u64 = 1 << 16;
+/// The events for which a regular file is always ready.
+const FILE_EVENTS: u32 = IN | OUT | (POLLRDNORM | POLLWRNORM) as u32;
+/// For each of the three sets of `select`, the event that it asks for and the events that satisfy it.
+const SETS: [(u32, u32); 3] = [(IN, IN | HANG_UP | ERROR), (OUT, OUT | ERROR), (POLLPRI as u32, POLLPRI as u32)];
 const SET_BITS: usize = 64;
 /// The number of consecutive non-blocking polls that may find nothing ready before a thread is throttled. Each further
 /// poll blocks until a descriptor is ready or `THROTTLED_POLL` has passed, as if other threads were using the CPU.
@@ -25,7 +29,7 @@ impl Engine {
                 self.world.readiness(object) & (events | ERROR | HANG_UP)
             }
             // Regular files are always ready. Descriptors that are not open report POLLNVAL.
-            None if std::fs::symlink_metadata(format!("/proc/{}/fd/{number}", c.tid)).is_ok() => events & (IN | OUT),
+            None if std::fs::symlink_metadata(format!("/proc/{}/fd/{number}", c.tid)).is_ok() => events & FILE_EVENTS,
             None => POLLNVAL as u32,
         };
         (wanted.iter().map(ready_events).collect(), objects)
@@ -35,15 +39,22 @@ impl Engine {
         let (now, late) = (self.clock.now(), limit.map(|limit| self.deadline_after(limit)));
         let thread = self.threads.get_mut(&c.tid)?;
         thread.empty_polls = if hits == 0 { thread.empty_polls + 1 } else { 0 };
-        let deadline = match limit {
-            Some(0) if thread.empty_polls <= EMPTY_POLLS_MAX => return None,
-            Some(0) => Some(now + THROTTLED_POLL),
+        let deadline = thread.deadline.or(match limit {
+            Some(0) if thread.empty_polls > EMPTY_POLLS_MAX => Some(now + THROTTLED_POLL),
+            Some(0) => None,
             _ => late,
-        };
+        });
+        let wait = WaitFor::Objects(objects);
         if hits > 0 || thread.is_timed_out {
+            let thread = &self.threads[&c.tid];
+            self.store_time_left(thread, thread.deadline);
             return None;
         }
-        Some(Ok(Wait(WaitFor::Objects(objects), thread.deadline.or(deadline))))
+        if limit == Some(0) && deadline.is_none() {
+            // Even a call that does not wait delivers the signals that its mask unblocks.
+            return self.interruption(c.tid, &wait, None);
+        }
+        Some(Ok(Wait(wait, deadline)))
     }
 
     pub(crate) fn poll(&mut self, c: Caller) -> Answer {
@@ -52,6 +63,9 @@ impl Engine {
             return Err(EINVAL);
         }
         let list = memory::read(c.tid, address, count as usize * 8);
+        if list.len() < count as usize * 8 {
+            return Err(EFAULT);
+        }
         let wanted: Vec<(i32, u32)> = list
             .chunks_exact(8)
             .map(|item| (memory::u32_at(item, 0) as i32, u32::from(u16::from_le_bytes([item[4], item[5]]))))
@@ -73,7 +87,7 @@ impl Engine {
     }
 
     pub(crate) fn select(&mut self, c: Caller) -> Answer {
-        let count = (c.args[0] as usize).min(DESCRIPTORS_MAX as usize);
+        let count = usize::try_from(c.args[0] as i32).map_err(|_| EINVAL)?.min(DESCRIPTORS_MAX as usize);
         let bytes = count.div_ceil(SET_BITS) * 8;
         let read = |address| if address == 0 { vec![0; bytes] } else { memory::read(c.tid, address, bytes) };
         let sets: Vec<Vec<u8>> = c.args[1..4].iter().map(|address| read(*address)).collect();
@@ -81,7 +95,7 @@ impl Engine {
             return Err(EFAULT);
         }
         let has = |set: &[u8], number: usize| set[number / 8] >> (number % 8) & 1 == 1;
-        let events = |n| if has(&sets[0], n) { IN } else { 0 } | if has(&sets[1], n) { OUT } else { 0 };
+        let events = |n| sets.iter().zip(SETS).filter(|(set, _)| has(set, n)).map(|(_, (asked, _))| asked).sum();
         let wanted: Vec<(i32, u32)> =
             (0..count).map(|n| (n as i32, events(n))).filter(|(_, events)| *events != 0).collect();
         let (found, objects) = self.ready_events(c, &wanted);
@@ -91,18 +105,17 @@ impl Engine {
                 return Err(EBADF);
             }
             let number = *number as usize;
-            let sides = [(0, IN, IN | HANG_UP | ERROR), (1, OUT, OUT | ERROR)];
-            for (set, _, _) in sides.iter().filter(|(_, asked, counts)| events & asked != 0 && found & counts != 0) {
-                result[*set][number / 8] |= 1 << (number % 8);
+            for (set, (asked, counts)) in result.iter_mut().zip(SETS) {
+                if events & asked == 0 || found & counts == 0 {
+                    continue;
+                }
+                set[number / 8] |= 1 << (number % 8);
                 hits += 1;
             }
         }
         let limit = match (c.args[4], c.number) {
             (0, _) => None,
-            (address, SYS_select) => {
-                let time = memory::read_array::<16>(c.tid, address).ok_or(EFAULT)?;
-                Some(memory::timeval_at(&time, 0))
-            }
+            (address, SYS_select) => Some(self.timeval_at(c, address)?),
             (address, _) => self.timeout_at(c, address)?,
         };
         if let Some(wait) = self.wait_for_any(c, hits, objects, limit) {

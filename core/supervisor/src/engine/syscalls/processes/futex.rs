@@ -1,7 +1,7 @@
 //! The `futex` system call.
 use crate::engine::kernel::{memory, procfs};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::threads::{FutexKey, WaitFor};
+use crate::engine::threads::{FutexKey, Thread, WaitFor};
 use crate::engine::Engine;
 use libc::*;
 
@@ -19,12 +19,30 @@ impl Engine {
         woken.len() as i64
     }
 
+    /// Wakes the threads that wait for a robust mutex whose owner has exited. The kernel marks such a mutex, but cannot
+    /// wake waiters that the supervisor holds.
+    pub(in crate::engine) fn wake_robust_futexes(&mut self, node: usize) {
+        let is_abandoned = |thread: &&Thread| {
+            let [address, operation, expected, ..] = thread.call.args;
+            self.processes[thread.process].node == node
+                && operation as i32 & FUTEX_PRIVATE_FLAG == 0
+                && expected as u32 & FUTEX_WAITERS != 0
+                && memory::read_u32(thread.tid, address) != Some(expected as u32)
+        };
+        let waiting = self.futexes.values().flatten().filter_map(|tid| self.threads.get(tid));
+        let mut woken: Vec<_> = waiting.filter(is_abandoned).map(|t| (t.process, t.order, t.tid)).collect();
+        woken.sort_unstable();
+        for (.., tid) in woken {
+            self.answer_later(tid, Ok(0));
+        }
+    }
+
     /// Returns the key of the futex at `address`. A futex that is shared between processes is identified by inode and
     /// offset.
     fn futex_key(&self, c: Caller, address: u64) -> FutexKey {
         let shared =
             if c.args[1] as i32 & FUTEX_PRIVATE_FLAG == 0 { procfs::shared_place(c.tid, address) } else { None };
-        shared.map_or(FutexKey::Private(c.process, address), |(file, at)| FutexKey::Shared(file, at))
+        shared.map_or(FutexKey::Private(c.process, address), |(file, at)| FutexKey::Shared(c.node, file, at))
     }
 
     pub(crate) fn futex(&mut self, c: Caller) -> Answer {
@@ -73,6 +91,7 @@ impl Engine {
             () if operation as i32 & FUTEX_CLOCK_REALTIME != 0 => self.wall_clock_deadline(c, time),
             () => time,
         });
+        let deadline = self.threads[&c.tid].deadline.or(deadline);
         if deadline.is_some_and(|deadline| deadline <= now) {
             return Err(ETIMEDOUT);
         }

@@ -1,9 +1,8 @@
-//! System calls for clocks, sleeps and alarms.
+//! System calls for clocks and sleeps.
 use crate::engine::clock::{MICROSECOND, MILLISECOND, SECOND};
 use crate::engine::kernel::memory::{self, pair};
 use crate::engine::syscalls::{sleep_until, Answer, Caller, Outcome::*};
-use crate::engine::threads::AlarmClock;
-use crate::engine::world::event_queue::Event;
+use crate::engine::threads::Thread;
 use crate::engine::Engine;
 use libc::*;
 
@@ -17,7 +16,65 @@ const MONITOR_WAITS: u32 = 10;
 const MONITOR_INTERVAL: u64 = 10 * MILLISECOND;
 const TICK: u64 = 10 * MILLISECOND;
 
+/// What a clock measures. The CPU time of a thread is the virtual time that passes while it runs.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub enum TimeSource {
+    #[default]
+    Monotonic,
+    Wall,
+    Process(usize),
+    Thread(i32),
+}
+
+impl TimeSource {
+    pub fn is_cpu_time(self) -> bool {
+        matches!(self, TimeSource::Process(_) | TimeSource::Thread(_))
+    }
+}
+
 impl Engine {
+    pub(super) fn time_source(&self, c: Caller, clock: i32) -> Result<TimeSource, i32> {
+        // A negative clock consists of a complemented ID, a bit for threads, and two bits for the kind of CPU time.
+        let (id, is_thread) = (!(clock >> 3), clock & 4 != 0);
+        match clock {
+            CLOCK_MONOTONIC | CLOCK_MONOTONIC_RAW | CLOCK_MONOTONIC_COARSE | CLOCK_BOOTTIME | CLOCK_BOOTTIME_ALARM => {
+                Some(TimeSource::Monotonic)
+            }
+            CLOCK_PROCESS_CPUTIME_ID => Some(TimeSource::Process(c.process)),
+            CLOCK_THREAD_CPUTIME_ID => Some(TimeSource::Thread(c.tid)),
+            0.. => Self::is_wall_clock(clock as u64).then_some(TimeSource::Wall),
+            _ if clock & 3 == 3 => None,
+            _ if id == 0 => Some(if is_thread { TimeSource::Thread(c.tid) } else { TimeSource::Process(c.process) }),
+            _ if is_thread => self.thread_with_id(c.node, id).map(|thread| TimeSource::Thread(thread.tid)),
+            _ => self.process_with_id(c.node, id).map(TimeSource::Process),
+        }
+        .ok_or(EINVAL)
+    }
+    /// Returns the CPU time that `source` measures, or else the monotonic time.
+    pub(super) fn elapsed(&self, source: TimeSource) -> u64 {
+        match source {
+            TimeSource::Monotonic | TimeSource::Wall => self.clock.now(),
+            TimeSource::Process(process) => self.processes[process].cpu_ns,
+            TimeSource::Thread(tid) => self.threads.get(&tid).map_or(0, |thread| thread.cpu_ns),
+        }
+    }
+    /// Adds the virtual time for which a thread has just run to its CPU time.
+    pub(in crate::engine) fn charge_cpu_time(&mut self, tid: i32, duration: u64) {
+        let Some(thread) = self.threads.get_mut(&tid) else { return };
+        let process = thread.process;
+        thread.cpu_ns += duration;
+        self.processes[process].cpu_ns += duration;
+        self.fire_cpu_timers(process);
+    }
+
+    /// Reads a `timeval` from the caller's memory and returns it in nanoseconds.
+    pub(crate) fn timeval_at(&self, c: Caller, address: u64) -> Result<u64, i32> {
+        let bytes = memory::read_array::<16>(c.tid, address).ok_or(EFAULT)?;
+        if (memory::u64_at(&bytes, 0) as i64) < 0 || (memory::u64_at(&bytes, 8) as i64) < 0 {
+            return Err(EINVAL);
+        }
+        Ok(memory::timeval_at(&bytes, 0))
+    }
     /// Reads a `timespec` from the caller's memory and returns it in nanoseconds.
     pub(crate) fn duration_at(&self, c: Caller, address: u64) -> Result<u64, i32> {
         let bytes = memory::read_array::<16>(c.tid, address).ok_or(EFAULT)?;
@@ -43,30 +100,32 @@ impl Engine {
         }
         self.on_monotonic_clock(c, time)
     }
-    fn wall_clock(&self, c: Caller) -> u64 {
-        (self.clock.now() as i64 + self.clock.wall_offset(c.node)) as u64
+    pub(super) fn wall_clock(&self, node: usize) -> u64 {
+        (self.clock.now() as i64 + self.clock.wall_offset(node)) as u64
     }
     pub(crate) fn is_wall_clock(clock: u64) -> bool {
         matches!(clock as i32, CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_TAI | CLOCK_REALTIME_ALARM)
     }
-    fn store(&self, c: Caller, address: u64, bytes: &[u8]) -> Answer {
+    pub(super) fn store(&self, c: Caller, address: u64, bytes: &[u8]) -> Answer {
         if address != 0 && !memory::write(c.tid, address, bytes) {
             return Err(EFAULT);
         }
         Ok(Return(0))
     }
 
-    /// Handles `clock_gettime`. CPU-time clocks report the monotonic time.
     pub(crate) fn clock_gettime(&mut self, c: Caller) -> Answer {
-        let time = if Self::is_wall_clock(c.args[0]) { self.wall_clock(c) } else { self.clock.now() };
+        let time = match self.time_source(c, c.args[0] as i32)? {
+            TimeSource::Wall => self.wall_clock(c.node),
+            source => self.elapsed(source),
+        };
         self.store(c, c.args[1], &pair(time / SECOND, time % SECOND))
     }
     pub(crate) fn gettimeofday(&mut self, c: Caller) -> Answer {
-        let time = self.wall_clock(c);
+        let time = self.wall_clock(c.node);
         self.store(c, c.args[0], &pair(time / SECOND, time % SECOND / MICROSECOND))
     }
     pub(crate) fn time(&mut self, c: Caller) -> Answer {
-        let seconds = self.wall_clock(c) / SECOND;
+        let seconds = self.wall_clock(c.node) / SECOND;
         self.store(c, c.args[0], &seconds.to_le_bytes())?;
         Ok(Return(seconds as i64))
     }
@@ -79,6 +138,9 @@ impl Engine {
     pub(crate) fn nanosleep(&mut self, c: Caller) -> Answer {
         let duration = self.duration_at(c, c.args[0])?;
         let thread = &self.threads[&c.tid];
+        if let Some(deadline) = thread.deadline {
+            return sleep_until(deadline, 0);
+        }
         let in_go =
             self.world.maelstrom_stdio(c.node).and_then(|_| self.processes[c.process].sysmon.sleep(thread, duration));
         let watches = duration <= SHORT_SLEEP && thread.consecutive_waits >= MONITOR_WAITS;
@@ -91,10 +153,34 @@ impl Engine {
             _ if Self::is_wall_clock(c.args[0]) => self.wall_clock_deadline(c, time),
             _ => time,
         };
+        let until = self.threads[&c.tid].deadline.unwrap_or(until);
         if until <= now {
             return Ok(Return(0));
         }
         sleep_until(until, 0)
+    }
+    /// Writes the rest of the timeout of a call that ends before `deadline`, if the call reports it.
+    pub(crate) fn store_time_left(&self, thread: &Thread, deadline: Option<u64>) {
+        let args = thread.call.args;
+        let (address, unit) = match i64::from(thread.call.number) {
+            SYS_nanosleep => (args[1], 1),
+            SYS_clock_nanosleep if args[1] as i32 & TIMER_ABSTIME == 0 => (args[3], 1),
+            SYS_select => (args[4], MICROSECOND),
+            SYS_pselect6 => (args[4], 1),
+            SYS_ppoll => (args[2], 1),
+            _ => return,
+        };
+        let Some(deadline) = deadline.filter(|_| address != 0) else { return };
+        let (mut left, mut requested) = (deadline.saturating_sub(self.deadline_after(0)), address);
+        if thread.is_in(&[SYS_nanosleep, SYS_clock_nanosleep]) {
+            requested = if thread.is_in(&[SYS_nanosleep]) { args[0] } else { args[2] };
+        }
+        // The supervisor lengthens some waits.
+        if let Some(bytes) = memory::read_array::<16>(thread.tid, requested) {
+            let (seconds, rest) = (memory::u64_at(&bytes, 0), memory::u64_at(&bytes, 8));
+            left = left.min(seconds.saturating_mul(SECOND).saturating_add(rest.saturating_mul(unit)));
+        }
+        memory::write(thread.tid, address, &pair(left / SECOND, left % SECOND / unit));
     }
     pub(crate) fn sched_yield(&mut self) -> Answer {
         self.schedule.end_slice();
@@ -110,63 +196,20 @@ impl Engine {
         sleep_until(self.clock.now() + self.stall_random.within(self.config.stall_ns), 0)
     }
 
-    fn set_alarm(&mut self, c: Caller, first: u64, interval: u64) -> AlarmClock {
-        let now = self.clock.now();
-        let alarm = &mut self.processes[c.process].alarm;
-        let before = AlarmClock { next: alarm.next.saturating_sub(now), ..*alarm };
-        let next = if first > 0 { now.saturating_add(first) } else { 0 };
-        *alarm = AlarmClock { next, interval, generation: alarm.generation + 1 };
-        if first > 0 {
-            self.world.events.add(next, Event::Alarm { process: c.process, generation: before.generation + 1 });
-        }
-        before
-    }
-    pub(in crate::engine) fn fire_alarm(&mut self, process: usize, generation: u64) {
-        let alarm = &mut self.processes[process].alarm;
-        if alarm.generation != generation || alarm.next == 0 {
-            return;
-        }
-        alarm.next = if alarm.interval > 0 { alarm.next + alarm.interval } else { 0 };
-        if alarm.next > 0 {
-            self.world.events.add(alarm.next, Event::Alarm { process, generation });
-        }
-        self.send_signal(process, SIGALRM);
-    }
-    pub(crate) fn alarm(&mut self, c: Caller) -> Answer {
-        let before = self.set_alarm(c, u64::from(c.args[0] as u32) * SECOND, 0);
-        Ok(Return(before.next.div_ceil(SECOND) as i64))
-    }
-    pub(crate) fn setitimer(&mut self, c: Caller) -> Answer {
-        if c.args[0] != ITIMER_REAL as u64 {
-            // Computation consumes no virtual time, so CPU-time timers never fire.
-            return self.store(c, c.args[2], &[0; 32]);
-        }
-        let bytes = memory::read_array::<32>(c.tid, c.args[1]).ok_or(EFAULT)?;
-        let before = self.set_alarm(c, memory::timeval_at(&bytes, 16), memory::timeval_at(&bytes, 0));
-        self.store(c, c.args[2], &timer_value(before))
-    }
-    pub(crate) fn getitimer(&mut self, c: Caller) -> Answer {
-        if c.args[0] != ITIMER_REAL as u64 {
-            return self.store(c, c.args[1], &[0; 32]);
-        }
-        let alarm = self.processes[c.process].alarm;
-        let left = AlarmClock { next: alarm.next.saturating_sub(self.clock.now()), ..alarm };
-        self.store(c, c.args[1], &timer_value(left))
-    }
-
-    /// Reports zero CPU time, because the real value varies between runs.
     pub(crate) fn times(&mut self, c: Caller) -> Answer {
-        self.store(c, c.args[0], &[0; 32])?;
+        self.store(c, c.args[0], &[pair(self.processes[c.process].cpu_ns / TICK, 0), [0; 16]].concat())?;
         Ok(Return((self.clock.now() / TICK) as i64))
     }
+    /// Reports the virtual CPU time as user time. All other figures are zero, because the real ones vary between runs.
     pub(crate) fn getrusage(&mut self, c: Caller) -> Answer {
-        self.store(c, c.args[1], &[0; 144])
+        let time = match c.args[0] as i32 {
+            RUSAGE_SELF => self.processes[c.process].cpu_ns,
+            RUSAGE_THREAD => self.threads[&c.tid].cpu_ns,
+            RUSAGE_CHILDREN => 0,
+            _ => return Err(EINVAL),
+        };
+        let mut usage = [0; size_of::<rusage>()];
+        usage[..16].copy_from_slice(&pair(time / SECOND, time % SECOND / MICROSECOND));
+        self.store(c, c.args[1], &usage)
     }
-}
-
-fn timer_value(alarm: AlarmClock) -> [u8; 32] {
-    let mut bytes = [0; 32];
-    bytes[..16].copy_from_slice(&pair(alarm.interval / SECOND, alarm.interval % SECOND / MICROSECOND));
-    bytes[16..].copy_from_slice(&pair(alarm.next / SECOND, alarm.next % SECOND / MICROSECOND));
-    bytes
 }
