@@ -8,46 +8,41 @@ pause reports that there was nothing to do.
 
 from __future__ import annotations
 
-import random as _random
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts.cluster import Cluster, Processes
 from splitbrain.harness.contracts.faults import Evidence, Fault, Injection, Status
-from splitbrain.nemeses import fault_timing
-from splitbrain.nemeses.targeted import Targeted
+from splitbrain.nemeses.stopping import Stopping
 from splitbrain.nemeses.victims import resolve
 
-TARGETS = Targeted.usual_targets
+TARGETS = Stopping.usual_targets
 
 
-class Pause(Targeted):
-    """Pauses: the service on some nodes is suspended and later resumed, as in a long garbage collection.
-
-    Args:
-        when: `scheduled`, or `election` to wait for the next leader election, for at most two intervals.
-    """
+class Pause(Stopping):
+    """Pauses: the service on some nodes is suspended and later resumed, as in a long garbage collection."""
 
     family: ClassVar[str] = "pause"
-    needs: ClassVar[frozenset[str]] = frozenset({"pause"})
+    needs = frozenset({"pause"})
 
-    def __init__(self, *, interval: float | str = 10, targets: Any = None, when: Any = "scheduled") -> None:
-        super().__init__(interval=interval, targets=targets)
-        self.when = fault_timing.part_of_draw(self.family, when)
+    def __init__(
+        self, *, interval: float | str = 10, targets: Any = None, when: Any = "scheduled", aim: Any = None
+    ) -> None:
+        super().__init__(interval=interval, targets=targets, when=when, aim=aim)
         self._held: dict[str, list[str]] = {}
-
-    def draw(self, random: _random.Random) -> Mapping[str, Any]:
-        """Returns the random parameters of one fault: `targets` and `seed`, plus `when` if it waits for an election."""
-        return {**self.victims.draw(random), **self.when}
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
         nodes = resolve(fault.draw, cluster.nodes)
+        hits = await self.await_event(cluster, fault, nodes)
         self._held[fault.id] = nodes  # recorded first, so that a partial pause is healed in full
-        evidence = await _processes(cluster).pause(nodes)
+        evidence = {
+            **await _processes(cluster).pause([node for node in nodes if node not in hits.files]),
+            **{node: Evidence(Status.APPLIED, {"state": "paused"}) for node in hits.files},
+        }
         self._held[fault.id] = [
             node for node in nodes if node not in evidence or evidence[node].status is not Status.SKIPPED
         ]
-        return Injection({"nodes": nodes}, evidence)
+        return hits.injection(nodes, evidence)
 
     async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
         evidence = await _processes(cluster).resume(self._held.get(fault.id, []))

@@ -1,4 +1,4 @@
-"""Power losses: some nodes stop at once and lose everything that was not synced to disk.
+"""Power losses: some nodes stop at once and lose data that were not synced to disk.
 
 Writes that a store acknowledged without syncing are missing when the fault is healed. By default, at most a minority
 loses power at once. `targets: all` simulates the outage of a rack or data centre. Such an outage exposes stores that
@@ -8,30 +8,53 @@ rely on copies in other nodes' memory.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import ClassVar
+from typing import Any, ClassVar
 
+from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
+from splitbrain.harness.contracts.simulated_disks import SimulatedDisks
 from splitbrain.nemeses import down
-from splitbrain.nemeses.targeted import Targeted
+from splitbrain.nemeses.stopping import Stopping
 from splitbrain.nemeses.victims import resolve
 
-TARGETS = Targeted.usual_targets
+TARGETS = Stopping.usual_targets
 
 
-class Power(Targeted):
-    """Power losses: some nodes stop at once and lose everything that was not synced to disk."""
+class Power(Stopping):
+    """Power losses: some nodes stop at once and lose data that were not synced to disk.
+
+    Args:
+        loses: `some` keeps a seeded part of the unsynced pages, sizes and names, as a real disk may, and `all` keeps
+            none. Only real programs in the simulator have this choice; on real nodes, the file system decides.
+    """
 
     family: ClassVar[str] = "power"
-    needs: ClassVar[frozenset[str]] = frozenset({"power-loss"})
+    needs = frozenset({"power-loss"})
+
+    def __init__(
+        self,
+        *,
+        interval: float | str = 10,
+        targets: Any = None,
+        when: Any = "scheduled",
+        aim: Any = None,
+        loses: Any = "some",
+    ) -> None:
+        super().__init__(interval=interval, targets=targets, when=when, aim=aim)
+        [self.loses] = options.choices(self.family, "loses", [loses], ("some", "all"))
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
         assert cluster.disks is not None, "a run is refused before it starts on a cluster that cannot lose power"
         nodes = resolve(fault.draw, cluster.nodes)
+        hits = await self.await_event(cluster, fault, nodes)
         down.want(cluster, fault.id, nodes)
-        evidence = await cluster.disks.lose_power(nodes)
+        if self.loses == "all" and isinstance(cluster.disks, SimulatedDisks):
+            evidence = await cluster.disks.lose_all_unsynced(nodes)
+        else:
+            evidence = await cluster.disks.lose_power(nodes)
         down.settle(cluster, fault.id, evidence)
-        return Injection({"nodes": nodes}, evidence)
+        return hits.injection(nodes, evidence)
 
     async def heal(self, cluster: Cluster, fault: Fault) -> Mapping[str, Evidence]:
         return await down.release(cluster, fault.id)

@@ -2,16 +2,24 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 
 from splitbrain.harness.clusters.damage import Place
 from splitbrain.harness.clusters.linux.disks import files
 from splitbrain.harness.clusters.supervised.control import Control
-from splitbrain.harness.clusters.supervised.processes import STOPPED, Processes
+from splitbrain.harness.clusters.supervised.processes import PAUSED, STOPPED, Processes
 from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Corruption, Impairment
 from splitbrain.harness.contracts.errors import UsageError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
+from splitbrain.harness.contracts.simulated_disks import Aim
+
+POLL_S = 0.01
+"""The interval at which an aimed fault asks whether a node has met its event."""
+
+_DETAILS = ("kept_bytes", "kept_names", "torn_pages", "reordered", "reverted", "files")
+"""The parts of the supervisor's reply to a power loss that are evidence unless they are empty."""
 
 
 class Disks:
@@ -37,18 +45,44 @@ class Disks:
         return "its data was damaged" if node in self._damaged else None
 
     async def lose_power(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
-        """See `harness.contracts.cluster.Disks`."""
+        """See `harness.contracts.cluster.Disks`. A seeded part of the unsynced changes survives."""
+        return self._cut_power(nodes, loses="some")
+
+    async def lose_all_unsynced(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
+        """See `harness.contracts.simulated_disks.SimulatedDisks`."""
+        return self._cut_power(nodes, loses="all")
+
+    def _cut_power(self, nodes: Sequence[str], *, loses: str) -> dict[str, Evidence]:
         evidence: dict[str, Evidence] = {}
         for node in check_nodes(self._processes.nodes, nodes):
             if self._processes.states()[node] == STOPPED:
                 evidence[node] = Evidence(Status.SKIPPED, why="the node was not running")
                 continue
-            lost = self._control.ask("power", node=node)
+            lost = self._control.ask("power", node=node, loses=loses)
             self._processes.killed(node)
             state = self._processes.states()[node]
             measured = {"state": state, "lost_bytes": lost["bytes"], "lost_names": lost["names"]}
+            measured |= {name: lost[name] for name in _DETAILS if lost.get(name)}
             evidence[node] = Evidence(Status.APPLIED if state == STOPPED else Status.INDETERMINATE, measured)
         return evidence
+
+    async def pause_at(self, fault: str, nodes: Sequence[str], aim: Aim) -> Mapping[str, str]:
+        """See `harness.contracts.simulated_disks.SimulatedDisks`."""
+        try:
+            for node in check_nodes(self._processes.nodes, nodes):
+                times = {"selective_ms": aim.selective_s * 1000, "sync_delay_ms": aim.sync_delay_s[node] * 1000}
+                self._control.ask("aim", fault=fault, node=node, at=aim.event, **times)
+            for _ in range(round(aim.patience_s / POLL_S)):
+                if self._control.ask("hits", fault=fault):
+                    break
+                await asyncio.sleep(POLL_S)
+            await asyncio.sleep(aim.grace_s)
+        except asyncio.CancelledError:
+            await self._processes.resume(list(self._control.ask("disarm", fault=fault)))
+            raise
+        hits: dict[str, str] = self._control.ask("disarm", fault=fault)
+        states = self._processes.states()  # another fault may have killed or resumed a node meanwhile
+        return {node: file for node, file in hits.items() if states[node] == PAUSED}
 
     async def impair(self, fault: str, nodes: Sequence[str], impairment: Impairment) -> Mapping[str, Evidence]:
         """See `harness.contracts.cluster.Disks`."""

@@ -67,9 +67,9 @@ class FakeSupervisor(Control):
     def _programs(self) -> Any:
         return [{"name": f"{node}.store", "alive": not self.crash, "status": 3} for node in NODES]
 
-    def _power(self, node: str) -> Any:
+    def _power(self, node: str, loses: str) -> Any:
         self.states[node] = "stopped"
-        return {"bytes": 17, "names": 1}
+        return {"bytes": 17, "names": 1, "kept_bytes": 3 if loses == "some" else 0, "torn_pages": 0}
 
     def _cut(self, fault: str, links: Sequence[Any], reject: bool) -> Any:
         self.links[fault] = links
@@ -188,7 +188,7 @@ def test_a_power_loss_tells_what_the_disk_forgot(tmp_path: Path) -> None:
         control = FakeSupervisor()
         disks = Disks(control, processes(control, tmp_path))
         lost = await disks.lose_power(["n1"])
-        assert lost["n1"].measured == {"state": "stopped", "lost_bytes": 17, "lost_names": 1}
+        assert lost["n1"].measured == {"state": "stopped", "lost_bytes": 17, "lost_names": 1, "kept_bytes": 3}
         assert (await disks.lose_power(["n1"]))["n1"].status is Status.SKIPPED
         await disks.impair("disk-1", ["n2"], Impairment("slow", delay_ms=100))
         assert (await disks.impair("disk-2", ["n2"], Impairment("full")))["n2"].status is Status.SKIPPED

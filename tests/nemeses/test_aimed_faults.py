@@ -1,0 +1,76 @@
+"""Faults that are aimed at events, and the option `loses` of power losses."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.contracts import faults
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.simulated_disks import EVENTS
+from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run import attempt
+from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.nemeses.kill import Kill
+from splitbrain.nemeses.power import Power
+from tests.supervised import needs_supervisor
+
+
+def test_an_aim_adds_to_the_draw_and_to_the_needs_and_changes_nothing_else() -> None:
+    plain, aimed = Kill(), Kill(aim="any")
+    draws = [(plain.draw(Random(seed)), dict(aimed.draw(Random(seed)))) for seed in range(60)]
+    assert {draw.pop("aim") for _, draw in draws} == set(EVENTS)
+    assert all(first == second for first, second in draws)
+    assert (plain.needs, aimed.needs) == ({"kill"}, {"kill", "aimed-faults"})
+
+
+@pytest.mark.parametrize(
+    ("option", "message"),
+    [({"aim": "sync"}, "power: aim must be one or more of before-sync"), ({"loses": "most"}, "power: loses must be")],
+)
+def test_unknown_values_are_refused(option: dict[str, Any], message: str) -> None:
+    with pytest.raises(UsageError, match=message):
+        Power(**option)
+
+
+@needs_supervisor
+def test_faults_strike_at_their_events(tmp_path: Path) -> None:
+    plan = Plan.build(
+        {
+            "target": "raft",
+            "cluster": {"name": "sim", "programs": True},
+            "nodes": 3,
+            "time": 3,
+            "settle": 1,
+            "seed": 5,
+            "keep_quorum": False,
+            "nemeses": [
+                {"name": "pause", "targets": ["n1"], "aim": "after-sync"},
+                {"name": "power", "targets": "all", "aim": "during-sync", "loses": "all"},
+                {"name": "kill", "targets": ["n2"], "aim": "unsynced-reply", "interval": "10ms"},
+            ],
+            "fault_times": {
+                "kill-1": {"at": "0s", "lasts": "10ms"},
+                "pause-1": {"at": "1s", "lasts": "100ms"},
+                "power-1": {"at": "2s", "lasts": "100ms"},
+            },
+        }
+    )
+    folder = RunFolder.create(tmp_path, plan.target.name, plan.seed)
+    folder.write(folder.plan, plan.to_yaml())
+    outcome = attempt(resolve(plan), folder)
+    assert outcome.history is not None
+    spans = {span.family: span for span in faults.spans(outcome.history)}
+    assert {span.status for span in spans.values()} == {Status.APPLIED}
+
+    assert spans["kill"].resolved["aimed"] == "after waiting in vain for unsynced-reply"
+    assert spans["pause"].resolved["aimed"].startswith("just after n1 synced ")
+    assert spans["pause"].nodes["n1"].measured["event"] == "after-sync"
+    met = [one.measured for one in spans["power"].nodes.values() if one.measured.get("event") == "during-sync"]
+    assert met and all(one["lost_bytes"] > 0 and "kept_bytes" not in one for one in met)
+    assert all(one["event_file"] in [file["file"] for file in one["files"]] for one in met)
