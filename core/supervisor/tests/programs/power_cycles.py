@@ -7,6 +7,7 @@ import shutil
 import socket
 import sys
 import time
+from pathlib import Path
 
 PROGRAM, DISK = sys.argv[1:3]
 LOG = DISK + ".log"
@@ -24,17 +25,15 @@ def do(command, **fields):
 def state(directory=DISK):
     """Describes every file below a directory. `f=a3,.2` holds three times the letter a and two zero bytes."""
     found = []
-    for parent, directories, files in os.walk(directory):
-        for path in (os.path.join(parent, name) for name in directories + files):
-            name = os.path.relpath(path, directory)
-            if os.path.islink(path):
-                found.append(f"{name}->{os.readlink(path)}")
-            elif os.path.isdir(path):
-                found.append(f"{name}/")
-            else:
-                with open(path) as file:
-                    runs = itertools.groupby(file.read().replace("\0", "."))
-                found.append(f"{name}=" + ",".join(f"{letter}{len(list(run))}" for letter, run in runs))
+    for path in Path(directory).rglob("*"):
+        name = path.relative_to(directory)
+        if path.is_symlink():
+            found.append(f"{name}->{path.readlink()}")
+        elif path.is_dir():
+            found.append(f"{name}/")
+        else:
+            runs = itertools.groupby(path.read_text().replace("\0", "."))
+            found.append(f"{name}=" + ",".join(f"{letter}{len(list(run))}" for letter, run in runs))
     return " ".join(sorted(found))
 
 
@@ -42,13 +41,12 @@ def start(script):
     """Starts the operations in `script`, which are separated by semicolons, in an empty directory."""
     for entry in os.scandir(DISK):
         (shutil.rmtree if entry.is_dir(follow_symlinks=False) else os.unlink)(entry.path)
-    open(LOG, "w").close()
+    Path(LOG).write_text("")
     do("start", name="script", node="n1", directory=DISK, log=LOG, argv=[PROGRAM, *script.split("; ")])
 
 
 def output():
-    with open(LOG) as file:
-        return file.read().splitlines()
+    return Path(LOG).read_text().splitlines()
 
 
 def finish():

@@ -6,7 +6,7 @@ use super::paths::descriptor_link;
 use super::waits::retry_at;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::disk::handles::reopen;
-use crate::engine::kernel::{memory, procfs, sys};
+use crate::engine::kernel::{memory, procfs};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
 use libc::*;
@@ -26,10 +26,6 @@ fn locks_in(path: &str, kind: &str) -> Vec<Vec<String>> {
 impl Engine {
     fn try_later(&self) -> Answer {
         retry_at(Some(self.clock.now() + RETRY))
-    }
-    /// Duplicates one of the caller's descriptors into the supervisor.
-    pub(crate) fn copy_descriptor(&self, c: Caller, number: i32) -> Result<File, i32> {
-        sys::copy_descriptor(self.processes[c.process].pid, number).map_err(|_| EBADF)
     }
     /// Opens the caller's file again, so that the supervisor can test its locks.
     fn file_to_lock(&mut self, c: Caller) -> Option<File> {

@@ -50,10 +50,6 @@ fn give<T>(c: Caller, address: u64, value: &T) -> Answer {
 }
 
 impl Engine {
-    /// Returns the user ID of the caller.
-    pub(crate) fn owner(&self, c: Caller, _: u32) -> u32 {
-        self.credentials_of(c.process).0
-    }
     /// Returns the file that a call with a directory, a path and `AT_` flags refers to, and the path. Without a path,
     /// that is the descriptor `directory` itself.
     pub(super) fn file_at(

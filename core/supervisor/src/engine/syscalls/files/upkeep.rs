@@ -46,7 +46,6 @@ impl Engine {
     }
 
     /// Reports that the caller has sent data over the network to node `to`.
-    #[allow(dead_code)]
     pub(crate) fn has_sent(&mut self, c: Caller, to: usize) {
         self.sent_between(c.node, to);
     }

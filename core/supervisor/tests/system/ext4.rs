@@ -1,0 +1,84 @@
+//! Validates the disk model against ext4 on a loop device: every state that ext4 shows after a cut must be one that a
+//! simulated power loss produces.
+use crate::power_cycles::{simulate, HELPERS};
+use crate::support::{compile, is_possible, needed, python, skip, Folder};
+use std::process::Command;
+
+/// Each script's operations before `syncfs` set the scene. `disk_script.c` describes the operations.
+const SCRIPTS: [&str; 20] = [
+    "write f 0 3 a; fsync f",
+    "mkdir d; write d/f 0 3 a; fdatasync d/f",
+    "write f 0 3 a; fsync .",
+    "write f 0 3 a; syncfs; append f 0 5 b",
+    "write f 0 3 a; syncfs; write f 0 3 b; sync-range f; write f 0 3 c",
+    "write f 0 8192 a; syncfs; write f 0 8192 b; sync-range f 4096 4096",
+    "write f 0 3 a; syncfs; write n 0 3 b; rename n f",
+    "write f 0 3 a; syncfs; write n 0 3 b; fsync n; rename n f",
+    "write f 0 3 a; syncfs; write n 0 3 b; fsync n; rename n f; fsync .",
+    "write f 0 3 a; syncfs; replace f 0 2 b",
+    "write f 0 9000 a; syncfs; truncate f 4096; fsync f; truncate f 0",
+    "write f 0 3 a; syncfs; rename f g; write g 0 3 b; fdatasync g",
+    "write f 0 3 a; syncfs; rename f g; append g 0 3 b; fdatasync g",
+    "hold f; syncfs; rename f g; write h 0 1 a; fsync h; remove g",
+    "write a 0 1 a; write b 0 1 b; syncfs; rename-new a b; exchange a b; symlink a l",
+    "write f 0 12288 a; syncfs; write f 0 1 b; dsync f 12287 1 c",
+    "write f 0 3 a; syncfs; store f 0 3 b; msync-async f 0 3",
+    "write f 0 3 a; syncfs; store f 0 0 a; aio-dsync f 0 3 b",
+    "hold f; syncfs; fallocate f 0 8192; write f 0 3 a",
+    "write s 0 3 a; hold f; syncfs; sendfile f s; link s t; remove s",
+];
+
+/// Prints the states in which ext4 leaves each script. The file system is shut down once without and once with a commit
+/// of its journal, and neither writes any more data.
+const CUT_EXT4: &str = r#"
+import fcntl, struct, subprocess
+SHUTDOWN, COMMIT, NO_COMMIT = 0x8004587D, 1, 2
+image, mounted = DISK + ".image", DISK
+def mount(): subprocess.run(["mount", "-o", "loop", image, mounted], check=True)
+def unmount(): subprocess.run(["umount", mounted], check=True)
+os.mkdir(mounted)
+with open(image, "w") as file: file.truncate(16 << 20)
+subprocess.run(["mkfs.ext4", "-q", "-b", "4096", image], check=True)
+mount()
+found = {}
+for number, (script, how) in enumerate(itertools.product(sys.argv[3:], (NO_COMMIT, COMMIT))):
+    directory = f"{mounted}/{number}"
+    os.mkdir(directory)
+    root = os.open(mounted, os.O_RDONLY); os.fsync(root)
+    with subprocess.Popen([PROGRAM, *script.split("; ")], cwd=directory, stdout=subprocess.PIPE) as program:
+        while program.stdout.readline() not in (b"done\n", b""): pass
+        fcntl.ioctl(root, SHUTDOWN, struct.pack("I", how))
+        program.kill()
+    os.close(root); unmount(); mount()
+    found.setdefault(script, []).append(state(directory))
+print(json.dumps(found))
+"#;
+
+/// Prints each of ext4's states that the model does not produce.
+const SEARCH_MODEL: &str = r#"
+for script, states in ON_EXT4.items():
+    missing = set(states) - {outcome(script, "all")}
+    for _ in range(500):
+        if missing: missing.discard(outcome(script))
+    if missing: print(script, "| not in the model:", missing)
+print(len(ON_EXT4), "scripts,", sum(len(set(states)) > 1 for states in ON_EXT4.values()) > 3)
+"#;
+
+#[test]
+fn the_model_allows_every_state_that_ext4_shows() {
+    let Some(python) = (is_possible() && needed("mkfs.ext4").is_some()).then(python).flatten() else { return };
+    if std::fs::File::options().write(true).open("/dev/loop-control").is_err() {
+        return skip("loop devices need root");
+    }
+    let folder = Folder::new("ext4");
+    // The mounts end with their namespace, whatever happens to the test.
+    let mut cut = Command::new("unshare");
+    cut.args(["--mount", &python, "-Bc", &format!("{HELPERS}\n{CUT_EXT4}")]);
+    let output = cut.args([compile("disk_script", &folder), folder.path("ext4")]).args(SCRIPTS).output();
+    let output = output.expect("unshare should start");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let states = String::from_utf8_lossy(&output.stdout);
+
+    let text = simulate(&folder, &format!("ON_EXT4 = {states}\n{SEARCH_MODEL}"));
+    assert_eq!(text, Some(format!("{} scripts, True\n", SCRIPTS.len())), "{states}");
+}
