@@ -8,11 +8,12 @@ from __future__ import annotations
 import json
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 
 import yaml
 
+from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.verdict import Verdict
@@ -47,24 +48,27 @@ _DESCRIBED = ("nodes", "drops", "elected")
 """The parameters of a fault that its sentence already contains."""
 
 
-def write_finding(folder: Path, *, versions: Mapping[str, str] | None = None, anomaly: str | None = None) -> Path:
+Filter = Callable[[Anomaly], bool]
+
+
+def write_finding(folder: Path, *, versions: Mapping[str, str] | None = None, wanted: Filter = bool) -> Path:
     """Writes `finding.md` into a run directory and returns its path.
 
-    `versions` maps the software under test to its versions. The report shows the first violation of the type `anomaly`,
+    `versions` maps the software under test to its versions. The report shows the first violation that is `wanted`,
     or else the first violation. Raises `UsageError` if the run violated no claim, and `RecordingError`.
     """
     stored, run = RunFolder.find(folder), RunData.load(folder)
-    text = "\n".join(_lines(run, plan_file.read(stored), stored.path, versions or {}, anomaly))
+    text = "\n".join(_lines(run, plan_file.read(stored), stored.path, versions or {}, wanted))
     stored.write(stored.path / FILE, printable(text, keep="\n\t") + "\n")
     return stored.path / FILE
 
 
-def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], wanted: str | None) -> Iterator[str]:
+def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], wanted: Filter) -> Iterator[str]:
     violated = [claim for claim in run.claims if claim.verdict is Verdict.FAIL]
     if not violated:
         raise UsageError(f"{folder} violated no claim: there is no finding to report")
     shown = [(claim, anomaly) for claim in violated for anomaly in claim.anomalies]
-    claim, anomaly = next((one for one in shown if one[1].type == wanted), shown[0] if shown else (violated[0], None))
+    claim, anomaly = next((one for one in shown if wanted(one[1])), shown[0] if shown else (violated[0], None))
     yield f"# {_escaped(run.subject)}: {_escaped(anomaly.type if anomaly else claim.id)}\n"
     yield f"{_escaped(sentence(run.history, anomaly) if anomaly else claim.why)}\n"
     yield f"This violates the claim {_code(claim.id)}, which expects {_code(_plain(claim.expect))}.\n"
@@ -81,7 +85,7 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
     if not faults:
         yield "No fault was injected."
     if anomaly and (operations := witness(run.history, anomaly)):
-        yield "\n## Evidence\n\nThese operations prove the violation:\n"
+        yield "\n## Evidence\n\nThese events of the history show the violation:\n"
         yield from fenced(list(operations), "text")
     yield "\n## Replay\n"
     yield from fenced([f"splitbrain replay {shlex.quote(str(folder))}"], "sh")

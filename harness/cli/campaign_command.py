@@ -53,12 +53,13 @@ from splitbrain.harness.cli.repeated_options import CommaList
     "--time",
     "time_text",
     metavar="DURATION",
-    help="How long clients and faults are active in each run.  [default: set by the target, or 30s]",
+    help="How long clients and faults are active in each run; a run that lacks coverage is extended.  "
+    "[default: set by the target, or 12s to 30s]",
 )
 @click.option(
     "--interval",
     metavar="DURATION",
-    help="Mean duration of a fault, and of the pause before the next one.  [default: 0.5s to 8s at random]",
+    help="Mean duration of a fault, and of the pause before the next one.  [default: paced by the recovery]",
 )
 @bug_option
 @click.option("--from-seed", type=click.IntRange(0), help="First seed.  [default: the one after the last run, or 1]")

@@ -1,7 +1,7 @@
 """The results of a campaign, computed from its record: distinct failures, confidence in each claim, and coverage.
 
-Two runs show the same failure if target, claim, anomaly type and workload are equal, regardless of seeds and faults
-(`harness.batch.gate.answer.fingerprint`). A *call* is one invocation of the command. The JSON document contains:
+Two runs show the same failure if target, claim, anomaly type, subject and workload are equal, regardless of seeds and
+faults (`harness.batch.gate.answer.fingerprint`). A *call* is one invocation of the command. The JSON document contains:
 
     format, name, verdict, exit_code, call (from 0), seconds, torn
     runs, verdicts           counts for this call;   total: counts for the whole record

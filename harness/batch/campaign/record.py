@@ -21,6 +21,7 @@ from types import TracebackType
 from typing import Any, BinaryIO, Self
 
 from splitbrain.harness.batch.campaign.observations import KEPT, Observations
+from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
 from splitbrain.harness.contracts.observations import Property
 from splitbrain.harness.contracts.verdict import Verdict
@@ -40,12 +41,20 @@ RUNS_MAX = 1_000_000
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """The first violation of one claim in a run. `fingerprint` is equal in all runs that show the same failure."""
+    """The first violation of one claim in a run, or of one `subject` of the claim, such as an assertion.
+
+    `fingerprint` is equal in all runs that show the same failure.
+    """
 
     claim: str
     anomaly: str
     message: str
     fingerprint: str
+    subject: str = ""
+
+    def matches(self, anomaly: Anomaly) -> bool:
+        """Returns whether an anomaly, possibly of another run, has the type and the subject of this failure."""
+        return anomaly.type == self.anomaly and (not self.subject or self.subject in anomaly.details.values())
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +109,7 @@ class Run:
                 Verdict(raw["verdict"]),
                 _named(raw["claims"], Verdict),
                 _named(raw["limits"], bool),
-                tuple(Failure(*(_string(one[name]) for name in _FAILURE)) for one in _list(raw["failures"])),
+                tuple(map(_failure, _list(raw["failures"]))),
                 _string(raw["problem"]),
                 _string(raw["folder"]),
                 _string(raw["command"]),
@@ -290,6 +299,10 @@ def _admit(head: Mapping[str, Any], file: str) -> None:
 
 
 _FAILURE = ("claim", "anomaly", "message", "fingerprint")
+
+
+def _failure(raw: Any) -> Failure:
+    return Failure(*(_string(raw[name]) for name in _FAILURE), _string(raw.get("subject", "")))
 
 
 def _property(raw: Any) -> Property:

@@ -10,11 +10,11 @@ from pathlib import Path
 from splitbrain.harness.batch.campaign.guide import Blind, Choice
 from splitbrain.harness.batch.campaign.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign.reached import Reached
-from splitbrain.harness.batch.campaign.record import Failure, Recorder, Run
+from splitbrain.harness.batch.campaign.record import CHARS_MAX, Failure, Recorder, Run
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
 from splitbrain.harness.batch.gate import judged_run
 from splitbrain.harness.batch.gate.answer import fingerprint
-from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Keep
+from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Keep, Violation
 from splitbrain.harness.batch.worker_processes import Done, Pool, WorkerPool
 from splitbrain.harness.contracts.errors import HarnessError, SplitbrainError
 from splitbrain.harness.contracts.verdict import Verdict
@@ -128,7 +128,9 @@ def _run(done: Done, runs_root: Path) -> Run:
     found: JudgedRun = done.result or _failed(begun.seed, done)
     promised = [judged for judged in found.judged if not judged.negated]
     verdicts = [judged.verdict for judged in promised] + ([Verdict.ERROR] if found.problem else [])
-    failures = tuple(_failure(plan, judged) for judged in found.judged if judged.verdict is Verdict.FAIL)
+    failures = tuple(
+        one for judged in found.judged if judged.verdict is Verdict.FAIL for one in _failures(plan, judged)
+    )
     return Run(
         seed=begun.seed,
         target=plan.target.name,
@@ -158,15 +160,18 @@ def _unjudged(promised: Sequence[Judged]) -> str:
     return next((judged.why for judged in promised if judged.verdict is Verdict.ERROR), "")
 
 
-def _failure(plan: Plan, judged: Judged) -> Failure:
-    """Returns the first violation of a claim.
+def _failures(plan: Plan, judged: Judged) -> list[Failure]:
+    """Returns the first violation of a claim for each subject, such as an assertion. Most violations have no subject.
 
     If the checker reported no anomaly, the reason for the verdict is used.
     """
-    shown = judged.sightings[0] if judged.sightings else None
-    anomaly = shown.anomaly if shown else judged.claim
-    known = fingerprint(plan.target.name, judged.claim, anomaly, plan.workload.name, ())
-    return Failure(judged.claim, anomaly, (shown.message if shown else judged.why)[:MESSAGE_CHARS_MAX], known)
+    firsts: dict[str, Failure] = {}
+    for one in judged.sightings or [Violation(judged.claim, judged.why, ())]:
+        kind = f"{one.anomaly} {one.subject}" if one.subject else one.anomaly
+        known = fingerprint(plan.target.name, judged.claim, kind, plan.workload.name, ())
+        message = one.message[:MESSAGE_CHARS_MAX]
+        firsts.setdefault(one.subject, Failure(judged.claim, one.anomaly, message, known, one.subject[:CHARS_MAX]))
+    return list(firsts.values())
 
 
 def _below(folder: str, runs_root: Path) -> str:

@@ -34,7 +34,7 @@ def shrunk(finding: Finding, folder: RunFolder, runs_root: Path, failing: Failin
     if smallest == plan:
         return folder
     outcome = execute(resolve(smallest), runs_root)
-    if any(one.type == finding.failure.anomaly for claim in outcome.claims for one in claim.anomalies):
+    if any(finding.failure.matches(one) for claim in outcome.claims for one in claim.anomalies):
         return outcome.folder
     shutil.rmtree(outcome.folder.path)
     return folder
@@ -43,7 +43,7 @@ def shrunk(finding: Finding, folder: RunFolder, runs_root: Path, failing: Failin
 def write_up(finding: Finding, folder: RunFolder) -> Path:
     """Writes the Markdown report of a failure into the directory of one of its runs, and returns its path."""
     write = plugins.load("reports", "markdown")
-    return Path(write(folder.path, versions=_versions(plan_file.read(folder)), anomaly=finding.failure.anomaly))
+    return Path(write(folder.path, versions=_versions(plan_file.read(folder)), wanted=finding.failure.matches))
 
 
 def _versions(plan: Plan) -> dict[str, str]:

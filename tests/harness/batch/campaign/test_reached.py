@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from pathlib import Path
+from types import SimpleNamespace
 
-from splitbrain.harness.batch.campaign import findings
+from splitbrain.harness.batch.campaign import findings, runner
 from splitbrain.harness.batch.campaign.reached import NEWS_MAX, Reached
-from splitbrain.harness.batch.campaign.record import Recorder
+from splitbrain.harness.batch.campaign.record import Failure, Recorder
+from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.observations import Property
-from tests.harness.batch.campaign.runs import ran
+from splitbrain.harness.running.planning.plan import Plan
+from tests.harness.batch.campaign.runs import FAIL, ran
 
 
 def test_a_property_is_missed_until_some_invocation_hits_it(tmp_path: Path) -> None:
@@ -30,3 +34,17 @@ def test_each_change_is_recorded_once_and_lines_stay_short() -> None:
     assert [len(reached.news("raft", declared)) for _ in range(3)] == [NEWS_MAX, 5, 0]
     assert len(reached.news("paxos", declared[:1])) == 1
     assert "properties" not in ran().to_json()
+
+
+def test_each_violated_assertion_is_a_failure_of_its_own() -> None:
+    def failures(*subjects: str) -> tuple[Failure, ...]:
+        seen = tuple(Violation("always-violated", f"{one} at {at} s", (), one) for at, one in enumerate(subjects))
+        result = JudgedRun(1, (Judged("assertions", False, FAIL, "", seen),), "", "", 0, 0.0, 0.0)
+        begun = runner.StartedRun(1, Plan.build({"target": "raft"}), None)
+        return runner._run(SimpleNamespace(tag=begun, result=result), Path()).failures
+
+    (a, b), (again,) = failures("a", "b", "a"), failures("b")
+    assert a.fingerprint != b.fingerprint == again.fingerprint
+    anomaly = Anomaly("always-violated", "", (), None, {"message": "b"})
+    assert b.matches(anomaly) and not a.matches(anomaly)
+    assert len(failures("", "")) == 1

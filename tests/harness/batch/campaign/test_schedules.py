@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -18,6 +18,8 @@ from splitbrain.harness.contracts.randomness import dealt
 from splitbrain.harness.running.planning import target_files
 from splitbrain.harness.running.planning.experiment import admit, resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from splitbrain.harness.running.run import attempt
+from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.targets.bundled.raft import raft
 from splitbrain.targets.toy import Toy
 from tests.supervised import needs_supervisor
@@ -117,6 +119,17 @@ def test_a_claim_about_time_is_not_judged_under_slow_conditions() -> None:
 def test_some_queues_are_drained_only_after_the_faults() -> None:
     mixes = [plan.workload.options.get("mix", {}) for plan in plans(space(Bounds(workloads=("queue",))))]
     assert len(mixes) / 4 < sum(mix.get("dequeue") == 0 for mix in mixes) < len(mixes) * 3 / 4
+
+
+def test_a_loss_that_indeterminate_dequeues_would_excuse_is_found(tmp_path: Path) -> None:
+    def lost(options: Mapping[str, Any]) -> int:
+        fields = {"target": {"name": "primary-backup", "bug": "acknowledges-alone"}, "nodes": 3, "seed": 1}
+        fields |= {"workload": {"name": "queue", "keys": 1, "rate": 60, **options}, "expect": ["total-queue"]}
+        fields |= {"nemeses": [{"name": "partition", "interval": "1s", "targets": "primaries"}], "time": "4s"}
+        experiment = resolve(Plan.build(fields | {"timeout": "300ms", "settle": "2s"}))
+        return int(attempt(experiment, RunFolder.create(tmp_path, "store", 1)).claims[0].stats["lost"])
+
+    assert lost({}) == 0 < lost(*space().revealing["queue"])
 
 
 @needs_supervisor
