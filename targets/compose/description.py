@@ -54,6 +54,7 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     services = planning.planned(project, images, chosen.one_shot)
     described = {
         "folder": str(folder),
+        "files": list(dict.fromkeys(str(one.resolve()) for one in (project.files[0], file))),
         **chosen.model_dump(mode="json", exclude_unset=True, include=set(TestFields.model_fields)),
         **client.model_dump(mode="json", exclude_unset=True),
         "services": {

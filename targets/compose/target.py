@@ -23,8 +23,10 @@ from splitbrain.targets.program.fields import TestFields
 
 
 class Planned(TestFields):
-    """The option `compose` of a plan's target. `subnet` is set if a service has a static address."""
+    """The option `compose` of a plan's target. `subnet` is set if a service has a static address. `files` lists the
+    files that the plan was made from, which are not read again."""
 
+    files: tuple[str, ...] = ()
     services: dict[ServiceName, PlannedService] = Field(min_length=1)
     subnet: str | None = None
 
