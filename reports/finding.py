@@ -44,7 +44,7 @@ _ACTIONS = {
 }
 """For each bundled fault family, the words for its injection and for its healing."""
 
-_DESCRIBED = ("nodes", "drops", "elected")
+_DESCRIBED = ("nodes", "drops", "elected", "aimed")
 """The parameters of a fault that its sentence already contains."""
 
 
@@ -110,6 +110,8 @@ def _step(fault: FaultRecord) -> str:
     text = action.replace("{}", _escaped(whom(fault)))
     if fault.resolved.get("elected"):
         text += ", just after an election"
+    if aimed := fault.resolved.get("aimed"):
+        text += f", {_escaped(str(aimed))}"
     if details := {name: value for name, value in fault.resolved.items() if name not in _DESCRIBED}:
         text += f", with {_code(_plain(details))}"
     ended = "" if fault.end_ns is None else f"; {undo} at {fault.end_ns / 1e9:.3f} s"

@@ -75,6 +75,8 @@ def test_a_target_file_gets_them_too(tmp_path: Path) -> None:
     )
     drawn = plans(menu(PluginSpec.of(target_files.expanded({"name": str(file)}, tmp_path)), Bounds()))
     assert [name for name, matches in STRONG.items() if not any(map(matches, drawn))] == []
+    assert any(has(plan, "power", targets="all", aim="unsynced-send") for plan in drawn)
+    assert any("during-sync" in part.options.get("aim", ()) for plan in drawn for part in plan.nemeses)
     assert all(plan.infer_leader and plan.await_recovery and plan.extend for plan in drawn)
     assert len({plan.cluster.options.get("stall_reads") for plan in drawn}) > 2
 
