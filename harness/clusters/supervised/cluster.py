@@ -36,7 +36,7 @@ from splitbrain.harness.clusters.supervised.processes import Processes
 from splitbrain.harness.clusters.supervised.view import View, is_native
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
-from splitbrain.harness.contracts.options import integer, number
+from splitbrain.harness.contracts.options import flag, integer, number
 from splitbrain.harness.contracts.service import CommandService, Daemon, LineService, NodeService, has_system, system_of
 from splitbrain.harness.contracts.system import Command, Exit, Finished, Place
 from splitbrain.harness.node.connection import TcpConnection
@@ -71,6 +71,8 @@ class ProgramsCluster(Cluster):
             machine. 0 disables stalls.
         stall_ms_min: Minimum duration of a thread stall.
         stall_ms_max: Maximum duration of a thread stall.
+        split_input: Whether one read of a Maelstrom program's standard input may return part of a line or several
+            lines, as on a real pipe.
     """
 
     name: ClassVar[str] = "sim"
@@ -89,6 +91,7 @@ class ProgramsCluster(Cluster):
         stall_reads: int = 300,
         stall_ms_min: float = 10.0,
         stall_ms_max: float = 40.0,
+        split_input: bool = False,
     ) -> None:
         if not programs:
             raise UsageError("sim: the option `programs` must be true, because this target's nodes are real programs")
@@ -97,6 +100,7 @@ class ProgramsCluster(Cluster):
         self._settings = {
             "latency_us": _range_us("latency", latency_ms_min, latency_ms_max),
             "sync_us": _range_us("sync", sync_ms_min, sync_ms_max),
+            "split_input": flag(self.name, "split_input", split_input),
             "stall": {
                 "reads": integer(self.name, "stall_reads", stall_reads, min=0, max=READS_MAX),
                 "ms": [one / 1000 for one in _range_us("stall", stall_ms_min, stall_ms_max)],
