@@ -1,0 +1,174 @@
+"""The start order, health checks, setup steps and restart policies of a system, on a scripted cluster."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.contracts.errors import NodeError
+from splitbrain.harness.contracts.nemesis import FaultImpact
+from splitbrain.harness.contracts.system import (
+    Command,
+    Container,
+    Exit,
+    Finished,
+    HealthCheck,
+    Place,
+    Restart,
+    SetupStep,
+    System,
+    SystemNode,
+)
+from splitbrain.harness.running.execution.active_faults import InForce
+from splitbrain.harness.running.execution.restarts import Restarts
+from splitbrain.harness.running.execution.startup import Startup
+from tests.simulated import in_virtual_time
+
+
+class Scripted:
+    """A cluster and its target. `lives` holds the duration and exit status of each start of a node; a node without
+    further entries keeps running. `statuses` holds the results of each command, which succeeds after those."""
+
+    name = "scripted"
+
+    def __init__(self, system: System, lives: Any = (), statuses: Any = ()) -> None:
+        self.system, self.lives, self.statuses = system, dict(lives), dict(statuses)
+        self.processes = self
+        self.events: list[str] = []
+        self.running: set[str] = set()
+        self.ended: list[Exit] = []
+        self.in_force = InForce(system.names)
+        self.restarts = Restarts(self, system, self.in_force)
+
+    async def start(self, nodes: Sequence[str]) -> None:
+        for node in nodes:
+            self.events.append(f"start {node}")
+            self.running.add(node)
+            if self.lives.get(node):
+                seconds, status = self.lives[node].pop(0)
+                asyncio.get_running_loop().call_later(seconds, self.end, node, status)
+                if not seconds:
+                    raise NodeError(f"{node} crashed at start")
+
+    def end(self, node: str, status: int) -> None:
+        self.events.append(f"exit {node}")
+        self.running.discard(node)
+        self.ended.append(Exit(node, "server", status, "out of luck"))
+
+    async def kill(self, nodes: Sequence[str]) -> None:
+        self.events += [f"kill {node}" for node in nodes]
+
+    async def alive(self) -> Mapping[str, bool]:
+        return {node: node in self.running for node in self.system.names}
+
+    async def exits(self, since: int = 0) -> Sequence[Exit]:
+        return self.ended[since:]
+
+    def place(self, node: str) -> Place:
+        return Place(node, {}, "/data")
+
+    async def execute(self, node: str, command: Command) -> Finished:
+        name = command.argv[0]
+        self.events.append(name)
+        return Finished(self.statuses[name].pop(0) if self.statuses.get(name) else 0, "not yet")
+
+    async def ready(self, cluster: object) -> None:
+        self.events.append("ready")
+
+    async def live(self, seconds: float = 0) -> list[str]:
+        try:
+            await Startup(self, self.system, self.in_force, self.restarts).run(self)
+            self.restarts.watch()
+            await asyncio.sleep(seconds)
+        finally:
+            await self.restarts.stop()
+        return self.events
+
+
+CHECK = HealthCheck(Command(("check",)))
+
+
+def test_nodes_start_in_order_and_the_setup_follows() -> None:
+    nodes = (
+        SystemNode("web", after={"db": "healthy"}),
+        SystemNode("db", after={"init": "completed"}, health=CHECK),
+        SystemNode("side", after={"db": "started"}),
+        SystemNode("init", one_shot=True),
+    )
+    setup = (SetupStep("db", Command(("create",))), SetupStep("db", lambda place: Command((place.data,))))
+    cluster = Scripted(System(nodes, setup), {"init": [(3, 0)]}, {"check": [1], "create": [1]})
+    assert in_virtual_time(cluster.live()) == [
+        *("start init", "exit init", "start db", "start side", "check", "check", "start web"),
+        *("create", "create", "/data", "ready"),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("node", "step", "lives", "message"),
+    [
+        ({"one_shot": True}, None, [(1, 3)], "server ended with status 3; the last lines of its log:\nout of luck"),
+        ({"one_shot": True}, None, [], r"a did not complete within 20 s \(ready_timeout\)"),
+        ({"health": CHECK}, None, [(1, 0)], "a stopped before the system was ready"),
+        ({"health": CHECK}, None, [], "a did not become healthy within 20 s .*: check ended with status 1.*\nnot yet"),
+        ({"health": HealthCheck(Command(("check",)), retries=3)}, None, [], "a is unhealthy after 3 checks"),
+        ({}, {}, [], "the setup did not succeed on a within 20 s"),
+        ({}, {"retry": False}, [], "the setup failed on a: check ended with status 1"),
+        ({}, None, [(0, 1)], "a crashed at start"),
+        ({"restart": Restart("on-failure", limit=2)}, None, [(0, 1)] * 3, "a stopped before the system was ready"),
+    ],
+)
+def test_a_system_that_does_not_become_ready_is_an_error(node: Any, step: Any, lives: Any, message: str) -> None:
+    setup = () if step is None else (SetupStep("a", Command(("check",)), **step),)
+    cluster = Scripted(System((SystemNode("a", **node),), setup, 20), {"a": list(lives)}, {"check": [1] * 100})
+    with pytest.raises(NodeError, match=message):
+        in_virtual_time(cluster.live())
+
+
+def test_failed_checks_within_the_start_period_do_not_count() -> None:
+    check = HealthCheck(Command(("check",)), interval_s=1, retries=2, start_period_s=4.5)
+    cluster = Scripted(System((SystemNode("a", health=check),)), statuses={"check": [1] * 5})
+    assert in_virtual_time(cluster.live()).count("check") == 6
+
+
+@pytest.mark.parametrize(
+    ("restart", "statuses", "starts"),
+    [
+        (Restart("no"), [1], 1),
+        (Restart("on-failure"), [1, 137, 0], 3),
+        (Restart("on-failure", limit=1), [1, 1], 2),
+        (Restart("always"), [0, 1], 3),
+    ],
+)
+def test_a_node_is_restarted_as_its_policy_says(restart: Restart, statuses: list[int], starts: int) -> None:
+    cluster = Scripted(System((SystemNode("a", restart=restart),)), {"a": [(1, status) for status in statuses]})
+    assert in_virtual_time(cluster.live(30)).count("start a") == starts
+
+
+def test_a_node_that_crashes_at_first_is_awaited() -> None:
+    nodes = (SystemNode("a", restart=Restart("on-failure")), SystemNode("b", after={"a": "started"}))
+    events = in_virtual_time(Scripted(System(nodes), {"a": [(0, 1)] * 2}).live())
+    assert [one for one in events if one.startswith("start")] == ["start a"] * 3 + ["start b"]
+
+
+def test_a_restart_waits_while_a_fault_keeps_the_node_down() -> None:
+    cluster = Scripted(System((SystemNode("a", restart=Restart("always")),)), {"a": [(1, 1)]})
+
+    async def main() -> None:
+        living = asyncio.create_task(cluster.live(20))
+        await asyncio.sleep(0.5)
+        await cluster.in_force.enter("kill-1", FaultImpact.holding(["a"]))
+        await asyncio.sleep(10)
+        assert not cluster.running
+        cluster.in_force.leave("kill-1")
+        await living
+
+    in_virtual_time(main())
+    assert cluster.running == {"a"}
+
+
+def test_a_container_stops_with_its_program() -> None:
+    cluster = Scripted(System((SystemNode("a", container=Container("image")),)), {"a": [(1, 1)]})
+    assert in_virtual_time(cluster.live(5))[-2:] == ["exit a", "kill a"]
