@@ -23,7 +23,7 @@ class Scene(Program):
         super().__init__("scene", {"roles": {"a": {**node, "count": 3, "restart": "always"}}})
 
     async def ready(self, cluster: Any) -> None:
-        await self._commands(cluster)
+        await self._plain_commands(cluster)
         await self._faults(cluster)
         await cluster.execute("a3", sh("touch end"))
         while not (exits := await cluster.exits()):  # noqa: ASYNC110
@@ -31,7 +31,7 @@ class Scene(Program):
         assert (exits[0].node, exits[0].program, exits[0].status, exits[0].log) == ("a3", "a", 0, "last words")
         raise NodeError(PASSED)
 
-    async def _commands(self, cluster: Any) -> None:
+    async def _plain_commands(self, cluster: Any) -> None:
         script = "echo $GREETING $MORE $PWD >&2; getent hosts alias-a2 | cut -d' ' -f1; exit 3"
         finished = await cluster.execute("a1", sh(script, env={"MORE": "you"}, directory="/"))
         assert finished == Finished(3, f"hello you /\n{cluster.place('a1').addresses['a2']}\n"), finished

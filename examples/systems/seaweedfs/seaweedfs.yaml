@@ -1,0 +1,15 @@
+# SeaweedFS with a master, a volume server and a filer on each node. The registers are files.
+name: seaweedfs
+count: 3
+port: 8888
+command: >-
+  weed server -ip={address} -dir={data} -master.peers={nodes} -master.telemetry=false -master.electionTimeout=2s
+  -master.defaultReplication=001 -master.volumeSizeLimitMB=64 -volume.max=30 -filer
+peers: {each: "{address}:9333"}
+# The port opens long before a write can succeed.
+ready: {operation: write}
+client:
+  http:
+    read-write:
+      read: {request: "GET /kv/{key}", done: {200: body, 404: null}}
+      write: {request: "PUT /kv/{key}", body: "{value}", done: [201]}

@@ -1,0 +1,52 @@
+"""The systems in examples/systems give a verdict under faults, and the same history twice."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan, load
+from splitbrain.harness.running.run import attempt
+from splitbrain.harness.running.run_directory import RunFolder
+from tests.supervised import needs_supervisor
+from tests.targets.runs import applied, fault, run_plan
+from tests.tiers import needs
+
+EXAMPLES = Path(__file__).parents[2] / "examples" / "systems"
+
+MARKS = {
+    "dqlite": [needs("dqlite-demo")],
+    "minio": [needs("minio", "curl"), pytest.mark.slow],
+    "patroni": [needs("patroni", "etcd", "psql"), pytest.mark.slow],
+    "seaweedfs": [needs("weed"), pytest.mark.slow],
+    "temporal": [needs("temporal"), pytest.mark.slow],
+    "valkey-cluster": [needs("valkey-server", "valkey-cli"), pytest.mark.slow],
+}
+
+
+def file_of(name: str) -> str:
+    return str(EXAMPLES / name / f"{name}.yaml")
+
+
+def test_every_example_is_a_valid_target_file() -> None:
+    assert sorted(folder.name for folder in EXAMPLES.iterdir() if folder.is_dir()) == list(MARKS)
+    for name in MARKS:
+        assert resolve(Plan.build({"target": file_of(name), "nemeses": ["kill"]})).claims
+
+
+@needs_supervisor
+@pytest.mark.parametrize("name", [pytest.param(name, marks=marks) for name, marks in MARKS.items()])
+def test_an_example_gives_a_verdict_and_replays(tmp_path: Path, name: str) -> None:
+    workload = {"name": "register" if name == "patroni" else "read-write", "rate": 20, "keys": 3}
+    plan = {"time": 6, "settle": 2, "concurrency": 3, "workload": workload}
+    first = run_plan(tmp_path, target=file_of(name), **plan, **fault("kill", at=1, lasts=1, targets="one"))
+    assert first.verdict in (Verdict.PASS, Verdict.FAIL), (first.problem, first.claims)
+    assert applied(first) == {"kill"}
+    again = attempt(resolve(load(first.folder.plan)), RunFolder.create(tmp_path / "again", name, 1))
+    hashes = {json.loads(one.folder.simulation.read_text())["hash"] for one in (first, again)}
+    assert len(hashes) == 1
+    assert first.folder.history.read_bytes() == again.folder.history.read_bytes()
