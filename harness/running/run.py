@@ -18,12 +18,11 @@ from typing import Any
 
 from splitbrain.harness.contracts import faults, plugins
 from splitbrain.harness.contracts.cluster import SupervisedCluster
-from splitbrain.harness.contracts.errors import HarnessError, NodeError
+from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError
 from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.target import Built
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.execution.installing import installed
 from splitbrain.harness.running.execution.lifecycle import Progress, run_on_cluster
 from splitbrain.harness.running.execution.live_checks import Stop
@@ -32,7 +31,7 @@ from splitbrain.harness.running.execution.watchdog import crashes
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.experiment import Experiment, admit
 from splitbrain.harness.running.replay import violation_messages
-from splitbrain.harness.running.results import likely_mistakes, node_errors
+from splitbrain.harness.running.results import default_claims, likely_mistakes, node_errors
 from splitbrain.harness.running.results.heal_failures import heal_failures
 from splitbrain.harness.running.results.outcome import Outcome as Outcome
 from splitbrain.harness.running.run_directory import RunFolder
@@ -89,15 +88,17 @@ def attempt(
 ) -> Outcome:
     """Executes and judges an experiment that passed `admit`. Writes only the history and the logs to `folder`."""
     started = time.monotonic()
-    problem, stop = None, None
+    problem, unhealed, stop = None, None, None
     try:
         stop = _play(experiment, folder, progress, watched or {})
+    except HealError as failure:
+        unhealed = experiment.confidential.hide(str(failure))
     except HarnessError as failure:
         found = node_errors.last_error(folder.logs) if isinstance(failure, NodeError) else ""
         problem = experiment.confidential.hide("; ".join(filter(None, (str(failure), found))))
     stats: dict[str, Any] = {"wall_s": round(time.monotonic() - started, 3)}
     stats |= {"stopped": stop.to_json()} if stop else {}
-    return assess(experiment, folder, problem=problem, stats=stats)
+    return assess(experiment, folder, problem=problem, stats=stats, unhealed=unhealed)
 
 
 def _play(
@@ -180,20 +181,28 @@ def _joined(problem: str | None, *more: str) -> str | None:
 
 
 def assess(
-    experiment: Experiment, folder: RunFolder, *, problem: str | None = None, stats: Mapping[str, Any] | None = None
+    experiment: Experiment,
+    folder: RunFolder,
+    *,
+    problem: str | None = None,
+    stats: Mapping[str, Any] | None = None,
+    unhealed: str | None = None,
 ) -> Outcome:
-    """Judges the recorded history of a run. Raises `HistoryError` if the history is invalid."""
+    """Judges the recorded history of a run. Raises `HistoryError` if the history is invalid.
+
+    `unhealed` is the error of the last attempt to heal the faults. It is no problem of the harness if a node crashed.
+    """
     history = History.read(folder.history) if folder.history.exists() else None
     if history is None or len(history) == 0:
-        return Outcome(experiment, folder, [], [], dict(stats or {}), history, problem or "the run recorded nothing")
+        problem = problem or unhealed or "the run recorded nothing"
+        return Outcome(experiment, folder, [], [], dict(stats or {}), history, problem)
     simulated = folder.simulated()
     checked = time.monotonic()
-    problem = _joined(problem, *heal_failures(history))
-    if simulated and simulated.unsupported:
-        problem, claims = _joined(problem, simulated.unfaithful()), list[ClaimVerdict]()
-    else:
-        claims = experiment.judge(history, folder.logs)
-    notes = [caveat] if simulated and (caveat := simulated.caveat()) else []
+    unfaithful = [simulated.unfaithful()] if simulated and simulated.unsupported else []
+    claims, notes = ([], []) if unfaithful else default_claims.judge(experiment, history, folder.logs)
+    crashed = default_claims.crashed_nodes(claims)
+    problem = _joined(problem or (None if crashed else unhealed), *heal_failures(history, crashed), *unfaithful)
+    notes += [caveat] if simulated and (caveat := simulated.caveat()) else []
     counts: Mapping[str, Any] = {}
     with explaining("the run has no statistics", notes.append):
         counts = plugins.load("checkers", "stats")().check(history, budget=experiment.budget).stats

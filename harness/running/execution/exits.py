@@ -35,6 +35,7 @@ class ExitObserver:
         self._ready_ns = None if awaits_setup else 0
         self._seen = 0
         self._counts: Counter[str] = Counter()
+        self._finished: set[str] = set()
         self.early = ""
 
     def ready(self) -> None:
@@ -55,15 +56,24 @@ class ExitObserver:
             self._seen += 1
             self._record(one)
 
-    def found_down(self, node: str) -> None:
-        """Records the exit of a node that the watchdog found stopped, if the cluster does not report exits itself."""
+    async def is_crash(self, node: str) -> bool:
+        """Returns whether a node that the watchdog found stopped has crashed, rather than finished its work.
+
+        If the cluster does not report exits itself, this records one.
+        """
         if self._reporter is None:
             self._record(Exit(node, "", None, at_ns=self._cluster.now()))
+        elif node not in self._finished:
+            await self.look()
+        return node not in self._finished
 
     def _record(self, one: Exit) -> None:
         node, at_ns = self._system.node(one.node), one.at_ns - self._epoch_ns
-        expected = node.finishes(one.status) or node.restart.follows(one.status, self._counts[one.node])
+        expected = node.restart.follows(one.status, self._counts[one.node])
         self._counts[one.node] += 1
+        if node.finishes(one.status):
+            self._finished.add(one.node)
+            return
         if expected and (at_ns < 0 or self._seen > RECORDED_MAX):
             return
         log, cause = excerpt(self._journal.hide(one.log))

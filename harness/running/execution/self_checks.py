@@ -92,27 +92,26 @@ class SelfChecks:
         return time_limit(self._plan.time + self._plan.extend, Until(lambda: runner.is_exhausted, faults))
 
     def final(self, thread: str) -> list[Generator]:
-        """Returns the phases that run the final commands. Pass the operation on the nemesis `thread` to `finish`."""
+        """Returns the phases that run the final commands. `thread` is the harness's own thread."""
         if self._runner is None:
             return []
         finished = Until(lambda: self._finishing is not None and self._finishing.done(), sleep(_FOREVER_S))
         return [nemesis(thread, Operation(FINAL_COMMANDS)), finished]
 
-    def finish(self) -> None:
-        """Starts the final commands."""
-        assert self._runner is not None, "only scheduled for a run with commands"
-        self._finishing = self._spawn(self._runner.finish())
-
-    async def phase(self, name: str) -> None:
-        """Handles the start of a phase of the run."""
-        if name == "load" and self._runner is not None:
-            self._runner.start_load(self._plan.time)
-        elif name == "heal" and self._runner is not None:
-            self._runner.end_load()
-        elif name == "end":
+    async def follow(self, op: Operation) -> None:
+        """Handles an operation of the harness's own thread, such as the start of a phase."""
+        if op.value == "end":
             await self.exits.look()
             if self._sdk is not None:
                 await self._sdk.look(last=True)
+        elif self._runner is None:
+            return
+        elif op.value == "load":
+            self._runner.start_load(self._plan.time)
+        elif op.value == "heal":
+            self._runner.end_load()
+        elif op.f == FINAL_COMMANDS:
+            self._finishing = self._spawn(self._runner.finish())
 
     async def _wait_for_setup(self) -> None:
         if not self._awaits_setup or self._sdk is None:

@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -59,7 +59,8 @@ class _Down:
 class Watchdog:
     """Monitors a cluster's services. If `restart` is true, also restarts the services that crash.
 
-    `now` returns the current time on the history's clock. `found_down` is called with each node that has crashed.
+    `now` returns the current time on the history's clock. `is_crash` is asked about each node that is found
+    stopped, and returns false for one that has finished its work.
     """
 
     def __init__(
@@ -69,9 +70,9 @@ class Watchdog:
         now: Callable[[], int],
         *,
         restart: bool,
-        found_down: Callable[[str], None] = lambda node: None,
+        is_crash: Callable[[str], Awaitable[bool]] | None = None,
     ) -> None:
-        self._found_down = found_down
+        self._is_crash = is_crash
         self._cluster = cluster
         self._in_force = in_force
         self._now = now
@@ -94,16 +95,20 @@ class Watchdog:
             return
         changes = self._in_force.changes
         alive = await self._cluster.processes.alive()
+        stopped = [name for name, is_alive in alive.items() if not is_alive and name not in self._down]
+        finished = [name for name in stopped if changes == self._in_force.changes and await self._has_finished(name)]
         if changes != self._in_force.changes:
             return  # a fault started or ended during the poll
         for name, is_alive in alive.items():
             if is_alive:
                 self._down.pop(name, None)
                 self._in_force.crashed(name, False)
-            elif name not in self._down and not self._in_force.held(name):
+            elif name in stopped and name not in finished and not self._in_force.held(name):
                 self._down[name] = _Down()
                 self._in_force.crashed(name, True)
-                self._found_down(name)
+
+    async def _has_finished(self, name: str) -> bool:
+        return self._is_crash is not None and not self._in_force.held(name) and not await self._is_crash(name)
 
     def end(self) -> None:
         """Stops reporting and restarting services, at the end of the run."""

@@ -9,7 +9,7 @@ down, make the node's disk fail, or corrupt the node's data. Refusing to start i
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.contracts.faults import FaultSpan, Status, nemesis_ops, spans
@@ -17,6 +17,7 @@ from splitbrain.harness.contracts.faults.effect_check import RESTARTS
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.common_errors import error_text
+from splitbrain.harness.judging.start_errors import failed_starts
 from splitbrain.harness.running.execution.watchdog import CRASH, RESTART
 
 RELAPSE_NS = 5_000_000_000
@@ -33,13 +34,17 @@ Such a heal cannot be confirmed while another fault affects the node.
 """
 
 
-def heal_failures(history: History) -> list[str]:
+def heal_failures(history: History, crashed: Collection[str] = ()) -> list[str]:
     """Returns a message for each fault that was not healed and each node that stayed down.
 
-    At most `SHOWN_MAX` failures are described. A final message counts the remaining failures.
+    At most `SHOWN_MAX` failures are described. A final message counts the remaining failures. The nodes in
+    `crashed` are left out, because a claim already reports their failure.
     """
     faults = spans(history)
     events = [op for op in nemesis_ops(history) if op.type is not Type.INVOKE and isinstance(op.value, Mapping)]
+    starts = list(failed_starts(history, faults))
+    reported = {one.event for one in starts} - {one.event for one in starts if one.node not in crashed}
+    events = [op for op in events if op.index not in reported and str(op.value.get("node")) not in crashed]
     found = list(dict.fromkeys([*_unhealed(events, faults), *_stayed_down(events, faults)]))
     more = len(found) - SHOWN_MAX
     return found[:SHOWN_MAX] + ([f"{more} more failures to heal"] if more > 0 else [])

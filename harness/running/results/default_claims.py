@@ -1,0 +1,91 @@
+"""Judges the claims that every target has by default: `no-crash`, `assertions` and `exit-codes`.
+
+A default claim gets a verdict only if the run recorded something that it is about, such as an exit. A passing run of
+an earlier release has no such record, so it still passes. A target drops a default claim by naming it in
+`dropped_claims`, or replaces it by making its own claim with the same checker.
+
+A plan that lists its own expectations is judged only on those. A violated default claim then becomes a note.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.faults import nemesis_ops, phases, spans
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.observations import (
+    ASSERTION,
+    ASSERTIONS,
+    COMMANDS,
+    CRASH,
+    DEFAULT_CLAIMS,
+    EXIT,
+    EXIT_CODES,
+    FAILED_RESTART,
+    NO_CRASH,
+    SDK,
+)
+from splitbrain.harness.contracts.target import Target, optional
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.judging.start_errors import failed_starts
+from splitbrain.harness.running.planning.experiment import Experiment
+
+_SUBJECTS = {EXIT: NO_CRASH, ASSERTION: ASSERTIONS, SDK: ASSERTIONS, COMMANDS: EXIT_CODES}
+"""The default claim that each kind of marker is about."""
+
+
+def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[ClaimVerdict], list[str]]:
+    """Returns the verdicts on the experiment's claims and on the default claims, and notes to show with them."""
+    defaults = _defaults(experiment, history)
+    verdicts = replace(experiment, claims=[*experiment.claims, *defaults]).judge(history, logs)
+    if not experiment.plan.expect:
+        return verdicts, []
+    own = len(experiment.claims)
+    notes = [
+        f"{one.id} was violated, but is not among the plan's expectations: {one.anomalies[0].message}"
+        for one in verdicts[own:]
+        if one.verdict is Verdict.FAIL
+    ]
+    return verdicts[:own], notes
+
+
+def crashed_nodes(verdicts: Sequence[ClaimVerdict]) -> set[str]:
+    """Returns the nodes whose failure is a finding, and so need not be reported as a failure of the harness too."""
+    anomalies = (one for verdict in verdicts for one in verdict.anomalies if one.type in (CRASH, FAILED_RESTART))
+    return {one.details["node"] for one in anomalies if "node" in one.details}
+
+
+def _defaults(experiment: Experiment, history: History) -> list[Claim]:
+    plan, target = experiment.plan, experiment.target
+    recorded = {_SUBJECTS[op.f] for op in nemesis_ops(history) if op.f in _SUBJECTS}
+    if any(failed_starts(history, spans(history))):
+        recorded.add(NO_CRASH)
+    if recorded and "load" not in phases(history):  # the harness has reported that the system never started
+        recorded &= {ASSERTIONS}
+    claims = experiment.claims if plan.expect else [one for one in target.claims if one.workload == plan.workload.name]
+    recorded -= {*optional(target, "dropped_claims"), *(claim.expect.name for claim in claims)}
+    return [
+        Claim.of(name, _expectation(name, experiment), workload=plan.workload.name, nemeses=plan.families)
+        for name in DEFAULT_CLAIMS
+        if name in recorded
+    ]
+
+
+def _expectation(name: str, experiment: Experiment) -> Any:
+    options: dict[str, Any] = {}
+    if name == NO_CRASH:
+        if not (tolerated := _tolerated(experiment.target)).issuperset(experiment.plan.families):
+            options["faults"] = sorted(tolerated)
+        if expected := optional(experiment.target, "expected_exits"):
+            options["expected"] = list(expected)
+    return {name: options} if options else name
+
+
+def _tolerated(target: Target) -> set[str]:
+    """Returns the fault families under which the target guarantees something."""
+    return {family for claim in target.claims if not claim.expect.negated for family in claim.nemeses}

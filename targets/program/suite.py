@@ -1,0 +1,129 @@
+"""Builds the test commands of a target from its `test` list and from Antithesis test templates."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import PurePosixPath
+
+from splitbrain.harness.contracts.claims import Expectation
+from splitbrain.harness.contracts.command_suite import DRIVERS, TIMEOUT_S, WORKLOAD, CommandSuite, Kind, SuiteCommand
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.observations import EXIT_CODES
+from splitbrain.harness.contracts.suggestions import listed
+from splitbrain.harness.contracts.system import ALL_FAULTS, Command, Place, System
+from splitbrain.targets.program.fields import Promise, TestFields
+from splitbrain.targets.program.suite_fields import SuiteEntry
+from splitbrain.workloads.commands import Commands
+
+TEMPLATES = "/opt/antithesis/test/v1"
+"""The directory of the test templates in an image."""
+
+Listings = Mapping[str, Mapping[str, bool]]
+"""The files below `TEMPLATES` on each node, as `TEMPLATE/NAME`, and whether each is executable."""
+
+_PREFIXES: Mapping[str, Kind] = {
+    "first_": "first",
+    "parallel_driver_": "parallel",
+    "serial_driver_": "serial",
+    "singleton_driver_": "singleton",
+    "anytime_": "anytime",
+    "eventually_": "eventually",
+    "finally_": "finally",
+}
+_NEVER_RUN = ("helper_", ".")
+_ALL_PREFIXES = (*_PREFIXES, _NEVER_RUN[0])
+
+_KINDS: Mapping[str, Kind] = {
+    "serial": "serial",
+    "parallel": "parallel",
+    "once": "singleton",
+    "anytime": "anytime",
+    "final": "check",
+}
+
+_INTERPRETERS = ("python", "sh", "bash", "node", "java", "ruby", "perl", "env")
+
+
+def has_load(fields: TestFields, in_images: Listings) -> bool:
+    """Returns whether there are test commands other than final checks."""
+    return any(entry.when != "final" for entry in fields.test) or any(in_images.values())
+
+
+def promises(fields: TestFields) -> list[Promise]:
+    """Returns the claim to add for the workload `commands`: the first default claim that the file has not dropped."""
+    if EXIT_CODES in (Expectation.parse(one.expect).name for one in fields.claims):
+        return []
+    kept = [name for name in Commands.expectations if name not in fields.drop_claims]
+    return [Promise(expect=name, workload=WORKLOAD) for name in kept[:1]]
+
+
+def suite_of(
+    fields: TestFields, in_images: Listings, system: System, placed: Callable[[Sequence[str], Place], Command]
+) -> CommandSuite:
+    """Returns the test commands. `placed` replaces the placeholders of a command.
+
+    Raises `UsageError` for an invalid template or an unknown node.
+    """
+    own, counts = [], Counter[str]()
+    found = [
+        one
+        for node, files in in_images.items()
+        if not system.node(node).one_shot
+        for one in _of_templates(TEMPLATES, files, (node,))
+    ]
+    for entry in fields.test:
+        nodes, indeterminate = _nodes(entry, system), frozenset(entry.indeterminate)
+        if entry.command is None:
+            listed_here = _of_templates(str(entry.templates), entry.files, nodes)
+            found += (replace(one, indeterminate=indeterminate) for one in listed_here)
+            continue
+        name = entry.name or _name(entry.command)
+        counts[name] += 1
+        name += f"-{counts[name]}" if counts[name] > 1 else ""
+        own.append(SuiteCommand(name, _KINDS[entry.when], nodes, partial(placed, entry.command), "", indeterminate))
+    return CommandSuite((*own, *_merged(found)), bool(found), fields.test_timeout or TIMEOUT_S)
+
+
+def _nodes(entry: SuiteEntry, system: System) -> tuple[str, ...]:
+    """Returns the nodes of an entry. By default, that is the first node that no fault affects, if there is one."""
+    lasting = [node for node in system.nodes if not node.one_shot]
+    if entry.node is None:
+        return (next((node.name for node in lasting if ALL_FAULTS in node.spared), system.serving[0]),)
+    if nodes := tuple(node.name for node in lasting if entry.node in (node.name, node.role)):
+        return nodes
+    raise UsageError(f"test: {entry.node!r} does not stay running: expected one of {listed(n.name for n in lasting)}")
+
+
+def _name(words: Sequence[str]) -> str:
+    """Returns the name of a command's program, or of its script if the program is an interpreter."""
+    program, *arguments = (PurePosixPath(word).name for word in words)
+    is_interpreter = program.rstrip("0123456789.") in _INTERPRETERS
+    return arguments[0] if is_interpreter and arguments and not words[1].startswith("-") else program or "command"
+
+
+def _of_templates(directory: str, files: Mapping[str, bool], nodes: tuple[str, ...]) -> Iterator[SuiteCommand]:
+    for path, is_executable in files.items():
+        template, _, name = path.partition("/")
+        if name.startswith(_NEVER_RUN) or template.startswith(_NEVER_RUN):
+            continue
+        kind = next((kind for prefix, kind in _PREFIXES.items() if name.startswith(prefix)), None)
+        where = f"{directory}/{path} on {nodes[0]}"
+        if kind is None:
+            raise UsageError(f"{where} is no test command: expected a name that begins with {listed(_ALL_PREFIXES)}")
+        if not is_executable:
+            raise UsageError(f"{where} is not executable")
+        yield SuiteCommand(path, kind, nodes, Command((f"{directory}/{path}",)), template)
+
+
+def _merged(commands: Sequence[SuiteCommand]) -> list[SuiteCommand]:
+    """Combines the commands that several nodes have, and checks that each template has something to run."""
+    merged: dict[str, SuiteCommand] = {}
+    for one in commands:
+        merged[one.name] = replace(one, nodes=(*merged[one.name].nodes, *one.nodes)) if one.name in merged else one
+    driven = {one.template for one in commands if one.kind in (*DRIVERS, "anytime")}
+    if idle := sorted({one.template for one in commands} - driven):
+        raise UsageError(f"the test template {idle[0]} needs a driver or an anytime_ command")
+    return list(merged.values())

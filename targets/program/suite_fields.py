@@ -1,0 +1,76 @@
+"""The fields of a target file that describe its test commands, and the default claims that it drops."""
+
+# ruff: noqa: RUF012  (pydantic copies mutable defaults)
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Annotated, Any, Literal, Self
+
+from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo, model_validator
+
+from splitbrain.harness.contracts.observations import DEFAULT_CLAIMS
+from splitbrain.harness.contracts.suggestions import did_you_mean, listed
+from splitbrain.targets.program.field_types import Names, NodeWords, Strict, folder_of
+
+
+class SuiteEntry(Strict):
+    """An entry in the `test` list: one command, or a directory of Antithesis test templates.
+
+    `node` may also be a role, meaning a random one of its nodes. An exit code in `indeterminate` is neither a success
+    nor a violation. `files` is filled in from `templates`: it maps each `TEMPLATE/NAME` to whether it is executable.
+    """
+
+    command: NodeWords | None = None
+    when: Literal["serial", "parallel", "once", "anytime", "final"] = "serial"
+    node: str | None = None
+    name: Annotated[str, Field(min_length=1, max_length=100)] | None = None
+    indeterminate: list[Annotated[int, Field(ge=1, le=255)]] = []
+    templates: str | None = None
+    files: dict[str, bool] = {}
+
+    @model_validator(mode="before")
+    @classmethod
+    def _expanded(cls, raw: Any, info: ValidationInfo) -> Any:
+        if not isinstance(raw, Mapping):
+            return {"command": raw}
+        if isinstance(raw.get("templates"), str) and (folder := folder_of(info)):
+            directory = folder / raw["templates"]
+            return {**raw, "templates": str(directory), "files": _listing(directory)}
+        return raw
+
+    @model_validator(mode="after")
+    def _is_consistent(self) -> Self:
+        if (self.command is None) == (self.templates is None):
+            raise ValueError("write one of command and templates")
+        if self.templates is not None:
+            if extra := sorted(self.model_fields_set & {"when", "name"}):
+                raise ValueError(f"{extra[0]}: not allowed with templates, whose file names say when they run")
+            if not self.files:
+                raise ValueError("templates: not needed for the templates in an image, which are found by themselves")
+        return self
+
+
+def _listing(directory: Path) -> dict[str, bool]:
+    paths = [path for path in sorted(directory.glob("*/*")) if path.is_file()]
+    if not paths:
+        raise ValueError(f"templates: expected commands such as {directory}/main/parallel_driver_load, found none")
+    return {str(path.relative_to(directory)): os.access(path, os.X_OK) for path in paths}
+
+
+def _entries(raw: object) -> object:
+    return raw if isinstance(raw, list | tuple) else [raw]
+
+
+def _droppable(names: list[str]) -> list[str]:
+    for name in names:
+        if name not in DEFAULT_CLAIMS:
+            hint = did_you_mean(name, DEFAULT_CLAIMS)
+            raise ValueError(f"there is no default claim {name!r}: {hint}expected one of {listed(DEFAULT_CLAIMS)}")
+    return names
+
+
+SuiteEntries = Annotated[list[SuiteEntry], BeforeValidator(_entries)]
+DroppedClaims = Annotated[Names, AfterValidator(_droppable)]
