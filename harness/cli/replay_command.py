@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from itertools import zip_longest
+import shlex
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -14,7 +15,7 @@ from splitbrain.harness.cli.options import json_option, runs_option
 from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
-    from splitbrain.harness.contracts.history import History
+    from splitbrain.harness.running.run_directory import RunFolder
 
 
 @click.command("replay")
@@ -33,6 +34,13 @@ if TYPE_CHECKING:
     help="With --until: how many of the last messages to print.",
 )
 @click.option(
+    "--core",
+    "cores",
+    metavar="NODE",
+    multiple=True,
+    help="With --until: also save a core file of each process of this node. Repeatable.",
+)
+@click.option(
     "--trace",
     is_flag=True,
     help="Report the first system call in which two executions differ. The first use executes the run twice and saves "
@@ -40,81 +48,104 @@ if TYPE_CHECKING:
 )
 @runs_option
 @json_option
-def command(run: Path, until: str | None, last: int, trace: bool, runs_root: Path, as_json: bool) -> int:
+def command(
+    run: Path, until: str | None, last: int, cores: Sequence[str], trace: bool, runs_root: Path, as_json: bool
+) -> int:
     """Replay RUN with the same plan and seed, and compare the two histories.
+
+    RUN is a run directory, or a file that `splitbrain export` wrote. Replaying a file runs the programs that it names
+    or contains, with your permissions.
 
     Simulated runs are deterministic, so a different history is an error (exit code 4). On real clusters the timing
     varies, so the histories may differ.
     """
+    from splitbrain.harness.contracts.units import duration_s
+    from splitbrain.harness.running.replay import importing
+    from splitbrain.harness.running.run_directory import RunFolder
+
     if trace and until is not None:
         raise click.UsageError("--trace and --until cannot be combined")
-    if trace:
-        return _compare_traces(run, as_json)
-    if until is not None:
-        return _keep_moment(run, until, last, as_json)
+    if cores and until is None:
+        raise click.UsageError("--core needs --until, the time at which to save the core files")
+    at_s = None if until is None else duration_s(until)
+    folder = _import(run, runs_root) if importing.is_export(run) else RunFolder.find(run)
+    with importing.as_recorded(folder):
+        if at_s is not None:
+            return _keep_moment(folder, at_s, last, [node for word in cores for node in word.split(",")], as_json)
+        return _compare_traces(folder, as_json) if trace else _replay(folder, runs_root, as_json)
+
+
+def _import(file: Path, runs_root: Path) -> RunFolder:
+    from splitbrain.harness.running.replay import importing
+
+    imported = importing.unpack(file, runs_root)
+    echo(f"unpacked {file} into {imported.run.path}", err=True)
+    for path in imported.missing:
+        echo(f"warning: the run used {path}, which is not in the file, there or in the current directory", err=True)
+    return imported.run
+
+
+def _replay(folder: RunFolder, runs_root: Path, as_json: bool) -> int:
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli.live import Live, replay_for_messages
     from splitbrain.harness.contracts.history import History
     from splitbrain.harness.contracts.verdict import Verdict
     from splitbrain.harness.running.planning import plan as plans
     from splitbrain.harness.running.planning.experiment import resolve
+    from splitbrain.harness.running.replay import differences
     from splitbrain.harness.running.run import decide
-    from splitbrain.harness.running.run_directory import RunFolder
 
-    folder = RunFolder.find(run)
     plan = plans.load(folder.plan)
     experiment = resolve(plan)
-    original = History.read(folder.history)
+    History.read(folder.history)  # refuses a damaged history before anything starts
     with Live(plan) as live:
         outcome = decide(experiment, runs_root, live)
-    identical = outcome.history is not None and _same(original, outcome.history)
+    difference = differences.explain(folder, outcome.folder)
+    identical = outcome.history is not None and difference is None
     simulated = plan.cluster.name == "sim"
     broken = [Verdict.ERROR] if simulated and not identical else []
     verdict = Verdict.worst([outcome.verdict, *broken])
     if as_json:
-        echo(json.dumps(outcome.to_json() | {"identical": identical, "exit_code": verdict.exit_code}))
+        explained = {"difference": difference.to_json()} if difference and simulated else {}
+        echo(json.dumps(outcome.to_json() | {"identical": identical, **explained, "exit_code": verdict.exit_code}))
     else:
         show.outcome(outcome)
         real = "" if simulated else ": this cluster runs in real time"
         echo(f"  the history is {'identical' if identical else 'different'}{real}")
+        for line in difference.lines() if difference and simulated else ():
+            echo(f"  {line}")
     replay_for_messages(outcome)
     return verdict.exit_code
 
 
-def _keep_moment(run: Path, until: str, last: int, as_json: bool) -> int:
+def _keep_moment(folder: RunFolder, at_s: float, last: int, core_nodes: Sequence[str], as_json: bool) -> int:
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli.live import Live
-    from splitbrain.harness.contracts.units import duration_s
     from splitbrain.harness.running.planning import plan as plans
     from splitbrain.harness.running.replay import replay_until
-    from splitbrain.harness.running.run_directory import RunFolder
 
-    folder, at_s = RunFolder.find(run), duration_s(until)
     with Live(plans.load(folder.plan)) as live:
-        kept = replay_until.keep(folder, at_s, last=last, progress=live)
+        kept = replay_until.keep(folder, at_s, last=last, progress=live, core_nodes=core_nodes)
     if as_json:
         echo(json.dumps(kept.to_json() | {"exit_code": 0}))
-    else:
-        show.moment(kept)
+        return 0
+    show.moment(kept)
+    for node in dict.fromkeys(core_nodes):
+        commands = [shlex.join(core.command) for core in kept.cores if core.node == node]
+        echo("\n  ".join([f"to open the core files of {node}:", *commands]) if commands else f"{node} was not running")
     return 0
 
 
-def _compare_traces(run: Path, as_json: bool) -> int:
+def _compare_traces(folder: RunFolder, as_json: bool) -> int:
     from splitbrain.harness.cli.live import Live
     from splitbrain.harness.contracts.verdict import Verdict
     from splitbrain.harness.running.planning import plan as plans
     from splitbrain.harness.running.planning.experiment import resolve
     from splitbrain.harness.running.replay import traces
-    from splitbrain.harness.running.run_directory import RunFolder
 
-    folder = RunFolder.find(run)
     plan = plans.load(folder.plan)
     with Live(plan) as live:
         compared = traces.compare_executions(resolve(plan), folder, live)
     code = Verdict.ERROR.exit_code if compared.differing else 0
     echo(json.dumps(compared.to_json() | {"exit_code": code}) if as_json else "\n".join(compared.lines()))
     return code
-
-
-def _same(one: History, other: History) -> bool:
-    return all(a == b for a, b in zip_longest(one.text("jsonl"), other.text("jsonl")))

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping
-from dataclasses import asdict, dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.clusters.supervised import machine, refusals
 from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
 
@@ -45,7 +46,8 @@ class Simulated:
 
     `hash` covers all system calls that the supervisor handled, and is equal for identical runs. `unsupported` counts
     the system calls that the supervisor could not simulate. `chance` counts the sources of nondeterminism that may make
-    a replay diverge.
+    a replay diverge. `refused` lists the features that each program asked for in vain. `machine` lists the reasons why
+    another machine may give another history.
     """
 
     hash: str
@@ -53,12 +55,17 @@ class Simulated:
     calls: int
     unsupported: Mapping[str, int]
     chance: Mapping[str, int]
+    refused: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    machine: Sequence[str] = ()
 
     @classmethod
     def of(cls, report: Mapping[str, Any]) -> Simulated:
         """Parses the supervisor's report."""
         unsupported, chance = (dict(report.get(name) or {}) for name in ("unsupported", "chance"))
-        return cls(report["hash"], report["virtual_ns"] / 1e9, report["calls"], unsupported, chance)
+        refused, limitations = refusals.by_program(report.get("programs") or ()), list(report.get("machine") or ())
+        return cls(
+            report["hash"], report["virtual_ns"] / 1e9, report["calls"], unsupported, chance, refused, limitations
+        )
 
     def unfaithful(self) -> str:
         """Returns an error message that lists the unsupported system calls of the run, or an empty string."""
@@ -68,7 +75,8 @@ class Simulated:
 
     def caveat(self) -> str:
         """Returns a message that lists the run's sources of nondeterminism, or an empty string."""
-        return f"this run may not replay exactly: {_counted(self.chance)}" if self.chance else ""
+        reasons = machine.describe(_counted({name: count}) for name, count in sorted(self.chance.items()))
+        return f"this run may not replay exactly: {reasons}" if reasons else ""
 
     def to_json(self) -> dict[str, Any]:
         """Returns the report as it appears in the run's statistics."""
@@ -130,6 +138,16 @@ class RunFolder:
     def simulation(self) -> Path:
         """The supervisor's report, for a simulated run of real programs."""
         return self.path / "simulation.json"
+
+    @property
+    def inputs(self) -> Path:
+        """The record of the simulator, the machine and the files that the run used."""
+        return self.path / "inputs.json"
+
+    @property
+    def files(self) -> Path:
+        """The copies of those files, in a run that was imported."""
+        return self.path / "files"
 
     @property
     def trace(self) -> Path:

@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+import os
+
+from splitbrain.harness.running.planning import target_paths
+from splitbrain.harness.running.planning.inputs import field_hashes
 from splitbrain.harness.running.planning.plan import Plan, load
 from splitbrain.harness.running.run_directory import RunFolder
 
 
 def write(folder: RunFolder, plan: Plan) -> None:
-    """Writes the complete plan, including defaults. Raises `RecordingError`."""
-    folder.write(folder.plan, plan.to_yaml())
+    """Writes the complete plan, including defaults, and what is known of its inputs. Raises `RecordingError`."""
+    text = plan.to_yaml()
+    folder.write(folder.plan, text)
+    stored = {"plan": field_hashes(text), "run": os.fsencode(folder.path.resolve()).decode(errors="replace")}
+    target_paths.inputs_of(plan.model_dump()).model_copy(update=stored).write(folder)
 
 
 def read(folder: RunFolder) -> Plan:

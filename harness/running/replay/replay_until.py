@@ -14,11 +14,14 @@ from typing import Any
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import ClusterError, Unsupported, UsageError
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.judging.messages import Message, Tapped, Transcript
 from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.planning import plan as plans
 from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
+from splitbrain.harness.running.replay import cores
+from splitbrain.harness.running.replay.cores import Core
 from splitbrain.harness.running.replay.replayers import Listener, repeat_with_copies
 from splitbrain.harness.running.run_directory import RunFolder
 
@@ -40,6 +43,7 @@ class Moment:
     events: int
     messages: int
     last: Sequence[Message]
+    cores: Sequence[Core] = ()
 
     def to_json(self) -> dict[str, Any]:
         """Returns the object that `replay --until --json` prints."""
@@ -51,11 +55,14 @@ class Moment:
             "events": self.events,
             "messages": self.messages,
             "last": [message.to_json() for message in self.last],
+            "cores": [core.to_json() for core in self.cores],
         }
 
 
-def keep(run: RunFolder, at_s: float, *, last: int, progress: Progress | None = None) -> Moment:
-    """Saves a snapshot of the state `at_s` seconds after the start of the run.
+def keep(
+    run: RunFolder, at_s: float, *, last: int, progress: Progress | None = None, core_nodes: Sequence[str] = ()
+) -> Moment:
+    """Saves a snapshot of the state `at_s` seconds after the start of the run, with core files of `core_nodes`.
 
     If the run is shorter than `at_s`, the snapshot shows the end of the run. Replaces an earlier snapshot of the same
     time. Raises `Unsupported` for a run on a real cluster, and `ClusterError` if the replay diverges.
@@ -66,6 +73,8 @@ def keep(run: RunFolder, at_s: float, *, last: int, progress: Progress | None = 
             f"a run on the cluster {experiment.plan.cluster.name} cannot be replayed to a given time, because it is "
             "not deterministic: run the same plan in the simulator with --cluster sim"
         )
+    core_nodes = list(dict.fromkeys(core_nodes))
+    _check_core_nodes(experiment, core_nodes)
     admit(experiment)
     history = History.read(run.history)
     if not len(history):
@@ -81,8 +90,11 @@ def keep(run: RunFolder, at_s: float, *, last: int, progress: Progress | None = 
     try:
         with (draft / MESSAGES).open("w", encoding="utf-8") as file:
             transcript = Transcript(file, at_ns, last=last, hide=experiment.confidential.hide)
-            if not _repeat(experiment, run, history, transcript, at_ns, draft, progress):
-                raise ClusterError("the replay diverged from the recorded run, so the state at that time is unknown")
+            if not _repeat(experiment, run, history, transcript, at_ns, draft, progress, core_nodes):
+                raise ClusterError(
+                    "the replay diverged from the recorded run, so the state at that time is unknown; "
+                    "`splitbrain replay` without --until says where and why"
+                )
             transcript.close()
         events = bisect_right(times, at_ns)
         history.select(range(events)).write(draft / HISTORY, "jsonl")
@@ -92,7 +104,15 @@ def keep(run: RunFolder, at_s: float, *, last: int, progress: Progress | None = 
     finally:
         shutil.rmtree(draft, ignore_errors=True)
     nodes = [node for node in experiment.plan.node_names if (folder / node).is_dir()]
-    return Moment(folder, at_ns, at_ns == times[-1], nodes, events, transcript.count, list(transcript.last))
+    dumped = cores.listed(folder / cores.DIRECTORY)
+    return Moment(folder, at_ns, at_ns == times[-1], nodes, events, transcript.count, list(transcript.last), dumped)
+
+
+def _check_core_nodes(experiment: Experiment, nodes: Sequence[str]) -> None:
+    if nodes and not issubclass(experiment.cluster_class, SupervisedCluster):
+        raise Unsupported("the nodes of this run are Python objects, so they have no core files")
+    if unknown := [node for node in nodes if node not in experiment.plan.node_names]:
+        raise UsageError(no_such("node", unknown[0], experiment.plan.node_names))
 
 
 def _require_replaceable(folder: Path) -> None:
@@ -112,6 +132,7 @@ def _repeat(
     at_ns: int,
     folder: Path,
     progress: Progress | None,
+    core_nodes: Sequence[str],
 ) -> bool:
     """Replays the run, and returns whether the replay matched `history`.
 
@@ -119,4 +140,4 @@ def _repeat(
     """
     if not issubclass(experiment.cluster_class, SupervisedCluster):
         return Listener(transcript, at_ns, experiment, math.inf, progress).follow(history, run.path.name)
-    return repeat_with_copies(experiment, run, history, transcript, at_ns, folder, progress)
+    return repeat_with_copies(experiment, run, history, transcript, at_ns, folder, progress, core_nodes)

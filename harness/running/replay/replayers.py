@@ -22,12 +22,15 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.judging.messages import MessageRecorder, Scene, Tap
 from splitbrain.harness.running.execution.interpreter.workers import thread_of
 from splitbrain.harness.running.execution.lifecycle import Progress, run_on_cluster
 from splitbrain.harness.running.execution.live_checks import Standings
 from splitbrain.harness.running.execution.streaming import ending
 from splitbrain.harness.running.planning.experiment import Experiment
+from splitbrain.harness.running.planning.inputs import Inputs
+from splitbrain.harness.running.replay import cores
 from splitbrain.harness.running.replay.message_log import Repetition, hear, with_qualified_keys
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised.launcher import simulate
@@ -173,22 +176,29 @@ def repeat_with_copies(
     at_ns: int,
     folder: Path,
     progress: Progress | None,
+    core_nodes: Sequence[str] = (),
 ) -> bool:
     """Replays a run of real programs, and copies each node's data directory and logs into `folder` at `at_ns`.
 
-    Reports the messages up to that time to `tap`. Returns whether the replay matched `history`.
+    Also writes core files of `core_nodes`, and reports the messages up to that time to `tap`. Returns whether the
+    replay matched `history`.
     """
     epoch = run.epoch()
     if epoch is None:
         raise ClusterError(f"{run.path} does not record the start time of the run")
     copies = [[name, str(folder.resolve() / name)] for name in (*experiment.plan.node_names, LOGS)]
-    copy = {"at_ms": (begin_ns(epoch.utc_ns) + at_ns) / 1e6, "folders": copies}
+    at_ms, dumps = (begin_ns(epoch.utc_ns, _epoch_s(experiment)) + at_ns) / 1e6, folder.resolve() / cores.DIRECTORY
+    settings: dict[str, Any] = {"copy": {"at_ms": at_ms, "folders": copies}}
+    if core_nodes:
+        dumps.mkdir()
+        settings["cores"] = {"at_ms": at_ms, "nodes": list(core_nodes), "directory": str(dumps)}
     with TemporaryDirectory(prefix="splitbrain-repeat-") as place:
         again = RunFolder(Path(place))
-        repeated = repeat(experiment, history, again, at_ns, progress=progress, copy=copy)
+        repeated = repeat(experiment, history, again, at_ns, progress=progress, **settings)
         if repeated is None or again.epoch() != epoch:
             return False
         hear(repeated, tap, history, at_ns, experiment.plan.workload.name)
+        cores.add_sysroots(dumps, Inputs.read(again) or Inputs(), core_nodes)
     experiment.confidential.hide_in_files(folder / LOGS)
     return True
 
@@ -218,12 +228,17 @@ def repeat(
     epoch = run.epoch()
     if epoch is None or not same(history, History.read(run.history), bisect_right(history.column("time"), end_ns)):
         return None
-    return Repetition(messages, begin_ns(epoch.utc_ns))
+    return Repetition(messages, begin_ns(epoch.utc_ns, _epoch_s(experiment)))
 
 
-def begin_ns(utc_ns: int) -> int:
+def _epoch_s(experiment: Experiment) -> int:
+    start_s = system_of(experiment.target, experiment.plan.node_names).start_s
+    return EPOCH_S if start_s is None else start_s
+
+
+def begin_ns(utc_ns: int, epoch_s: int = EPOCH_S) -> int:
     """Converts a wall-clock time of the simulated harness to the time since the simulation started."""
-    return utc_ns - EPOCH_S * 1_000_000_000
+    return utc_ns - epoch_s * 1_000_000_000
 
 
 def same(one: History, other: History, events: int) -> bool:

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import json
 import logging
+import os
+import shutil
 import sys
+import time
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -12,17 +15,23 @@ from typing import Any
 
 from splitbrain.harness.clusters.linux.interruption import termination_as_interrupt, undisturbed
 from splitbrain.harness.clusters.supervised import folder as folders
+from splitbrain.harness.clusters.supervised import refusals
 from splitbrain.harness.clusters.supervised.cluster import collect_logs
 from splitbrain.harness.clusters.supervised.supervisor import Supervisor
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.foreign_text import printable
+from splitbrain.harness.contracts.service import system_of
+from splitbrain.harness.downloads.fetching import COMPLETE, cache
 from splitbrain.harness.running.execution.installing import installed
 from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.execution.live_checks import Stop
+from splitbrain.harness.running.planning import target_paths
 from splitbrain.harness.running.planning.experiment import Experiment
+from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.run_directory import RunFolder
-from splitbrain.harness.running.supervised import events, inner_harness
+from splitbrain.harness.running.supervised import events, inner_harness, recorded_layout
+from splitbrain.harness.running.supervised.node_files import NodeFiles
 
 POLL_S = 0.05
 
@@ -51,7 +60,8 @@ def run_in_simulation(experiment: Experiment, run: RunFolder, progress: Progress
     run.write(run.simulation, json.dumps(report, indent=1) + "\n")
     reader.check()
     if not reader.ended:
-        raise ClusterError(f"the simulation ended before the run finished: {_end(report)}")
+        reasons = (_end(report), refusals.explain(refusals.by_program(report["programs"])))
+        raise ClusterError(f"the simulation ended before the run finished: {'; '.join(filter(None, reasons))}")
     return reader.stop
 
 
@@ -60,15 +70,20 @@ def simulate(
 ) -> tuple[events.Reader, dict[str, Any]]:
     """Executes a run in a simulation, with `settings` added to the cluster's configuration.
 
-    Returns the reader of the run's events and the supervisor's report. An exception from `progress` ends the
-    simulation.
+    Returns the reader of the run's events and the supervisor's report, and records the run's inputs. An exception from
+    `progress` ends the simulation, and leaves the nodes' files unrecorded.
     """
     with termination_as_interrupt(), installed(experiment) as ready, folders.taken() as home:
         (home / inner_harness.PLAN).write_text(experiment.plan.to_yaml(), encoding="utf-8")
         (home / inner_harness.RUN).symlink_to(run.path.resolve(), target_is_directory=True)
         reader = events.Reader(home / events.FILE, progress)
         try:
-            with Supervisor(home, {**_configuration(ready, home), **settings}) as supervisor:
+            configuration, layout = recorded_layout.settle(_configuration(ready, home), home)
+            inputs = Inputs.read(run) or target_paths.inputs_of(experiment.plan.model_dump())
+            inputs = inputs.model_copy(update={"layout": layout, "images": _images(ready)})
+            inputs.write(run)
+            began_ns = time.time_ns()
+            with Supervisor(home, {**configuration, **settings}) as supervisor:
                 while not supervisor.wait(POLL_S):
                     reader.look()
                 reader.look()
@@ -79,7 +94,25 @@ def simulate(
                 collect_logs(home, run.logs)
                 experiment.confidential.hide_in_files(run.logs)
             raise
+        inputs = inputs.model_copy(update={"limitations": report["machine"]})
+        used, paths = NodeFiles(inputs, [str(home), str(run.path.resolve())], began_ns), report.pop("paths")
+        for node in configuration["nodes"]:
+            used.add(node, paths.get(node["name"], {}))
+        used.add({}, dict.fromkeys(_prerequisites(ready), "examined"))
+        used.inputs().write(run)
     return reader, report
+
+
+def _images(experiment: Experiment) -> dict[str, str]:
+    nodes = system_of(experiment.target, experiment.plan.node_names).nodes
+    return {node.name: node.container.image for node in nodes if node.container}
+
+
+def _prerequisites(experiment: Experiment) -> list[str]:
+    """Returns the files that splitbrain looks for before it starts the nodes, although they may never use them."""
+    programs = filter(None, map(shutil.which, getattr(getattr(experiment.target, "service", None), "programs", ())))
+    entries = [Path(entry) for entry in (*os.get_exec_path(), *sys.path) if Path(entry).is_relative_to(cache())]
+    return [*programs, *(str(place / COMPLETE) for entry in entries for place in (entry, *entry.parents))]
 
 
 def _configuration(experiment: Experiment, home: Path) -> Mapping[str, Any]:

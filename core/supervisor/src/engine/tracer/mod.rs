@@ -5,7 +5,6 @@
 //! at a time. System calls never cause a ptrace stop. The main loop communicates with the tracer through `channel`.
 pub mod channel;
 pub mod cpu;
-#[allow(dead_code)]
 pub mod interrupts;
 pub mod mappings;
 pub mod registers;
@@ -27,8 +26,6 @@ use std::io::{Error, Result};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The signal that preempts a long-running thread. Programs do not use this signal, and the tracer never delivers it.
-const PREEMPT_SIGNAL: c_int = SIGSTKFLT;
 const OPTIONS: c_int = PTRACE_O_TRACECLONE
     | PTRACE_O_TRACEFORK
     | PTRACE_O_TRACEVFORK
@@ -126,10 +123,6 @@ impl Tracer {
             // This is the first stop of a vfork child, or the end of a stop that a signal caused.
             PTRACE_EVENT_STOP if self.free.remove(&tid) || self.stopped.remove(&tid) => resume(tid),
             PTRACE_EVENT_STOP => self.channel.hold(tid),
-            _ if signal == PREEMPT_SIGNAL => {
-                self.channel.hold(tid);
-                self.channel.report(Notice::Preempted(tid));
-            }
             _ => {
                 let is_emulated = signal == SIGSEGV && self.emulate(tid);
                 resume_with_signal(tid, if is_emulated { 0 } else { signal });

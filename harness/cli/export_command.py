@@ -1,0 +1,68 @@
+"""The `splitbrain export` command."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from splitbrain.harness.cli.completion import runs
+from splitbrain.harness.cli.options import json_option
+from splitbrain.harness.cli.output import echo
+
+if TYPE_CHECKING:
+    from splitbrain.harness.running.replay.exporting import Export
+
+
+@click.command("export")
+@click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
+@click.option(
+    "--output",
+    "-o",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="The file to write.  [default: TARGET-TIME-SEED.zip]",
+)
+@click.option(
+    "--programs",
+    is_flag=True,
+    help="Also include the executables, libraries and other installed files that the nodes loaded.",
+)
+@click.option(
+    "--include",
+    "public",
+    metavar="FILE",
+    multiple=True,
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    help="Include this file although it seems to hold a secret, such as a key that is only for tests. Repeatable.",
+)
+@json_option
+def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, ...], as_json: bool) -> int:
+    """Write RUN to one file, which `splitbrain replay FILE` replays on another machine.
+
+    The file holds the plan, the history, the logs, and the target's own scripts and data files. Files that seem to
+    hold secrets are left out.
+    """
+    from splitbrain.harness.contracts.errors import UsageError
+    from splitbrain.harness.running.replay.exporting import export
+    from splitbrain.harness.running.run_directory import RunFolder
+
+    folder = RunFolder.find(run)
+    if output and output.exists() and not output.is_file():
+        raise UsageError(f"{output} is not a regular file")
+    place = folder.path.resolve()
+    written = export(folder, output or Path(f"{place.parent.name}-{place.name}.zip"), programs=programs, public=public)
+    echo(json.dumps(written.to_json() | {"exit_code": 0}) if as_json else "\n".join(_lines(written)))
+    return 0
+
+
+def _lines(written: Export) -> Iterator[str]:
+    yield f"wrote {written.file} ({written.size / 1e6:.1f} MB), with {written.included} of the files that the run used"
+    if written.programs_left_out:
+        yield f"  programs and libraries not included: {written.programs_left_out}; --programs adds them"
+    yield from (f"  the other machine needs the image {image}" for image in sorted(written.images))
+    yield from (f"  left out {path}: {why}" for path, why in written.withheld.items())
+    yield f"  replay it with: splitbrain replay {shlex.quote(str(written.file))}"

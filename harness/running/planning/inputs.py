@@ -1,0 +1,136 @@
+"""The record of what a run depends on besides its plan: the simulator, the machine and the files that it loaded."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import platform
+import re
+from pathlib import Path
+from typing import Annotated, Any, Literal
+
+from pydantic import AfterValidator, BaseModel, ConfigDict, Field, ValidationError
+
+from splitbrain.harness import __version__
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running.run_directory import RunFolder
+
+REVISION = 2
+"""The revision of the simulators' behaviour. Increase it with every change that gives a seed another history."""
+
+DEPTH_MAX = 200
+
+_FIELD = re.compile(r"^(\w+):.*\n(?:[ -].*\n|\n)*", re.MULTILINE)
+"""Matches a top-level field of a stored plan."""
+
+
+def is_recordable(path: str) -> bool:
+    """Returns whether a path is absolute, normalized and printable. No other path is recorded."""
+    first, *parts = path.split("/")
+    return not first and 0 < len(parts) < DEPTH_MAX and path.isprintable() and {"", ".", ".."}.isdisjoint(parts)
+
+
+def _canonical(path: str) -> str:
+    if not is_recordable(path):
+        raise ValueError(f"expected an absolute path without `..`, read {path!r}")
+    return path
+
+
+def _mount(mount: dict[str, Any]) -> dict[str, Any]:
+    if not all(isinstance(mount.get(name, ""), str) for name in ("at", "from", "link")):
+        raise ValueError("expected paths as strings")
+    for path in (mount.get("at", ""), mount.get("from", "/any")):
+        _canonical(path)
+    return mount
+
+
+HostPath = Annotated[str, AfterValidator(_canonical)]
+
+
+class _Record(BaseModel):
+    model_config = ConfigDict(frozen=True, defer_build=True)
+
+
+class File(_Record):
+    """A regular file that a run used.
+
+    A `binary` is an executable, a library or a Java archive. An `examined` file was looked up but not read, and has no
+    hash. `origin` is `target` for the user's own files, `image` for a file of a container image, and otherwise
+    `installed`.
+    """
+
+    kind: Literal["binary", "script", "data", "examined"]
+    origin: Literal["target", "installed", "image"]
+    sha256: str | None = Field(None, pattern="^[0-9a-f]{64}$")
+    size: int = Field(ge=0)
+    mode: int = Field(ge=0, le=0o777)
+    mtime_ns: int = Field(ge=0, lt=1 << 63)
+
+
+class Layout(_Record):
+    """The files of the host as simulated nodes saw them. See `harness.clusters.supervised.view.View`.
+
+    `variables` holds the host's search paths, before their translation with `paths`.
+    """
+
+    paths: dict[HostPath, HostPath]
+    mounts: list[Annotated[dict[str, Any], AfterValidator(_mount)]]
+    variables: dict[str, str]
+
+
+class Inputs(_Record):
+    """The contents of inputs.json. All paths are those of the machine that recorded the run.
+
+    - `plan`: a hash of each field of plan.yaml.
+    - `machine`: a description of the machine. `limitations` lists what it could not keep from the programs.
+    - `run`, `folders`: the run directory, and the directories or single files that belong to the target.
+    - `named`: the files in those directories that the plan needs. `modules` lists their entries in `sys.path`.
+    - `files`, `links`, `directories`: what the run used. Each link has its absolute target.
+    - `images`: the ID of each node's image.
+    """
+
+    version: str = __version__
+    revision: int = REVISION
+    plan: dict[str, str] = {}
+    machine: dict[str, str] = {}
+    limitations: list[str] = []
+    run: str = ""
+    folders: list[HostPath] = []
+    named: list[HostPath] = []
+    modules: list[HostPath] = []
+    files: dict[HostPath, File] = {}
+    links: dict[HostPath, HostPath] = {}
+    directories: list[HostPath] = []
+    images: dict[str, str] = {}
+    layout: Layout | None = None
+
+    @classmethod
+    def read(cls, run: RunFolder) -> Inputs | None:
+        """Returns the inputs of a run, or None if it has no record of them. Raises `UsageError`."""
+        try:
+            return cls.model_validate_json(run.inputs.read_bytes())
+        except FileNotFoundError:
+            return None
+        except OSError as problem:
+            raise UsageError(f"cannot read {run.inputs}: {problem.strerror}") from None
+        except ValidationError as problem:
+            first = problem.errors()[0]
+            raise UsageError(f"{run.inputs} is invalid: {': '.join(map(str, (*first['loc'], first['msg'])))}") from None
+
+    def write(self, run: RunFolder) -> None:
+        """Writes inputs.json. Raises `RecordingError`."""
+        run.write(run.inputs, self.model_dump_json(indent=1) + "\n")
+
+
+def field_hashes(plan: str) -> dict[str, str]:
+    """Returns a short hash of each top-level field in the text of a stored plan."""
+    return {found[1]: hashlib.sha256(found[0].encode()).hexdigest()[:8] for found in _FIELD.finditer(plan)}
+
+
+def describe_machine() -> dict[str, str]:
+    """Returns the properties of this machine that a history should not depend on, but that help to explain one."""
+    found = {"Python": platform.python_version(), "kernel": f"{platform.system()} {platform.release()}"}
+    if os.access("/proc/cpuinfo", os.R_OK):
+        with Path("/proc/cpuinfo").open(encoding="utf-8", errors="replace") as file:
+            found |= {"CPU": name[1]} if (name := re.search(r"model name\s*: (.*)", file.read(512))) else {}
+    return found

@@ -1,0 +1,142 @@
+"""Explains why the history of a replay differs from the recorded one."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import chain, zip_longest
+from pathlib import PurePosixPath
+from typing import Any
+
+from splitbrain.harness.clusters.supervised.view import View
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.running.planning.inputs import File, Inputs, field_hashes
+from splitbrain.harness.running.run_directory import RunFolder
+
+FILES_SHOWN = 10
+EVENT_CHARS_MAX = 400
+_KINDS = ("binary", "script", "data")
+
+
+@dataclass(frozen=True, slots=True)
+class Difference:
+    """The first event in which a replay differs, and the inputs that differ.
+
+    `recorded` and `replayed` are the event in JSON Lines format, or None if that history has ended. `causes` are the
+    inputs that can change a history. `circumstances` are given only if there are none.
+    """
+
+    event: int
+    recorded: str | None
+    replayed: str | None
+    causes: Sequence[str]
+    circumstances: Sequence[str]
+
+    def to_json(self) -> dict[str, Any]:
+        """Returns the field `difference` of `replay --json`."""
+        events = {name: text and json.loads(text) for name, text in self._events()}
+        return {"event": self.event, **events, "causes": list(self.causes), "circumstances": list(self.circumstances)}
+
+    def lines(self) -> Iterator[str]:
+        """Yields the explanation that `replay` prints."""
+        yield f"the first difference is event {self.event}:"
+        for name, text in self._events():
+            shown = text if text is None or len(text) <= EVENT_CHARS_MAX else f"{text[:EVENT_CHARS_MAX]}..."
+            yield f"  {name}: {shown or 'none, the history has ended'}"
+        yield "what is not as recorded:" if self.causes else "the plan, the simulator and all files are as recorded"
+        yield from (f"  {line}" for line in (*self.causes, *self.circumstances))
+
+    def _events(self) -> tuple[tuple[str, str | None], ...]:
+        return ("recorded", self.recorded), ("replayed", self.replayed)
+
+
+def explain(run: RunFolder, replay: RunFolder) -> Difference | None:
+    """Compares the histories of two runs. Returns None if they are identical."""
+    pairs = enumerate(zip_longest(_events(run), _events(replay)))
+    first = next(((index, one, other) for index, (one, other) in pairs if one != other), None)
+    if first is None:
+        return None
+    found = causes(run, replay)
+    return Difference(*first, found, [] if found else list(_circumstances(run, replay)))
+
+
+def _events(run: RunFolder) -> Iterator[str]:
+    parts = History.read(run.history).text("jsonl") if run.history.exists() else ()
+    return (line.decode() for part in parts for line in part.splitlines())
+
+
+def causes(run: RunFolder, replay: RunFolder) -> list[str]:
+    """Describes each input of a replay that is not the recorded one, most significant first."""
+    then, now = Inputs.read(run), Inputs.read(replay) or Inputs()
+    if then is None:
+        return ["the simulator has changed since an earlier version of splitbrain recorded this run; use that version"]
+    found = []
+    if (then.version, then.revision) != (now.version, now.revision):
+        found.append(
+            f"the simulator has changed: the run was recorded by {_simulator(then)}, this is {_simulator(now)}"
+        )
+    fields = field_hashes(run.plan.read_text(encoding="utf-8")) if then.plan else {}
+    found += [f"the setting `{name}` in plan.yaml was edited" for name, *_ in _changes(then.plan, fields)]
+    found += [f"the image of {node} was {old} and is {new}" for node, old, new in _changes(then.images, now.images)]
+    files = list(_files(then.files, now.files))
+    found += [*files[:FILES_SHOWN], *([f"and {len(files) - FILES_SHOWN} more files"] if files[FILES_SHOWN:] else [])]
+    if then.layout and now.layout:
+        changes = _changes(_variables(then), _variables(now))
+        found += [f"the nodes' {name} was {old or 'empty'} and is {new or 'empty'}" for name, old, new in changes]
+    return found
+
+
+def _simulator(inputs: Inputs) -> str:
+    return f"splitbrain {inputs.version} (revision {inputs.revision})"
+
+
+def _changes(then: Mapping[str, str], now: Mapping[str, str]) -> list[tuple[str, str | None, str | None]]:
+    return [(name, then.get(name), now.get(name)) for name in {**then, **now} if then.get(name) != now.get(name)]
+
+
+def _variables(inputs: Inputs) -> dict[str, str]:
+    """Returns the search paths as the nodes saw them."""
+    assert inputs.layout
+    view, names = View(True, {}, inputs.layout.paths), ("PATH", "LD_LIBRARY_PATH")
+    return {name: view.inside(value) for name, value in inputs.layout.variables.items() if name in names}
+
+
+def _files(then: Mapping[str, File], now: Mapping[str, File]) -> Iterator[str]:
+    """Compares files by their contents, because their paths depend on the machine."""
+    gone, new = _only_in(then, now), _only_in(now, then)
+    unhashed = {PurePosixPath(path).name for path, file in then.items() if not file.sha256 and file.kind != "examined"}
+    new = [path for path in new if PurePosixPath(path).name not in unhashed]
+    unmatched = []
+    for path in gone:
+        namesakes = [other for other in new if PurePosixPath(other).name == PurePosixPath(path).name]
+        if other := path if path in new else next(iter(namesakes), None):
+            new.remove(other)
+            hashes = f"SHA-256 {str(now[other].sha256)[:12]} instead of {str(then[path].sha256)[:12]}"
+            yield f"{other} is not the recorded file{'' if other == path else f' {path}'}: {hashes}"
+        else:
+            unmatched.append(path)
+    lines = chain(
+        ((then[path].kind, f"only the recorded run loaded {path}") for path in unmatched),
+        ((now[path].kind, f"only the replay loaded {path}") for path in new),
+    )
+    yield from (line for _, line in sorted(lines, key=lambda pair: _KINDS.index(pair[0])))
+
+
+def _only_in(files: Mapping[str, File], others: Mapping[str, File]) -> list[str]:
+    hashes = {None, *(file.sha256 for file in others.values())}
+    paths = [path for path, file in files.items() if file.sha256 not in hashes and file.kind in _KINDS]
+    return sorted(paths, key=lambda path: (files[path].origin != "target", _KINDS.index(files[path].kind)))
+
+
+def _circumstances(run: RunFolder, replay: RunFolder) -> Iterator[str]:
+    then, now = Inputs.read(run) or Inputs(), Inputs.read(replay) or Inputs()
+    changes = _changes(then.machine, now.machine) if now.machine else []
+    yield from (f"{name}: recorded with {old}, replayed with {new}" for name, old, new in changes)
+    for name, folder, inputs in (("the recorded run", run, then), ("the replay", replay, now)):
+        simulated = folder.simulated()
+        yield from (
+            f"in {name}, {reason}" for reason in (*(simulated.chance if simulated else ()), *inputs.limitations)
+        )
+    if run.simulation.exists():
+        yield "`splitbrain replay --trace` finds the first system call in which two executions differ"

@@ -1,0 +1,271 @@
+"""Unpacks a file that `exporting` wrote into a new run directory.
+
+The file is untrusted. Everything is written below the new directory: names are validated, files are created
+exclusively, and links are created last and point only into that directory.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import lzma
+import os
+import shutil
+import stat
+import zipfile
+import zlib
+from collections.abc import Collection, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import IO
+
+from pydantic import BaseModel, ConfigDict, Field, ValidationError
+
+from splitbrain.harness.clusters.supervised.view import TEMPORARY, TOP
+from splitbrain.harness.contracts.errors import RecordingError, UsageError
+from splitbrain.harness.running.planning import file_records
+from splitbrain.harness.running.planning.file_records import is_below
+from splitbrain.harness.running.planning.inputs import File, Inputs
+from splitbrain.harness.running.replay.exporting import FILES, FORMAT, LOGS, MANIFEST, RUN, RUN_FILES
+from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.harness.running.supervised import recorded_layout
+
+BYTES_MAX = 16 << 30
+FILES_MAX = 200_000
+TEXT_BYTES_MAX = 64 << 20
+"""The size limit for the manifest, the plan and the inputs, which are read into memory."""
+
+IMPORTED = "imported"
+_REPLACED = "replaced.json"
+"""The file that lists the top-level paths that the copies replace. It exists only if the copies are complete."""
+
+_NEVER_REPLACED = ("/proc", "/sys", "/dev", TOP, *TEMPORARY)
+_DAMAGED = (zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, KeyError, RuntimeError, ValueError)
+_CONFLICTS = (FileExistsError, NotADirectoryError, IsADirectoryError)
+
+
+class _Manifest(BaseModel):
+    model_config = ConfigDict(defer_build=True)
+
+    format: int
+    seed: int = Field(ge=0, lt=1 << 63)
+    withheld: list[str] = []
+
+
+@dataclass(frozen=True, slots=True)
+class Imported:
+    """An unpacked run. `missing` lists the target's files, and the withheld ones, that this machine lacks as well."""
+
+    run: RunFolder
+    missing: Collection[str]
+
+
+def is_export(path: Path) -> bool:
+    """Returns whether `path` is a file to import, as opposed to a run directory or one of its files."""
+    if not path.is_file():
+        return False
+    with path.open("rb") as file:
+        return file.read(2) == b"PK" or not RunFolder(path.parent).plan.is_file()
+
+
+def unpack(file: Path, runs_root: Path) -> Imported:
+    """Unpacks an export into a new directory below `runs_root`. Raises `UsageError` or `RecordingError`.
+
+    A file of the target that the export lacks is taken from the current directory, or else from its recorded path.
+    """
+    with _explaining(file), zipfile.ZipFile(file) as archive:
+        _check(archive)
+        manifest = _Manifest.model_validate_json(archive.read(MANIFEST))
+        if manifest.format != FORMAT:
+            raise ValueError(f"it has format {manifest.format}, but this version of splitbrain reads format {FORMAT}")
+        run = RunFolder.create(runs_root, IMPORTED, manifest.seed)
+        try:
+            _require_space(sum(member.file_size for member in archive.infolist()), run)
+            for name in archive.namelist():
+                if name.startswith(f"{RUN}/"):
+                    with archive.open(name) as content:
+                        _create(run.path / name.removeprefix(f"{RUN}/"), content)
+            inputs = Inputs.read(run)
+            missing = _Tree(archive, inputs, run).build() if inputs and (inputs.files or inputs.folders) else []
+        except BaseException:
+            shutil.rmtree(run.path, ignore_errors=True)
+            raise
+    own = [path for path in missing if inputs and (inputs.files[path].origin == "target" or path in manifest.withheld)]
+    return Imported(run, own)
+
+
+def as_recorded(run: RunFolder) -> AbstractContextManager[None]:
+    """Returns a context in which simulated nodes see the copies that were imported with `run`, if there are any."""
+    inputs, marker = Inputs.read(run), run.path / _REPLACED
+    if not inputs or not inputs.layout or not marker.is_file():
+        return nullcontext()
+    replaced = json.loads(marker.read_text(encoding="utf-8"))
+    return recorded_layout.restored(recorded_layout.Copies(run.files.resolve(), inputs.layout, replaced))
+
+
+@contextmanager
+def _explaining(file: Path) -> Iterator[None]:
+    start = f"{file} is neither a run directory nor a valid file of `splitbrain export`"
+    try:
+        yield
+    except ValidationError:
+        raise UsageError(f"{start}: its {MANIFEST} is invalid") from None
+    except _DAMAGED as problem:
+        raise UsageError(f"{start}: {problem.args[0] if problem.args else 'it is truncated'}") from None
+    except _CONFLICTS:
+        raise UsageError(f"{start}: it has two entries for one path") from None
+    except OSError as problem:
+        raise RecordingError(f"cannot unpack {file}: {problem.strerror or problem}") from None
+
+
+def _check(archive: zipfile.ZipFile) -> None:
+    """Raises `ValueError` unless all members are regular files with expected names and sizes."""
+    if len(archive.infolist()) > FILES_MAX:
+        raise ValueError(f"it has more than {FILES_MAX:,} entries")
+    for member in archive.infolist():
+        name = member.filename
+        top, *parts = name.split("/")
+        is_of_run = top == RUN and ("/".join(parts) in RUN_FILES or (len(parts) > 1 and parts[0] == LOGS))
+        if not (name == MANIFEST or is_of_run or top == FILES) or not {"", ".", ".."}.isdisjoint(parts):
+            raise ValueError(f"it has the unexpected entry {name!r}")
+        if stat.S_IFMT(member.external_attr >> 16) not in (0, stat.S_IFREG):
+            raise ValueError(f"its entry {name!r} is not a regular file")
+        if name in (MANIFEST, f"{RUN}/plan.yaml", f"{RUN}/inputs.json") and member.file_size > TEXT_BYTES_MAX:
+            raise ValueError(f"its entry {name!r} is larger than {TEXT_BYTES_MAX >> 20} MiB")
+    for name in ("plan.yaml", "history.arrow"):
+        archive.getinfo(f"{RUN}/{name}")
+
+
+def _require_space(size: int, run: RunFolder) -> None:
+    if size > BYTES_MAX:
+        raise ValueError(f"it unpacks to more than {BYTES_MAX >> 30} GiB")
+    if size > shutil.disk_usage(run.path).free:
+        raise RecordingError(f"the export unpacks to {size >> 20:,} MiB, more than is free in {run.path.parent}")
+
+
+def _create(path: Path, content: IO[bytes] | None) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with path.open("xb") as file:
+        if content:
+            shutil.copyfileobj(content, file)
+
+
+class _Tree:
+    """The copies of a run's files, each at its recorded path below `run.files`."""
+
+    def __init__(self, archive: zipfile.ZipFile, inputs: Inputs, run: RunFolder) -> None:
+        self._archive, self._inputs, self._run = archive, inputs, run
+        self._files = {path: file for path, file in inputs.files.items() if file.origin != "image"}
+        names = set(archive.namelist())
+        self._included = {path for path, file in self._files.items() if f"{FILES}/{file.sha256}" in names}
+
+    def build(self) -> list[str]:
+        """Creates the copies, and returns the recorded files that neither the export nor this machine has."""
+        inputs = self._inputs
+        if len(inputs.files) + len(inputs.links) + len(inputs.directories) > FILES_MAX:
+            raise ValueError(f"it lists more than {FILES_MAX:,} files")
+        mounted = [mount["from"] for mount in inputs.layout.mounts if "from" in mount] if inputs.layout else []
+        replaced = self._differing_top_levels() if inputs.layout else []
+        places = [*inputs.folders, *mounted, *replaced]
+        files = {path: file for path, file in self._files.items() if is_below(path, places)}
+        sources = {path: self._on_this_machine(path) for path in files if path not in self._included}
+        missing = [path for path, source in sources.items() if source is None and files[path].kind != "examined"]
+        # The recorded layout is of no use with other programs: they would look for other files.
+        is_complete = all(
+            source and _has_contents(source, files[path])
+            for path, source in sources.items()
+            if files[path].kind in ("binary", "script") and files[path].sha256
+        )
+        if not is_complete:
+            places = inputs.folders
+            files = {path: file for path, file in files.items() if is_below(path, places) and file.origin == "target"}
+        _require_space(sum(file.size for file in files.values() if file.kind != "examined"), self._run)
+
+        self._run.files.mkdir()
+        for path in files.keys() - missing:
+            self._add_file(path, files[path], sources.get(path))
+        for path in (*inputs.directories, *places):
+            if is_below(path, places) and not is_below(path, inputs.links) and path not in inputs.files:
+                self._copy_of(path).mkdir(parents=True, exist_ok=True)
+        self._add_links([path for path in inputs.links if is_below(path, places)])
+        if is_complete and inputs.layout:
+            self._run.write(self._run.path / _REPLACED, json.dumps(replaced))
+        return missing
+
+    def _copy_of(self, path: str) -> Path:
+        """Returns the place for one of the paths that `Inputs` has validated."""
+        return Path(f"{self._run.files}{path}")
+
+    def _differing_top_levels(self) -> list[str]:
+        """Returns the top-level paths below which the export can supply something that this machine lacks."""
+        differing = [path for path in self._included if not _has_contents(path, self._files[path])]
+        if any(self._files[path].origin == "installed" for path in self._included):
+            differing += [
+                path for path, file in self._files.items() if file.kind == "examined" and not _looks(path, file)
+            ]
+            links = self._inputs.links.items()
+            differing += [path for path, target in links if not _leads(path, target)]
+        tops = {f"/{path.split('/')[1]}" for path in differing if not is_below(path, _NEVER_REPLACED)}
+        # A link in a replaced directory needs its target beside it, so that splitbrain too can follow it.
+        for _ in self._inputs.links:
+            targets = (target for path, target in self._inputs.links.items() if is_below(path, tops))
+            more = {f"/{path.split('/')[1]}" for path in targets if path in self._included} - {*tops, *_NEVER_REPLACED}
+            if not more:
+                break
+            tops |= more
+        return sorted(tops)
+
+    def _on_this_machine(self, path: str) -> str | None:
+        folders = [folder for folder in self._inputs.folders if is_below(path, [folder])]
+        nearby = [os.path.relpath(path, folder) if path != folder else Path(path).name for folder in folders]
+        found = [place for place in (*nearby, path) if os.access(place, os.R_OK) and Path(place).is_file()]
+        return next((place for place in found if _has_contents(place, self._files[path])), found[0] if found else None)
+
+    def _add_file(self, path: str, file: File, source: str | None) -> None:
+        copy = self._copy_of(path)
+        if path in self._included:
+            member = self._archive.getinfo(f"{FILES}/{file.sha256}")
+            if member.file_size != file.size:
+                raise ValueError(f"its copy of {path} does not have the recorded size")
+            with self._archive.open(member) as content:
+                _create(copy, content)
+            with copy.open("rb") as written:
+                if hashlib.file_digest(written, "sha256").hexdigest() != file.sha256:
+                    raise ValueError(f"its copy of {path} does not have the recorded hash")
+        elif source and file.kind != "examined":
+            with Path(source).open("rb") as content:
+                _create(copy, content)
+        else:
+            _create(copy, None)
+            os.truncate(copy, min(file.size, BYTES_MAX))  # a hole, because no program read the contents
+        # A copy of this machine's file must not be readable by more users than the original.
+        copy.chmod((file.mode & Path(source).stat().st_mode if source else file.mode) | stat.S_IRUSR)
+        if path in self._included or file.kind == "examined" or _has_contents(str(copy), file):
+            os.utime(copy, ns=(file.mtime_ns, file.mtime_ns))
+
+    def _add_links(self, paths: Collection[str]) -> None:
+        for path in paths:  # first, so that no directory is created through a link
+            self._copy_of(path).parent.mkdir(parents=True, exist_ok=True)
+        for path in paths:
+            if not os.path.lexists(self._copy_of(path)):  # a file that the plan names is recorded under that name
+                self._copy_of(path).symlink_to(os.path.relpath(self._inputs.links[path], Path(path).parent))
+
+
+def _has_contents(path: str, file: File) -> bool:
+    with suppress(OSError):
+        status = Path(path).stat()
+        is_possible = stat.S_ISREG(status.st_mode) and status.st_size == file.size
+        return is_possible and file_records.sha256(Path(path)) == file.sha256
+    return False
+
+
+def _looks(path: str, file: File) -> bool:
+    """Returns whether a program that examines `path` learns what the recorded one did."""
+    with suppress(OSError):
+        return (Path(path).stat().st_size, Path(path).stat().st_mtime_ns) == (file.size, file.mtime_ns)
+    return False
+
+
+def _leads(link: str, target: str) -> bool:
+    return os.path.islink(link) and os.path.realpath(link) == os.path.realpath(target)  # noqa: PTH114 - never raises
