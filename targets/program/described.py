@@ -16,14 +16,16 @@ from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.claims import Claim, Expectation
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, StartsClients
+from splitbrain.harness.contracts.command_suite import WORKLOAD, CommandSuite
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
+from splitbrain.harness.contracts.observations import NO_CRASH
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.system import Command, Place, SetupStep, System, SystemNode
 from splitbrain.harness.contracts.target import Bug, CommandService, Trial
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.running.planning import documents
-from splitbrain.targets.program import readiness, start_dates
+from splitbrain.targets.program import readiness, start_dates, suite
 from splitbrain.targets.program.fields import DELETE, Leader, Promise, Ready, TestFields
 from splitbrain.targets.program.http import Answer, Requests
 from splitbrain.targets.program.http_client import HttpClient
@@ -52,22 +54,30 @@ class Described:
 
     A subclass sets `service`, whose `system` must return a result of `completed`. It overrides `port_of` and `peers_of`
     if these differ between nodes.
+
+    `templates` lists the test templates in the nodes' images. `has_api` is false if no node serves the default client.
     """
 
     service: CommandService
 
-    def __init__(self, name: str, fields: TestFields) -> None:
+    def __init__(
+        self, name: str, fields: TestFields, templates: suite.Listings | None = None, *, has_api: bool = True
+    ) -> None:
         self._fields = fields
+        self._templates = templates or {}
         self.name = name
         self.folder = None if fields.folder is None else Path(fields.folder)
-        self.workloads: Sequence[str] = fields.client.served
+        has_load = suite.has_load(fields, self._templates)
+        has_client = "client" in fields.model_fields_set or (has_api and not has_load)
+        self.workloads: Sequence[str] = (*fields.client.served * has_client, *[WORKLOAD] * (has_load or not has_client))
+        self.dropped_claims = fields.drop_claims
         self.claims: Sequence[Claim] = [claim for promise in self._promises() for claim in self._claims(promise)]
         self.trials: Sequence[Trial] = ()
         self.bugs: Sequence[Bug] = ()
         self.membership = None
         self.log_files: Sequence[str] = fields.logs
         self._programs: Programs | None = None
-        self._results = {name: HttpResults(name) for name in self.workloads}
+        self._results = {name: HttpResults(name) for name in fields.client.served}
         self._workload = self.workloads[0]
 
     def port_of(self, node: str) -> int | None:
@@ -119,6 +129,11 @@ class Described:
     def command(self, words: Sequence[str], place: Place) -> Command:
         """Returns a command of the file, with the placeholders of a node replaced."""
         return Command(self.placeholders(place).words(words))
+
+    def command_suite(self, nodes: Sequence[str]) -> CommandSuite:
+        """See `harness.contracts.command_suite.HasCommandSuite`. Only the workload `commands` uses the templates."""
+        templates = self._templates if self._workload == WORKLOAD else {}
+        return suite.suite_of(self._fields, templates, system_of(self, nodes), self.command)
 
     def meet(self, workload: Workload) -> None:
         """Raises `Unsupported` if the workload deletes keys but the target file has no delete request."""
@@ -187,11 +202,11 @@ class Described:
         """Returns the entries of the target file's `claims` list.
 
         If the list is empty, returns one entry per workload, with the first checker that the workload lists.
+        The workload `commands` always has an entry.
         """
-        if self._fields.claims:
-            return self._fields.claims
-        usual = {name: plugins.load("workloads", name).expectations[0] for name in self.workloads}
-        return [Promise(expect=expect, workload=name) for name, expect in usual.items()]
+        usual = {name: plugins.load("workloads", name).expectations[0] for name in self.workloads if name != WORKLOAD}
+        promises = self._fields.claims or [Promise(expect=expect, workload=name) for name, expect in usual.items()]
+        return [*promises, *suite.promises(self._fields)] if WORKLOAD in self.workloads else promises
 
     def _claims(self, promise: Promise) -> list[Claim]:
         """Converts one entry of the target file's `claims` list to `Claim` objects.
@@ -199,7 +214,7 @@ class Described:
         If the entry names no workload, the result has a claim for each workload that supports the entry's checker.
         """
         name = plugins.spelled("checkers", Expectation.parse(promise.expect).name)
-        able = [one for one in self.workloads if name in plugins.load("workloads", one).expectations]
+        able = [one for one in self.workloads if name in (*plugins.load("workloads", one).expectations, NO_CRASH)]
         faults = [name for name in plugins.names("nemeses") if name not in NOT_CLAIMED]
         return [
             Claim.of(name, promise.expect, workload=workload, nemeses=promise.nemeses or faults)

@@ -43,6 +43,7 @@ from splitbrain.targets.program.field_types import Words as Words
 from splitbrain.targets.program.node_fields import NodeFields, NodeList, Override, Role, RoleName, check_nodes, nodes_of
 from splitbrain.targets.program.node_fields import Peers as Peers
 from splitbrain.targets.program.operations import DELETING, OPERATIONS
+from splitbrain.targets.program.suite_fields import DroppedClaims, SuiteEntries
 
 PORT = 8080
 
@@ -321,6 +322,9 @@ class TestFields(Strict):
     clients: Names = []
     client: Client = Client.model_validate({"http": CONVENTION})
     claims: list[Annotated[Promise, BeforeValidator(_promise)]] = []
+    drop_claims: DroppedClaims = []
+    test: SuiteEntries = []
+    test_timeout: Seconds | None = None
 
     @model_validator(mode="after")
     def _lists_exist(self) -> Self:
@@ -335,6 +339,7 @@ class TestFields(Strict):
         yield from ((("clients",), name) for name in self.clients)
         yield from ((("spare", name), name) for name in self.spare)
         yield from ((("setup", place, "node"), step.node) for place, step in enumerate(self.setup) if step.node)
+        yield from ((("test", place, "node"), entry.node) for place, entry in enumerate(self.test) if entry.node)
         yield from ((("ready", "nodes"), name) for name in (self.ready.nodes if self.ready else ()))
         yield from ((("lists", key, "nodes"), name) for key, one in self.lists.items() for name in one.nodes)
 

@@ -17,19 +17,22 @@ from typing import Any, Protocol
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.errors import HarnessError, NodeError, RecordingError
+from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, phases, sleep
 from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
 from splitbrain.harness.contracts.service import has_system
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.after_load import AfterLoad, IfConnected
+from splitbrain.harness.running.execution.background import background
 from splitbrain.harness.running.execution.injector import FaultInjector, healing
 from splitbrain.harness.running.execution.interpreter import interpret
+from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.execution.live_checks import Standings, Stop, Watch, until_violation
 from splitbrain.harness.running.execution.load_phase import injectors_of, load_of
 from splitbrain.harness.running.execution.replicas import compare_replicas
 from splitbrain.harness.running.execution.restarts import Restarts
+from splitbrain.harness.running.execution.self_checks import SelfChecks
 from splitbrain.harness.running.execution.startup import Startup
 from splitbrain.harness.running.execution.streaming import Watched
 from splitbrain.harness.running.execution.watchdog import WATCHDOG, Watchdog
@@ -144,45 +147,43 @@ class _Life:
         plan, hidden = self.experiment.plan, self.experiment.confidential
         epoch = self.cluster.now()
         self.folder.write_epoch(Epoch(epoch, time.time_ns()))
-        watchdog = Watchdog(self.cluster, in_force, lambda: self.cluster.now() - epoch, restart=plan.watchdog)
+        on_event = self.progress.event if self.progress else None
+
+        def now() -> int:
+            return self.cluster.now() - epoch
 
         async def mark(op: Operation) -> Any:
             if op.value == "end":
                 watchdog.end()
+            await checks.follow(op)
             return await self._mark(op)
 
-        performers = {HARNESS: mark, **{injector.nemesis.family: injector.perform for injector in injectors}}
-        playing = asyncio.current_task()
-        assert playing is not None, "in a coroutine"
-        flushing = asyncio.create_task(self._flush_for_ever())
-        flushing.add_done_callback(lambda task: task.cancelled() or playing.cancel())
-        background = [flushing, asyncio.create_task(watchdog.watch())]
-        try:
+        async with background() as spawn:
+            journal = Journal(self.recorder, now, hidden.hide, -3 - len(injectors), on_event)  # after the nemeses below
+            checks = SelfChecks(self.experiment, self.cluster, journal, spawn, epoch)
+            watchdog = Watchdog(self.cluster, in_force, now, restart=plan.watchdog, is_crash=checks.exits.is_crash)
+            faults = {injector.nemesis.family: injector.perform for injector in injectors}
+            spawn(self._flush_for_ever())
+            await checks.begin()
+            spawn(watchdog.watch())
             await interpret(
-                any(self._schedule(injectors), watchdog.operations()),
+                any(self._schedule(injectors, checks), watchdog.operations()),
                 recorder=RedactingRecorder(self.recorder, hidden) if hidden.values else self.recorder,
                 nodes=self.experiment.system.serving,
                 concurrency=plan.concurrency,
                 clients=self._client,
-                nemeses={**performers, WATCHDOG: watchdog.perform},
-                now=lambda: self.cluster.now() - epoch,
+                nemeses={HARNESS: mark, **faults, WATCHDOG: watchdog.perform},
+                now=now,
                 random=self.experiment.load_streams.stream("ops"),
                 timeout_ns=round(plan.timeout * 1e9),
-                on_event=self.progress.event if self.progress else None,
+                on_event=on_event,
             )
-        except asyncio.CancelledError:
-            if flushing.done() and not flushing.cancelled():
-                flushing.result()
-            raise
-        finally:
-            for task in background:
-                task.cancel()
 
-    def _schedule(self, injectors: Sequence[FaultInjector]) -> Generator:
+    def _schedule(self, injectors: Sequence[FaultInjector], checks: SelfChecks) -> Generator:
         """Returns the generator for the whole run."""
         plan, workload = self.experiment.plan, self.experiment.workload
         compared = [nemesis(HARNESS, Operation(REPLICAS))] if isinstance(self.experiment.target, Replicated) else []
-        load = load_of(self.experiment, injectors, self.recorder)
+        load = checks.load(load_of(self.experiment, injectors, self.recorder), injectors)
         healed = concat(
             until_violation(self.watch, load) if plan.stop_on_violation else load,
             AfterLoad(injectors, [WATCHDOG], _mark_of("heal")),
@@ -194,7 +195,7 @@ class _Life:
             _mark_of("settle"),
             sleep(plan.settle),
             _mark_of("final"),
-            IfConnected(injectors, phases(clients(workload.final()), *compared)),
+            IfConnected(injectors, phases(clients(workload.final()), *compared, *checks.final(HARNESS))),
             _mark_of("end"),
         )
 
@@ -205,7 +206,8 @@ class _Life:
         if op.f == REPLICAS:
             assert isinstance(self.experiment.target, Replicated), "only scheduled for replicated targets"
             return await compare_replicas(self.experiment.target, self.cluster)
-        self._report_phase(op.value)
+        if op.f == PHASE:
+            self._report_phase(op.value)
         if op.value == "heal":
             self.watch.end()
         return op.value
@@ -238,10 +240,11 @@ class _Life:
         problems: list[str] = []
         for injector in sorted(injectors, key=lambda one: not one.affects_network):
             await _try(injector.heal_all(), problems)
+        unhealed = len(problems)
         await _try(self._collect_logs(), problems)
         await _try(self.cluster.destroy(), problems)
         if problems:
-            raise HarnessError("; ".join(problems))
+            raise (HealError if len(problems) == unhealed else HarnessError)("; ".join(problems))
 
     async def _collect_logs(self) -> None:
         await self.cluster.collect_logs(self.folder.logs)

@@ -18,6 +18,7 @@ from splitbrain.harness.contracts import options, plugins
 from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, HasKinds
+from splitbrain.harness.contracts.command_suite import HasCommandSuite
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.contracts.faults.effect_check import STOPS
@@ -334,6 +335,8 @@ def admit(experiment: Experiment) -> None:
             "names"
         )
     check_nodes(experiment)
+    if isinstance(experiment.target, HasCommandSuite):
+        experiment.target.command_suite(experiment.plan.node_names)
     cluster, capabilities = experiment.plan.cluster.name, experiment.cluster_class.probe()
     if reason := capabilities.get("available"):
         raise Unsupported(f"cluster {cluster} cannot be used here: {reason}")
