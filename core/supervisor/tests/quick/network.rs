@@ -172,3 +172,30 @@ print(hub.readline().strip())"#;
         assert_eq!(text, expected);
     }
 }
+
+/// Runs a Python script on `n1`, and returns its output.
+fn output_of(name: &str, script: &str) -> Option<String> {
+    let (python, folder) = (python().filter(|_| is_possible())?, Folder::new(&format!("network-{name}")));
+    Some(Simulation::of(&folder, 1, &[&python, "-BIS", "-c", script]).run().1)
+}
+
+#[test]
+fn a_name_server_knows_the_nodes() {
+    let script = r#"from socket import *
+for name in b"\x02N2", b"\x07example\x03org":
+    s = socket(AF_INET, SOCK_DGRAM); s.connect(("10.0.0.254", 53))
+    s.send(b"id\1\0\0\1\0\0\0\0\0\0" + name + b"\0\0\1\0\1"); response = s.recv(512)
+    print(response[:2], response[3] & 15, inet_ntoa(response[-4:]) if response[7] else None)"#;
+    let Some(text) = output_of("names", script) else { return };
+    assert_eq!(text, "b'id' 0 10.0.0.2\nb'id' 3 None\n");
+}
+
+#[test]
+fn a_pseudo_terminal_blocks_in_virtual_time() {
+    let script = r#"import os, select, time
+master, terminal = os.openpty()
+if os.fork() == 0: time.sleep(100); os.write(master, b"line\n"); os._exit(0)
+print(os.isatty(terminal), select.select([terminal], [], [], 50)[0], os.read(terminal, 99), os.read(master, 4))"#;
+    let Some(text) = output_of("terminal", script) else { return };
+    assert_eq!(text, "True [] b'line\\n' b'line'\n");
+}

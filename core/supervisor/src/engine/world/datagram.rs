@@ -152,6 +152,13 @@ impl World {
             Delivery { from, ancillary: Ancillary { ip, ..Ancillary::default() }, ..bytes.into() },
         );
     }
+    /// Gives a UDP socket an immediate reply from the supervisor's address `from`.
+    pub fn reply_to_udp(&mut self, object: usize, from: Address, bytes: Vec<u8>) -> Result<(), i32> {
+        self.udp_source(object, from)?;
+        let from = self.socket(object).map(|socket| SocketAddress::Inet(from, socket.is_v6()));
+        self.enqueue(object, object, Delivery { from, ..bytes.into() });
+        Ok(())
+    }
     /// Reports an ICMP port unreachable error to a socket. Does nothing if the socket is not connected.
     pub(super) fn unreachable(&mut self, object: usize) {
         if let Some(datagrams) = self.datagrams(object).filter(|datagrams| datagrams.remote.is_some()) {

@@ -62,8 +62,12 @@ impl FileWatch {
 }
 
 impl World {
-    /// Notifies the inotify instances that have received new events since the last check.
+    /// Notifies the inotify instances that have received new events since the last check, and the terminals that
+    /// have changed.
     pub fn poll_file_watches(&mut self) {
+        if !self.terminals.is_empty() {
+            self.poll_terminals();
+        }
         for place in 0..self.file_watches.len() {
             let object = self.file_watches[place];
             let Some(Kind::Files(watch)) = self.find_mut(object).map(|object| &mut object.kind) else { continue };

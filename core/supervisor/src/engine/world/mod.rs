@@ -16,6 +16,7 @@ mod leader_detection;
 pub mod links;
 pub mod maelstrom;
 pub mod message_log;
+pub mod name_server;
 pub mod object;
 pub mod options;
 pub mod pipe;
@@ -24,6 +25,7 @@ pub mod socket;
 mod split_input;
 pub mod stream;
 pub mod tcp;
+pub mod terminal;
 mod unix;
 
 use super::clock::Clock;
@@ -67,6 +69,8 @@ pub struct World {
     pub messages: Option<message_log::Messages>,
     /// The objects that are inotify instances.
     pub file_watches: Vec<usize>,
+    /// The objects that are sides of pseudo-terminals.
+    pub terminals: Vec<usize>,
     pub maelstrom: Router,
     objects: Vec<Option<Object>>,
 }
@@ -86,6 +90,7 @@ impl World {
             woken: vec![],
             messages: None,
             file_watches: vec![],
+            terminals: vec![],
             maelstrom: Router::default(),
             objects: vec![],
         }
@@ -156,6 +161,7 @@ impl World {
             }
             &Kind::PipeEnd(end) => self.close_pipe_end(object, end),
             Kind::Files(_) => self.file_watches.retain(|watch| *watch != object),
+            Kind::Terminal(_) => self.terminals.retain(|terminal| *terminal != object),
             Kind::Epoll(poll) => {
                 for watched in poll.objects() {
                     if let Some(watched) = self.find_mut(watched) {

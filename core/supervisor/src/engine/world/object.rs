@@ -4,6 +4,7 @@ use super::epoll::{Epoll, Key};
 use super::file_watch::FileWatch;
 use super::pipe::{Pipe, PipeEnd};
 use super::stream::Stream;
+use super::terminal::Terminal;
 use super::World;
 use crate::engine::clock::shortcuts::Hint;
 use crate::engine::kernel::procfs::Status;
@@ -35,8 +36,8 @@ pub enum Kind {
         mask: u64,
     },
     Files(FileWatch),
+    Terminal(Terminal),
     /// A pidfd. `process` is an index in `Engine::processes`.
-    #[allow(dead_code)]
     Process {
         process: usize,
         kernel: std::os::fd::OwnedFd,
@@ -120,6 +121,7 @@ impl World {
                 let pending = status.signals("SigPnd:") | status.signals("ShdPnd:");
                 when(pending & mask != 0, IN)
             }
+            Kind::Terminal(terminal) => with_synonyms(terminal.ready),
             Kind::Files(watch) => when(watch.is_ready(), IN),
             Kind::Process { has_exited, .. } => when(*has_exited, IN),
             Kind::Control { .. } | Kind::Pipe(_) => 0,

@@ -1,5 +1,5 @@
 //! The `bind` system call, and the names of Unix sockets.
-use super::node_files::{own_link, split_path};
+use crate::engine::disk::handles::link_to;
 use crate::engine::kernel::{procfs::Status, sys};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::world::address::{is_loopback, is_wildcard, Address, SocketAddress};
@@ -71,18 +71,17 @@ impl Engine {
     }
     /// Creates the file of a Unix socket, which programs may stat, chmod, rename and unlink.
     fn create_socket_file(&self, c: Caller, path: &[u8]) -> Result<File, i32> {
-        let (root, path) = (self.root(c.node), self.path_in_node(c, AT_FDCWD, path)?);
-        let (directory, name) = split_path(&path);
-        let directory = root.open(directory, O_PATH | O_DIRECTORY).map_err(sys::errno)?;
+        let (directory, name) = path.split_at(path.iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash + 1));
+        let directory = self.locate(c, AT_FDCWD, directory, O_DIRECTORY)?;
         let name = CString::new(name).map_err(|_| EINVAL)?;
         // SAFETY: `name` is null-terminated.
         if unsafe { mknodat(directory.as_raw_fd(), name.as_ptr(), S_IFSOCK, 0) } != 0 {
             let error = sys::errno(std::io::Error::last_os_error());
             return Err(if error == EEXIST { EADDRINUSE } else { error });
         }
-        let file = root.open(&path, O_PATH | O_NOFOLLOW).map_err(sys::errno)?;
+        let file = self.locate(c, AT_FDCWD, path, O_NOFOLLOW)?;
         let mode = Permissions::from_mode(0o777 & !Status::of(c.tid).umask());
-        fs::set_permissions(own_link(&file), mode).map_err(sys::errno)?;
+        fs::set_permissions(link_to(&file), mode).map_err(sys::errno)?;
         Ok(file)
     }
 
@@ -91,10 +90,7 @@ impl Engine {
         let key = match name.first() {
             None => return Err(EINVAL),
             Some(0) => UnixName::Abstract(kind, name.to_vec()),
-            Some(_) => {
-                let path = self.path_in_node(c, AT_FDCWD, name)?;
-                identity(&self.root(c.node).open(path, O_PATH).map_err(sys::errno)?)?
-            }
+            Some(_) => identity(&self.locate(c, AT_FDCWD, name, 0)?)?,
         };
         let object = self.world.ports.named(c.node, key).ok_or(ECONNREFUSED)?;
         self.world.socket(object).filter(|socket| socket.kind == kind).map(|_| object).ok_or(EPROTOTYPE)

@@ -149,6 +149,8 @@ impl Engine {
                 self.refuse_signals(c, memory::read_u32(c.tid, address).ok_or(EFAULT)? != 0);
                 Ok(Return(0))
             }
+            TIOCGPTPEER => self.open_terminal_peer(c, object),
+            _ if self.world.terminal(object).is_some() && !matches!(request, FIOCLEX | FIONCLEX) => Ok(Kernel),
             FIONREAD | SIOCOUTQ | SIOCOUTQNSD | SIOCATMARK => {
                 let count = self.queue_length(object, request)? as u32;
                 memory::write(c.tid, address, &count.to_le_bytes()).then_some(Return(0)).ok_or(EFAULT)

@@ -4,6 +4,7 @@ mod ancillary;
 mod binding;
 mod buffers;
 mod control;
+mod datagrams;
 mod epoll;
 mod event_fds;
 mod event_transfer;
@@ -19,6 +20,7 @@ mod socket_options;
 mod sockets;
 mod splice;
 mod tcp_info;
+mod terminals;
 mod transfer;
 
 use super::table::{calls, Emulation};

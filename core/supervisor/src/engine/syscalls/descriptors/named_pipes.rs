@@ -1,15 +1,24 @@
 //! Pipes that programs open by name: FIFOs, and the links to descriptors such as `/dev/stdin` and `/dev/fd/3`.
-use super::node_files::split_path;
+use super::terminals::is_terminal;
+use crate::engine::disk::handles::path_of;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::{State, WaitFor};
 use crate::engine::world::pipe::Pipe;
 use crate::engine::Engine;
 use libc::*;
+use std::ffi::OsStr;
 use std::fs::File;
 use std::os::fd::AsRawFd;
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 
 const LINKS_MAX: usize = 40;
+
+/// A file that the kernel must not open, because a program could block on it in real time.
+enum Special {
+    Pipe(usize),
+    Terminal(File),
+}
 
 /// Returns the descriptor that `path` is a link to, and the ID of its process unless that is the caller's.
 fn linked_descriptor(path: &[u8]) -> Option<(Option<i32>, i32)> {
@@ -35,7 +44,7 @@ fn link_target(link: &File) -> Option<Vec<u8>> {
 }
 
 impl Engine {
-    /// Handles an `open` call for a pipe. Returns `None` if `name` is not a pipe.
+    /// Handles an `open` call for a pipe or a pseudo-terminal. Returns `None` if `name` is any other file.
     pub(in crate::engine::syscalls) fn open_pipe_by_name(
         &mut self,
         c: Caller,
@@ -50,7 +59,10 @@ impl Engine {
         if flags & (O_PATH | O_DIRECTORY) != 0 || flags & (O_CREAT | O_EXCL) == O_CREAT | O_EXCL {
             return None;
         }
-        let pipe = self.find_pipe(c, directory, name, flags & O_NOFOLLOW == 0)?;
+        let pipe = match self.find_special(c, directory, name, flags & O_NOFOLLOW == 0)? {
+            Special::Pipe(pipe) => pipe,
+            Special::Terminal(device) => return Some(self.open_terminal(c, &device, flags)),
+        };
         let (reads, writes) = (flags & O_ACCMODE != O_WRONLY, flags & O_ACCMODE != O_RDONLY);
         let end = self.world.open_pipe(pipe, reads, writes, flags & O_NONBLOCK != 0);
         self.world.object(end).references += 1;
@@ -85,9 +97,9 @@ impl Engine {
         }
     }
 
-    /// Returns the pipe that `name` leads to. Creates the pipe of a FIFO that is not open.
-    fn find_pipe(&mut self, c: Caller, directory: i32, name: &str, follows_links: bool) -> Option<usize> {
-        let mut path = self.path_in_node(c, directory, name.as_bytes()).ok()?;
+    /// Returns the pipe or terminal that `name` leads to. Creates the pipe of a FIFO that is not open.
+    fn find_special(&mut self, c: Caller, directory: i32, name: &str, follows_links: bool) -> Option<Special> {
+        let mut path = Some(name.as_bytes().to_vec()).filter(|path| !path.is_empty())?;
         for _ in 0..LINKS_MAX {
             if let Some((id, number)) = linked_descriptor(&path).filter(|_| follows_links) {
                 let mut alive = self.pids.values().map(|process| &self.processes[*process]);
@@ -95,19 +107,26 @@ impl Engine {
                     Some(id) => alive.find(|process| process.node == c.node && process.inner_id == id)?,
                     None => &self.processes[c.process],
                 };
-                return Some(self.world.pipe_end(process.descriptors.get(&number)?.object)?.0.pipe);
+                let object = process.descriptors.get(&number)?.object;
+                return match self.world.terminal(object) {
+                    Some(terminal) => terminal.kernel.try_clone().ok().map(Special::Terminal),
+                    None => Some(Special::Pipe(self.world.pipe_end(object)?.0.pipe)),
+                };
             }
-            let file = self.root(c.node).open(&path, O_PATH | O_NOFOLLOW).ok()?;
+            let file = self.locate(c, directory, &path, O_NOFOLLOW).ok()?;
             let metadata = file.metadata().ok()?;
             if metadata.file_type().is_fifo() {
                 let identity = (c.node, metadata.dev(), metadata.ino());
                 let known = self.world.fifos.pipes.get(&identity).copied();
                 let pipe = known.unwrap_or_else(|| self.world.add_pipe(Pipe::new(Some(file))));
                 self.world.fifos.pipes.insert(identity, pipe);
-                return Some(pipe);
+                return Some(Special::Pipe(pipe));
+            }
+            if is_terminal(&metadata) {
+                return Some(Special::Terminal(file));
             }
             let target = (metadata.is_symlink() && follows_links).then(|| link_target(&file))??;
-            path = if target.starts_with(b"/") { target } else { [split_path(&path).0, &target].concat() };
+            path = path_of(&file).parent()?.join(OsStr::from_bytes(&target)).as_os_str().as_bytes().to_vec();
         }
         None
     }

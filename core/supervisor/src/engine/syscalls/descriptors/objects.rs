@@ -1,5 +1,6 @@
 //! The link between a program's descriptors and the simulated objects behind them.
-use super::node_files::{own_link, reopen};
+use super::node_files::{descriptor_link, reopen};
+use crate::engine::disk::handles::link_to;
 use crate::engine::kernel::listener::Place;
 use crate::engine::kernel::sys;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
@@ -18,7 +19,7 @@ impl Engine {
 
     /// Returns whether the caller has a descriptor with this number, simulated or not.
     pub(crate) fn has_descriptor(&self, c: Caller, number: i32) -> bool {
-        std::fs::symlink_metadata(format!("/proc/{}/fd/{number}", c.tid)).is_ok()
+        descriptor_link(c, number).is_symlink()
     }
     /// Returns the socket behind the call's first argument.
     pub(crate) fn socket_object(&mut self, c: Caller) -> Result<usize, i32> {
@@ -70,13 +71,20 @@ pub(super) fn placeholder(world: &World, object: usize) -> std::io::Result<Owned
     match &world.find(object).ok_or(std::io::ErrorKind::NotFound)?.kind {
         Kind::PipeEnd(end) => match world.pipe_end(object).and_then(|(_, pipe)| pipe.fifo.as_ref()) {
             // A FIFO that is opened for both directions does not block.
-            Some(fifo) => reopen(&own_link(fifo), O_RDWR).map(OwnedFd::from).or_else(|_| Ok(sys::pipe()?.0)),
-            None => sys::pipe().map(|(read, write)| if end.writes { write } else { read }),
+            Some(fifo) => reopen(&link_to(fifo), O_RDWR).map(OwnedFd::from).or_else(|_| Ok(sys::pipe()?.0)),
+            None => {
+                let (read, write) = sys::pipe()?;
+                // The host limits the total capacity of a user's pipes, which `splice` depends on.
+                // SAFETY: the call takes no pointers.
+                unsafe { fcntl(read.as_raw_fd(), F_SETPIPE_SZ, 1) };
+                Ok(if end.writes { write } else { read })
+            }
         },
         // Only `fstat` reaches the placeholder of a socket, so its family does not matter.
         Kind::Stream(_) | Kind::Datagrams(_) => sys::socket(AF_UNIX, SOCK_STREAM),
         // Programs do read from this placeholder, so that each reader dequeues its own signals.
         Kind::Signals { mask, .. } => sys::signalfd(*mask),
+        Kind::Terminal(terminal) => terminal.kernel.try_clone().map(OwnedFd::from),
         Kind::Files(watch) => watch.kernel.try_clone().map(OwnedFd::from),
         Kind::Process { kernel, .. } => kernel.try_clone(),
         _ => sys::eventfd(),

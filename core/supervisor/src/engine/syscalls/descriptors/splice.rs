@@ -3,7 +3,7 @@
 //! Only the kernel can move the offset of a program's file, or write through its descriptor. For such a call, the
 //! supervisor transfers the data to or from the simulated object, and replaces the object's placeholder with a real pipe
 //! or `/dev/null`. The kernel then executes the call on that, and moves the same number of bytes.
-use super::node_files::reopen;
+use super::node_files::{descriptor_link, reopen};
 use super::objects::placeholder;
 use crate::engine::kernel::listener::Place;
 use crate::engine::kernel::memory::{self, TRANSFER_MAX};
@@ -38,6 +38,14 @@ struct Transfer {
     count: usize,
     /// The flags for `block_on`.
     flags: i32,
+}
+
+/// Creates a real pipe with room for `SPLICE_MAX` bytes. Fails if the user has exceeded the host's limit on pipes.
+fn roomy_pipe() -> Result<(OwnedFd, OwnedFd), i32> {
+    // SAFETY: the call takes no pointers.
+    let is_roomy =
+        |(read, _): &(OwnedFd, OwnedFd)| unsafe { fcntl(read.as_raw_fd(), F_GETPIPE_SZ) } > SPLICE_MAX as i32;
+    sys::pipe().ok().filter(is_roomy).ok_or(ENOMEM)
 }
 
 impl Engine {
@@ -123,7 +131,7 @@ impl Engine {
         if flags & O_ACCMODE == O_WRONLY || flags & O_PATH != 0 || !self.has_descriptor(c, from.number) {
             return Err(EBADF);
         }
-        let link = format!("/proc/{}/fd/{}", c.tid, from.number);
+        let link = descriptor_link(c, from.number);
         let metadata = std::fs::metadata(&link).ok().filter(|metadata| metadata.is_file());
         let Some((size, file)) = metadata.and_then(|metadata| Some((metadata.len(), reopen(&link, O_RDONLY).ok()?)))
         else {
@@ -149,10 +157,9 @@ impl Engine {
             0 => {
                 let bytes = read(left)?;
                 let (other, sink) = match c.number {
-                    SYS_sendfile => sys::open(c"/dev/null", O_WRONLY).map(|sink| (None, sink.into())),
-                    _ => sys::pipe().map(|(read, write)| (Some(read), write)),
-                }
-                .map_err(|_| ENOMEM)?;
+                    SYS_sendfile => (None, sys::open(c"/dev/null", O_WRONLY).map_err(|_| ENOMEM)?.into()),
+                    _ => roomy_pipe().map(|(read, write)| (Some(read), write))?,
+                };
                 self.replace_placeholder(c, to.number, &sink, other)?;
                 Ok((Kernel, bytes))
             }
@@ -172,12 +179,16 @@ impl Engine {
             flags if flags & O_APPEND != 0 => return Err(EINVAL),
             _ => {}
         }
-        // Every pipe has room for two pages, even if its owner has exceeded the host's limit on pipe buffers.
-        let bytes = match self.take_for_transfer(source, transfer, count.min(2 * PAGE), true) {
+        let bytes = match self.take_for_transfer(source, transfer, count.min(SPLICE_MAX), true) {
             Err(EAGAIN) => return self.wait_to_transfer(c, source, transfer, true),
             bytes => bytes?,
         };
-        let (read, write) = sys::pipe().map_err(|_| ENOMEM)?;
+        let offset = (to.offset_at != 0).then(|| memory::read_u64(c.tid, to.offset_at).ok_or(EFAULT)).transpose()?;
+        let (read, write) = roomy_pipe()?;
+        match self.prepare_write(c, to.number, offset, bytes.len() as u64)? {
+            Kernel => {}
+            other => return Ok(other),
+        }
         File::from(write).write_all(&bytes).map_err(|_| ENOMEM)?;
         self.replace_placeholder(c, from.number, &read, None)?;
         self.take_for_transfer(source, transfer, bytes.len(), false)?;

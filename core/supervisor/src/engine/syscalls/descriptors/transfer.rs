@@ -4,7 +4,6 @@ use crate::engine::kernel::memory::TRANSFER_MAX;
 use crate::engine::kernel::sys;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
-use crate::engine::world::address::SocketAddress;
 use crate::engine::world::ancillary::{Ancillary, Delivery};
 use crate::engine::world::object::Kind;
 use crate::engine::Engine;
@@ -53,6 +52,9 @@ impl Engine {
             None => return self.read_file(c),
         };
         let buffers = self.checked_buffers(c)?;
+        if self.world.terminal(object).is_some() {
+            return self.read_terminal(c, object, &buffers);
+        }
         if !self.carries_bytes(object) {
             return self.read_events(c, object, &buffers);
         }
@@ -130,6 +132,7 @@ impl Engine {
         let buffers = self.checked_buffers(c)?;
         match self.carries_bytes(object) {
             true => self.send(c, object, &Outgoing { buffers, flags, to, ..Outgoing::default() }),
+            false if self.world.terminal(object).is_some() => self.write_terminal(c, object, &buffers),
             false => self.write_events(c, object, &buffers),
         }
     }
@@ -194,46 +197,5 @@ impl Engine {
             let to = stream.tcp.remote_node;
             self.has_sent(c, to);
         }
-    }
-
-    fn send_datagram(&mut self, c: Caller, object: usize, message: &Outgoing) -> Result<usize, i32> {
-        let datagrams = self.world.datagrams(object).ok_or(EINVAL)?;
-        let (family, peer, remote, length) =
-            (datagrams.socket.family, datagrams.peer, datagrams.remote, total(&message.buffers));
-        if length > datagrams.message_max() {
-            return Err(EMSGSIZE);
-        }
-        datagrams.socket.take_error()?;
-        if datagrams.is_shut {
-            return Err(EPIPE);
-        }
-        let has_address = message.to.0 != 0 && message.to.1 as u32 != 0;
-        let to = has_address.then(|| self.address_for(c, object, message.to)).transpose()?;
-        let bytes = self.gather(c, &message.buffers, 0, length)?;
-        match (family, to) {
-            (AF_NETLINK, _) => self.world.send_netlink(object, &bytes),
-            (AF_UNIX, to) => {
-                let receiver = match to {
-                    Some(SocketAddress::Unix(name)) => self.find_unix_socket(c, &name, SOCK_DGRAM)?,
-                    _ => peer.ok_or(ENOTCONN)?,
-                };
-                self.world.check_unix_datagram(object, receiver)?;
-                let ancillary = self.read_ancillary(c, (object, Some(receiver)), message.control)?;
-                self.world.send_unix_datagram(object, receiver, bytes, ancillary);
-            }
-            (_, to) => {
-                let to = if let Some(SocketAddress::Inet(to, _)) = to { to } else { remote.ok_or(EDESTADDRREQ)? };
-                if to.0 == u32::MAX || to.0 >> 28 == 0xe {
-                    self.refused(c, "broadcast and multicast");
-                    return Err(ENETUNREACH);
-                }
-                let ip = self.read_ancillary(c, (object, None), message.control)?.ip;
-                self.world.send_udp(object, to, bytes, ip)?;
-                if let Some(node) = self.world.node_at(to.0) {
-                    self.has_sent(c, node);
-                }
-            }
-        }
-        Ok(length)
     }
 }

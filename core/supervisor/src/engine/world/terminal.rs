@@ -1,0 +1,43 @@
+//! Pseudo-terminals. The kernel provides the terminal and its line discipline, and the supervisor decides when a program
+//! waits for it.
+use super::object::{Kind, HANG_UP, IN, OUT};
+use super::World;
+use std::fs::File;
+use std::os::fd::AsRawFd;
+
+/// One side of a pseudo-terminal.
+pub struct Terminal {
+    /// The kernel's non-blocking file. The program shares it, and configures the terminal without the supervisor.
+    pub kernel: File,
+    /// The events for which the terminal was ready at the last check.
+    pub ready: u32,
+}
+
+impl Terminal {
+    fn poll(&self) -> u32 {
+        let mut request = libc::pollfd { fd: self.kernel.as_raw_fd(), events: (IN | OUT) as i16, revents: 0 };
+        // SAFETY: the call accesses one `pollfd`, which `request` is.
+        unsafe { libc::poll(&mut request, 1, 0) };
+        request.revents as u32 & (IN | OUT | HANG_UP)
+    }
+}
+
+impl World {
+    pub fn terminal(&mut self, object: usize) -> Option<&mut Terminal> {
+        match &mut self.find_mut(object)?.kind {
+            Kind::Terminal(terminal) => Some(terminal),
+            _ => None,
+        }
+    }
+    /// Notifies the terminals whose readiness has changed.
+    pub fn poll_terminals(&mut self) {
+        // Polling one side makes the kernel process its input, and the second round finds the echo of that input.
+        for object in self.terminals.repeat(2) {
+            let Some(terminal) = self.terminal(object) else { continue };
+            let ready = terminal.poll();
+            if ready != std::mem::replace(&mut terminal.ready, ready) {
+                self.notify(object);
+            }
+        }
+    }
+}
