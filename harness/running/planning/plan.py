@@ -29,7 +29,7 @@ from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.units import duration_s, format_duration, size_bytes
 from splitbrain.harness.downloads.package import Package
-from splitbrain.harness.running.planning import documents, target_files
+from splitbrain.harness.running.planning import documents, target_files, target_paths
 from splitbrain.harness.running.planning.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
 
 NODES_MAX = 100
@@ -217,6 +217,7 @@ class Plan(_Strict):
         document = documents.read(file, cls) if file else None
         if document and not isinstance(document.value, dict):
             raise document.error("a plan is a mapping of fields, such as target: raft")
+        document = document and target_paths.relocated(document)
         fields = {**(document.value if document else {}), **overrides}
         if "target" in overrides:
             fields["target"] = target_files.expanded(fields["target"], Path.cwd())
