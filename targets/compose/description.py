@@ -34,6 +34,7 @@ or
     client: {{python: client.py:Client}}
     claims: [linearizable]
 
+With `test: []`, only crashes and assertions are checked, as suits a system that generates its own load.
 `splitbrain new target --from {file}` writes such settings to a separate file (see docs/compose.md)"""
 
 
@@ -44,10 +45,9 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         raise project.document.error(f"more than {NODES_MAX} services are not supported", ("services",))
     folder = file.parent.resolve()
     # Only the client runs on this machine. The paths in all other commands are paths in an image.
-    chosen = settings.validated(
-        Settings, {key: one for key, one in document.value.items() if key != "client"}, document
-    )
-    on_host = {key: one for key, one in document.value.items() if key == "client"}
+    given = {key: [] if key == "test" and one is None else one for key, one in document.value.items()}
+    chosen = settings.validated(Settings, {key: one for key, one in given.items() if key != "client"}, document)
+    on_host = {key: one for key, one in given.items() if key == "client"}
     client = settings.validated(TestFields, on_host, document, folder=folder)
     _check_names(chosen, project, document)
     images = service_images.of(project, chosen.images, folder)
@@ -63,7 +63,7 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     }
     if on_host or {"port", "clients"} & chosen.model_fields_set:
         described["clients"] = chosen.clients or _serving(chosen, services, document)
-    elif not getattr(chosen, "test", None) and not any(service.tests for service in services.values()):
+    elif "test" not in chosen.model_fields_set and not any(service.tests for service in services.values()):
         raise document.error(NOTHING_TO_CHECK.format(service=list(services)[-1], file=project.document.file))
     if (pool := references.pool(project.content)) and any(service.address for service in services.values()):
         described["subnet"] = str(pool.subnet)
@@ -71,6 +71,14 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         described["start_date"] = date
     kept = withheld(described, [*project.files, file], project.environment.used)
     return {"name": _name(chosen, project, file, document), target_files.COMPOSE: kept}
+
+
+def outline(file: Path) -> dict[str, list[int]]:
+    """Returns the first port of each range that the services of each role declare. Raises `PlanError`."""
+    roles: dict[str, list[int]] = {}
+    for name, service in settings.read(file, {})[0].content.services.items():
+        roles.setdefault(role_of(name), []).extend(first for first, _ in (*service.ports, *service.expose))
+    return roles
 
 
 def _name(chosen: Settings, project: Project, file: Path, document: Document) -> str:

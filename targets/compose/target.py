@@ -12,7 +12,7 @@ from typing import Any
 from pydantic import Field, ValidationError
 
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.system import READY_S, System
+from splitbrain.harness.contracts.system import ALL_FAULTS, READY_S, System, SystemNode
 from splitbrain.harness.contracts.target import CommandService
 from splitbrain.harness.images import sources
 from splitbrain.harness.running.planning import documents
@@ -39,11 +39,12 @@ class Compose(Described):
             planned = Planned.model_validate({**described, "services": unescaped(described.get("services"))})
         except ValidationError as problem:
             raise documents.explain(problem, None, Planned) from None
-        super().__init__(name, planned)
+        templates = {node: service.tests for node, service in planned.services.items()}
+        super().__init__(name, planned, templates, has_api=bool(planned.clients))
         self._services = services = planned.services
         self.node_names = list(services)
         self.nodes_needed = len(services)
-        nodes = tuple(service.node(node) for node, service in services.items())
+        nodes = tuple(_node(node, planned) for node in services)
         checks_s = sum(service.health.longest_s for service in services.values() if service.health)
         system = self.completed(System(nodes, ready_timeout_s=READY_S + checks_s, subnet=planned.subnet))
         self._clients = system.select(planned.clients)
@@ -59,6 +60,13 @@ class Compose(Described):
         from splitbrain.targets.compose import description  # not needed to execute a plan
 
         return description.of(file, options)
+
+    @staticmethod
+    def outline(file: Path) -> dict[str, list[int]]:
+        """Returns the ports of each role in a compose file, without fetching any image. Raises `PlanError`."""
+        from splitbrain.targets.compose import description
+
+        return description.outline(file)
 
     def build(self) -> None:
         """Fetches the images that are not cached, as when a run is replayed on another machine."""
@@ -78,6 +86,16 @@ class Compose(Described):
                 failure = f"{node} did not accept connections on port {port}"
                 await readiness.wait_for(partial(_connect, cluster, node, port), failure, self._system.ready_timeout_s)
         await super().ready(cluster)
+
+
+def _node(name: str, planned: Planned) -> SystemNode:
+    """Returns a service as a node. By default, faults spare a service that exists only to run the test templates."""
+    service = planned.services[name]
+    node = service.node(name)
+    has_servers = any(not other.tests and not other.one_shot for other in planned.services.values())
+    is_named = service.spared or {name, node.role} & planned.spare.keys()
+    is_spared = service.tests and not service.ports and has_servers and not is_named
+    return replace(node, spared=frozenset({ALL_FAULTS})) if is_spared else node
 
 
 async def _connect(cluster: Cluster, node: str, port: int) -> str | None:
