@@ -136,4 +136,7 @@ def _one_of(name: str, value: Any, allowed: Sequence[str]) -> str:
 def _program() -> str:
     """Returns the name or path of the installed `postgres` program. Debian does not put this program on PATH."""
     found = sorted(Path(DEBIAN).glob("*/bin/postgres"))
-    return "postgres" if shutil.which("postgres") or not found else str(found[-1])
+    if chosen := shutil.which("postgres"):
+        # A link on one user's PATH must not change the nodes' PATH, and with it the history.
+        found = [path for path in found if path.samefile(chosen)]
+    return str(found[-1]) if found else "postgres"

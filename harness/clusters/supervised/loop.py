@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import selectors
+import time
 from typing import Any
 
 SKIPPED_MAX = 100
+
+COLLECT_S_MIN = 1.0
+COLLECT_SHARE = 1 / 16
+"""The interval between garbage collections, as a fraction of the virtual time that has passed."""
 
 
 class Selector(selectors.EpollSelector):
@@ -14,9 +20,16 @@ class Selector(selectors.EpollSelector):
 
     asyncio polls for I/O before each round of callbacks. In a simulation almost no time passes between rounds, and each
     poll costs a context switch. Such polls would make up two thirds of the harness's system calls.
+
+    The selector also collects garbage, at fixed virtual times. A collection closes forgotten sockets, which nodes can
+    observe, and Python's own schedule differs between its versions.
     """
 
-    _skipped = 0
+    def __init__(self) -> None:
+        super().__init__()
+        self._skipped = 0
+        self._began_s = time.monotonic()
+        self._collect_s = self._began_s + COLLECT_S_MIN
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, Any]]:
         """See `selectors.BaseSelector`."""
@@ -24,9 +37,17 @@ class Selector(selectors.EpollSelector):
             self._skipped += 1
             return []
         self._skipped = 0
+        if (now_s := time.monotonic()) >= self._collect_s and timeout != 0:
+            self._collect_s = now_s + max(COLLECT_S_MIN, (now_s - self._began_s) * COLLECT_SHARE)
+            gc.collect()
         return super().select(timeout)
 
 
 def new() -> asyncio.AbstractEventLoop:
-    """Returns a new asyncio event loop. uvloop would make twice as many system calls in a simulation."""
+    """Returns a new asyncio event loop, which takes over garbage collection.
+
+    uvloop would make twice as many system calls in a simulation.
+    """
+    gc.disable()
+    gc.freeze()
     return asyncio.SelectorEventLoop(Selector())

@@ -19,11 +19,6 @@ impl Status {
     pub fn inner_id(&self) -> i32 {
         self.last_word("NSpid:").and_then(|id| id.parse().ok()).unwrap_or(0)
     }
-    /// Returns the effective user ID if `name` is `Uid:`, or the effective group ID if `name` is `Gid:`.
-    pub fn effective(&self, name: &str) -> u32 {
-        let line = self.0.lines().find(|line| line.starts_with(name)).unwrap_or_default();
-        line.split_whitespace().nth(2).and_then(|id| id.parse().ok()).unwrap_or(u32::MAX)
-    }
     pub fn umask(&self) -> u32 {
         self.last_word("Umask:").and_then(|mask| u32::from_str_radix(mask, 8).ok()).unwrap_or(0o022)
     }

@@ -91,14 +91,14 @@ impl Engine {
 
     /// Returns the contents of `/etc/NAME`, or `None` if the real file applies. An image brings its own users and
     /// settings.
-    pub(super) fn configuration_file(&mut self, c: Caller, name: &str) -> Option<String> {
+    pub(crate) fn configuration_file(&mut self, c: Caller, name: &str) -> Option<String> {
         let is_own = self.is_outside(c.node) || self.config.nodes[c.node - 1].image.is_some();
         // A program that runs as a particular user of the host needs the host's accounts.
         let has_accounts = is_own || self.credentials_of(c.process).0 != DEFAULT_ID;
         Some(match name {
             "hostname" => format!("{}\n", self.hostname(c.node)),
             "hosts" => self.hosts(),
-            "resolv.conf" => "nameserver 127.0.0.1\noptions attempts:1\n".into(),
+            "resolv.conf" => format!("nameserver {}\noptions attempts:1\n", Ipv4Addr::from(self.config.control.0)),
             "mtab" => self.kernel_file(c, "mounts")?,
             "passwd" if !has_accounts => format!(
                 "root:x:0:0:root:/root:/bin/sh\nsplitbrain:x:{DEFAULT_ID}:{DEFAULT_ID}::/tmp:/bin/sh\n\
@@ -106,7 +106,7 @@ impl Engine {
             ),
             "group" if !has_accounts => format!("root:x:0:\nsplitbrain:x:{DEFAULT_ID}:\nnogroup:x:65534:\n"),
             _ if is_own => return None,
-            "nsswitch.conf" => "passwd: files\ngroup: files\nhosts: files\n".into(),
+            "nsswitch.conf" => "passwd: files\ngroup: files\nhosts: files dns\n".into(),
             "host.conf" => "multi on\n".into(),
             "gai.conf" => String::new(),
             "timezone" => "Etc/UTC\n".into(),
