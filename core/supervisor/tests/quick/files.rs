@@ -49,6 +49,18 @@ print(os.listdir("c") == [f"a-name-that-is-long-{number}" for number in range(15
 }
 
 #[test]
+fn stat_follows_links_as_the_program_would() {
+    let script = r#"
+os.mkdir("d"); f = os.open("d/f", os.O_CREAT | os.O_WRONLY)
+os.symlink(os.path.abspath("d"), "absolute"); os.symlink(f"/dev/fd/{f}", "own")
+paths = ["d/../d/f", "absolute/f", "own", f"/proc/self/fd/{f}", f"/proc/{os.getpid()}/fd/{f}", "/proc/self/cwd/d/f"]
+print([path for path in paths if not os.path.samestat(os.stat(path), os.fstat(f))])
+print(os.path.isdir("/proc/self"), os.path.islink("/proc/self"), os.path.isdir(f"/proc/self/task/{os.getpid()}"))
+"#;
+    check("links", script, "[]\nTrue True True");
+}
+
+#[test]
 fn inode_numbers_do_not_depend_on_other_nodes() {
     if !is_possible() {
         return;

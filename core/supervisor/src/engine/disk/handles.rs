@@ -1,8 +1,10 @@
 //! Access to real files through descriptors, which may be `O_PATH` descriptors.
 use super::FileId;
+use std::ffi::OsStr;
 use std::fs::{self, File, Metadata, OpenOptions, Permissions};
-use std::io::{ErrorKind, Result};
+use std::io::{Error, ErrorKind, Result};
 use std::os::fd::AsRawFd;
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
@@ -39,6 +41,15 @@ pub fn reopen(link: &Path, is_writable: bool) -> Result<File> {
         }
         result => result,
     }
+}
+
+/// Returns the target of the symbolic link that the `O_PATH` descriptor `link` refers to.
+pub fn link_target(link: &File) -> Result<PathBuf> {
+    let mut target = [0u8; libc::PATH_MAX as usize];
+    // SAFETY: the path is null-terminated, and the call writes at most `target.len()` bytes.
+    let length = unsafe { libc::readlinkat(link.as_raw_fd(), c"".as_ptr(), target.as_mut_ptr().cast(), target.len()) };
+    let length = usize::try_from(length).map_err(|_| Error::last_os_error())?;
+    Ok(OsStr::from_bytes(&target[..length]).into())
 }
 
 /// Returns the ID of the mount through which `file` was opened.

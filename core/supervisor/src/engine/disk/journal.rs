@@ -2,7 +2,7 @@
 //!
 //! An entry names files by the paths that they had at the time. These paths are valid again when the entry is reverted,
 //! because entries are reverted newest first, and an entry never becomes durable before one on a related path.
-use super::handles::{copy_sparse, id_of, link_to, pin, reopen};
+use super::handles::{copy_sparse, id_of, link_target, link_to, pin, reopen};
 use super::{FileId, Stamp};
 use crate::engine::kernel::root::Root;
 use std::collections::BTreeMap;
@@ -10,7 +10,6 @@ use std::ffi::CString;
 use std::fs::{self, File};
 use std::io::{Error, ErrorKind, Result};
 use std::ops::Range;
-use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{symlink, MetadataExt};
 use std::path::{Path, PathBuf};
@@ -223,13 +222,4 @@ impl<'a> Reverter<'a> {
         self.copies.insert(removed.id, copy);
         Ok(())
     }
-}
-
-/// Returns the target of the symbolic link that the `O_PATH` descriptor `link` refers to.
-fn link_target(link: &File) -> Result<PathBuf> {
-    let mut target = [0u8; libc::PATH_MAX as usize];
-    // SAFETY: the path is null-terminated, and the call writes at most `target.len()` bytes.
-    let length = unsafe { libc::readlinkat(link.as_raw_fd(), c"".as_ptr(), target.as_mut_ptr().cast(), target.len()) };
-    let length = usize::try_from(length).map_err(|_| Error::last_os_error())?;
-    Ok(std::ffi::OsStr::from_bytes(&target[..length]).into())
 }

@@ -86,7 +86,10 @@ impl Chooser<'_> {
             Progress::Scattered(_) => match self.below(4) {
                 0 => after(self.below(possible + 1)),
                 // Write-back extends a file page by page.
-                1 => (self.random.within((after(0), after(possible) + 1)) / PAGE * PAGE).max(after(0)),
+                1 => {
+                    let page = self.random.within((after(0) / PAGE, after(possible) / PAGE)) + 1;
+                    after(possible).min(page * PAGE)
+                }
                 _ => after(possible),
             },
         }

@@ -1,4 +1,5 @@
 //! The calls that create, remove and rename directory entries. A call that fails changes nothing.
+use super::inodes::Time;
 use super::paths::{read_path, Name};
 use super::waits::retry_at;
 use crate::engine::disk::handles::id_of;
@@ -31,11 +32,14 @@ impl Engine {
             |(_, address): Place| String::from_utf8_lossy(&read_path(c, address).unwrap_or_default()).into_owned();
         self.change_shared_name(c, &text(first), second.map(text).as_deref())
     }
+    /// Returns the path of `name` if it is on the caller's disk.
+    fn path_on_disk(&self, c: Caller, name: &Name) -> Option<PathBuf> {
+        let path = self.disks.contains_key(&c.node).then(|| name.path());
+        path.filter(|path| self.is_on_disk(c.node, path, &name.directory))
+    }
     /// Applies the disk's fault to a change of `name`. Returns the name's path if it is on the caller's disk.
     fn admit(&mut self, c: Caller, name: &Name, access: Access) -> Result<Option<PathBuf>, Answer> {
-        let path = self.disks.contains_key(&c.node).then(|| name.path());
-        let Some(path) = path.filter(|path| self.is_on_disk(c.node, path, &name.directory)) else { return Ok(None) };
-        self.disk_effect(c, access).map(|_| Some(path))
+        self.path_on_disk(c, name).map(|path| self.disk_effect(c, access).map(|_| path)).transpose()
     }
     fn journal(&mut self, node: usize, file: FileId, action: Option<Action>) {
         if let Some((disk, action)) = self.disks.get_mut(&node).zip(action) {
@@ -95,15 +99,23 @@ impl Engine {
             self.files.inodes.of(source);
         }
         let now = self.file_time(c.node);
-        self.execute_then(move |engine| {
-            let Some(data) = name.metadata() else { return };
-            match source {
-                Some(_) => engine.files.inodes.linked(&data, now),
-                None => engine.files.inodes.created(&data, now),
-            }
-            engine.touch(&name.directory, now);
-            engine.journal(c.node, id_of(&data), path.map(Action::Create));
-        })
+        self.execute_then(move |engine| engine.record_creation(c.node, &name, path, source.is_some(), now))
+    }
+    /// Records that the supervisor has just created the file that the caller calls `path`.
+    #[allow(dead_code)]
+    pub(crate) fn note_created(&mut self, c: Caller, path: &[u8]) {
+        if let Some(name) = self.name(c, AT_FDCWD, path) {
+            self.record_creation(c.node, &name, self.path_on_disk(c, &name), false, self.file_time(c.node));
+        }
+    }
+    fn record_creation(&mut self, node: usize, name: &Name, path: Option<PathBuf>, is_link: bool, now: Time) {
+        let Some(data) = name.metadata() else { return };
+        match is_link {
+            true => self.files.inodes.linked(&data, now),
+            false => self.files.inodes.created(&data, now),
+        }
+        self.touch(&name.directory, now);
+        self.journal(node, id_of(&data), path.map(Action::Create));
     }
 
     /// Handles `unlink`, `unlinkat` and `rmdir`.
@@ -143,11 +155,12 @@ impl Engine {
             return retry_at(Some(self.clock.now()));
         }
         self.take_from_other_nodes(c.node, moved);
+        let is_exchange = c.number == SYS_renameat2 && c.args[4] as u32 & RENAME_EXCHANGE != 0;
         let replaced = to.metadata().and_then(|data| self.preserve(c, &to, &data));
         let now = self.file_time(c.node);
         self.execute_then(move |engine| {
             let (left, Some(data)) = (from.metadata().as_ref().map(id_of), to.metadata()) else { return };
-            if left == Some(moved) {
+            if left == Some(moved) || left.is_some() != is_exchange {
                 return;
             }
             engine.files.inodes.of(&data).times.changed = Some(now);

@@ -41,7 +41,7 @@ impl Engine {
             }
             Err(ENOENT) if flags & O_CREAT != 0 => {
                 let name = self.name(c, directory, &path).and_then(|name| self.follow(c, name));
-                name.map_or(Ok(Kernel), |name| self.create(c, name, None))
+                name.filter(|name| name.metadata().is_none()).map_or(Ok(Kernel), |name| self.create(c, name, None))
             }
             _ => Ok(Kernel),
         }

@@ -1,5 +1,5 @@
 //! Resolution of the paths that programs pass to system calls.
-use crate::engine::disk::handles::{link_to, path_of, pin};
+use crate::engine::disk::handles::{link_target, link_to, path_of, pin};
 use crate::engine::kernel::{memory, sys::errno};
 use crate::engine::syscalls::Caller;
 use crate::engine::Engine;
@@ -13,14 +13,14 @@ use std::path::{Path, PathBuf};
 
 /// The number of symbolic links that Linux follows in one path.
 const LINKS_MAX: usize = 40;
-/// Prefixes that refer to the calling process, and their equivalents below `/proc/TID/`.
+/// The symbolic links that lead to the calling process, and where they lead below its directory in `/proc`.
 const OWN_PATHS: [(&str, &str); 6] = [
-    ("/proc/self/", ""),
-    ("/proc/thread-self/", ""),
-    ("/dev/fd/", "fd/"),
-    ("/dev/stdin", "fd/0"),
-    ("/dev/stdout", "fd/1"),
-    ("/dev/stderr", "fd/2"),
+    ("/proc/self", ""),
+    ("/proc/thread-self", ""),
+    ("/dev/fd", "/fd"),
+    ("/dev/stdin", "/fd/0"),
+    ("/dev/stdout", "/fd/1"),
+    ("/dev/stderr", "/fd/2"),
 ];
 
 /// Reads a path from the caller's memory.
@@ -86,14 +86,35 @@ impl Engine {
         }
     }
     fn locate_absolute(&self, c: Caller, name: &[u8], flags: i32) -> Result<File, i32> {
-        let own = OWN_PATHS.iter().find_map(|(prefix, own)| Some((own, name.strip_prefix(prefix.as_bytes())?)));
-        match own {
-            Some((own, rest)) if !rest.windows(2).any(|pair| pair == b"..") => {
-                pin(OsStr::from_bytes(&[format!("/proc/{}/{own}", c.tid).as_bytes(), rest].concat()), flags)
+        let (root, follows) = (self.root(c.node), flags & O_NOFOLLOW == 0);
+        let mut name = name.to_vec();
+        for _ in 0..LINKS_MAX {
+            if let Some(path) = self.path_in_proc(c, &name, follows) {
+                return pin(OsStr::from_bytes(&path), flags).map_err(errno);
             }
-            _ => self.root(c.node).open(name, O_PATH | flags),
+            let result = root.open(&name, O_PATH | flags).map_err(errno);
+            // The name may be a link to one of the caller's own paths, as log files in container images often are.
+            let may_be_link = follows && matches!(result, Err(ENOENT | EXDEV));
+            let link = may_be_link.then(|| root.open(&name, O_PATH | O_NOFOLLOW).ok()).flatten();
+            match link.and_then(|link| link_target(&link).ok()).filter(|target| target.is_absolute()) {
+                Some(target) => name = target.into_os_string().into_vec(),
+                None => return result,
+            }
         }
-        .map_err(errno)
+        Err(ELOOP)
+    }
+    /// Returns the host's path for a name in a process's directory in `/proc`, whose links the node's root does not
+    /// follow.
+    fn path_in_proc(&self, c: Caller, name: &[u8], follows: bool) -> Option<Vec<u8>> {
+        let own = OWN_PATHS.iter().find_map(|(link, own)| {
+            let rest = name.strip_prefix(link.as_bytes())?;
+            let id = self.processes[c.process].inner_id;
+            (rest.starts_with(b"/") || rest.is_empty() && follows).then(|| (format!("/proc/{id}{own}"), rest))
+        });
+        let is_numbered = name.strip_prefix(b"/proc/").and_then(<[u8]>::first).is_some_and(u8::is_ascii_digit);
+        let (start, rest) = own.or(is_numbered.then(|| (String::new(), name)))?;
+        let path = [format!("/proc/{}/root{start}", c.tid).as_bytes(), rest].concat();
+        (!rest.windows(2).any(|pair| pair == b"..")).then_some(path)
     }
     fn locate_below(&self, c: Caller, base: &File, name: &[u8], flags: i32) -> Result<File, i32> {
         let (path, how) = (CString::new(name).map_err(|_| EINVAL)?, (O_PATH | O_CLOEXEC | flags) as u64);

@@ -32,8 +32,9 @@ impl Engine {
         let number = c.args[0] as i32;
         let scope = match c.number {
             SYS_msync => return self.mapped_scopes(c),
-            SYS_sync => self.disks.contains_key(&c.node).then_some(Scope::Everything),
-            SYS_syncfs => self.file_to_sync(c, number)?.is_on_disk.then_some(Scope::Everything),
+            SYS_syncfs if number < 0 || !descriptor_link(c, number).is_symlink() => return Err(EBADF),
+            // All files appear to be on one device.
+            SYS_sync | SYS_syncfs => self.disks.contains_key(&c.node).then_some(Scope::Everything),
             _ => {
                 let file = self.file_to_sync(c, number)?;
                 file.is_on_disk.then(|| Self::scope_of(c, number, &file, c.number == SYS_fdatasync))
