@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import click
+from click.core import ParameterSource
 
 from splitbrain.harness.cli.output import echo
 
@@ -15,7 +16,7 @@ def command() -> None:
 
 
 @command.command("target")
-@click.argument("name")
+@click.argument("name", required=False)
 @click.option(
     "--language",
     type=click.Choice(["go", "rust", "java", "node", "python"]),
@@ -37,15 +38,31 @@ def command() -> None:
     metavar="COMMAND",
     help="Command that starts your existing server, such as './server --listen {address}:{port}'.",
 )
-def target(name: str, language: str, client: str, own: str | None) -> int:
+@click.option(
+    "--from",
+    "compose",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="Compose file that starts your existing system. NAME then defaults to fault-test.",
+)
+def target(name: str | None, language: str, client: str, own: str | None, compose: Path | None = None) -> int:
     """Create a directory NAME with a server, a target file, a claims file and a CI job.
 
     \b
     Examples:
       splitbrain new target kv --language go
       splitbrain new target kv --command './server --listen {address}:{port}' --client python
+      splitbrain new target --from compose.yaml
     """
-    from splitbrain.harness.cli.new_target import write
+    from splitbrain.harness.cli.new_target import write, write_for_compose
 
-    echo(write(Path(name), language, client, own))
+    if compose is not None:
+        if own is not None:
+            raise click.UsageError("--from and --command both say how to start the system: give one of them")
+        is_chosen = click.get_current_context().get_parameter_source("client") is not ParameterSource.DEFAULT
+        echo(write_for_compose(Path(name or "fault-test"), compose, language, client if is_chosen else None))
+    elif name is None:
+        raise click.UsageError("Missing argument 'NAME'.")
+    else:
+        echo(write(Path(name), language, client, own))
     return 0

@@ -12,8 +12,9 @@ from pathlib import Path
 
 import yaml
 
-from splitbrain.harness.contracts import files
+from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running.planning import target_files
 
 TEMPLATES = "splitbrain.harness.templates"
 
@@ -63,6 +64,24 @@ claims:
   - {{id: survives-kills, nemeses: [{{name: kill, interval: 2s}}], expect: linearizable}}
 """
 
+COMPOSE = """
+# Crashes and violated assertions fail every run. Antithesis test templates in the images run by themselves.
+# Each of these commands runs in a service while faults are injected, and must exit with 0.
+test:
+  # - {{{node}, command: /path/to/load-test}}
+  # - {{{node}, command: /path/to/check-results, when: final}}
+
+# A client sends generated operations to these services, and the results must be linearizable.
+{client}"""
+
+COMPOSE_CLAIMS = """\
+# splitbrain gate claims.yaml
+defaults: {{target: {name}.yaml, time: 10s, seeds: 5}}
+claims:
+  - {{id: survives-partitions, nemeses: [{{name: partition, interval: 2s}}], expect: no-crash}}
+  - {{id: survives-kills, nemeses: [{{name: kill, interval: 2s}}], expect: no-crash}}
+"""
+
 JOB = """\
 name: consistency
 on: [push, pull_request]
@@ -84,29 +103,49 @@ def write(folder: Path, language: str, client: str, own: str | None) -> str:
 
     `own` is the command of an existing server, if any. Raises `UsageError` if the directory already exists.
     """
-    name = folder.name
+    server = SERVERS[language]
+    described, sources, builds = _client(language, client)
+    if not own:
+        sources = {server.source: f"{language}/{server.source}", **sources}
+        builds = [*filter(None, [server.build]), *builds]
+    start = _from(folder, own) if own else f"{server.start} {{address}} {{port}} {{first}} {{data}}/log"
+    return _write(folder, _yaml(command=start) + described, CLAIMS.format(name=folder.name), sources, builds)
+
+
+def write_for_compose(folder: Path, compose: Path, language: str, client: str | None) -> str:
+    """Like `write`, but for the system in a compose file, which is not changed. Without a kind of `client`, the
+    client is only a comment. Raises `PlanError` if the compose file is invalid."""
+    ports = plugins.load("definitions", target_files.COMPOSE).outline(compose)
+    role = next((role for role in reversed(ports) if ports[role]), list(ports)[-1])
+    described, sources, builds = _client(language, client or "http")
+    described = _yaml(clients=role, port=next(iter(ports[role]), 8080)) + described
+    settings = _yaml(compose=os.path.relpath(compose, folder)) + COMPOSE.format(
+        node=_yaml(node=list(ports)[-1]).strip(),
+        client=described if client else "".join(f"# {line}\n" for line in described.splitlines()),
+    )
+    claims = CLAIMS if client else COMPOSE_CLAIMS
+    return _write(folder, settings, claims.format(name=folder.name), sources, builds)
+
+
+def _client(language: str, kind: str) -> tuple[str, dict[str, str], list[str]]:
+    """Returns the `client` field, the template of each source file, and the build commands."""
+    if kind == "python":
+        return "client:\n  python: client.py:Client\n", {"client.py": "python/class_client.py"}, []
+    if kind == "json-lines":
+        program = CLIENTS[language]
+        described = f"client:\n  command: {program.start} {{address}} {{port}}\n"
+        return described, {program.source: f"{language}/{program.source}"}, [*filter(None, [program.build])]
+    return f"client:\n{HTTP}", {}, []
+
+
+def _write(folder: Path, target: str, claims: str, sources: Mapping[str, str], builds: list[str]) -> str:
     if folder.exists():
         raise UsageError(f"{folder} already exists: choose another name")
-    server = SERVERS[language]
-    sources = {} if own else {server.source: f"{language}/{server.source}"}
-    builds = [] if own or not server.build else [server.build]
-    described = HTTP
-    if client == "python":
-        sources["client.py"] = "python/class_client.py"
-        described = "  python: client.py:Client\n"
-    elif client == "json-lines":
-        program = CLIENTS[language]
-        sources[program.source] = f"{language}/{program.source}"
-        builds += [program.build] if program.build else []
-        described = f"  command: {program.start} {{address}} {{port}}\n"
-    run = f"splitbrain run {name}.yaml --nemesis partition,kill --interval 2s --time 20s"
-    start = _from(folder, own) if own else f"{server.start} {{address}} {{port}} {{first}} {{data}}/log"
-    command = yaml.safe_dump({"command": start}, width=sys.maxsize, allow_unicode=True)
-    steps = "".join(f"      - run: {build}\n" for build in builds)
+    run = f"splitbrain run {folder.name}.yaml --nemesis partition,kill --interval 2s --time 20s"
     texts = {
-        f"{name}.yaml": "".join(f"# {line}\n" for line in (*builds, run)) + f"{command}client:\n{described}",
-        "claims.yaml": CLAIMS.format(name=name),
-        ".github/workflows/consistency.yml": JOB.format(build=steps),
+        f"{folder.name}.yaml": "".join(f"# {line}\n" for line in (*builds, run)) + target,
+        "claims.yaml": claims,
+        ".github/workflows/consistency.yml": JOB.format(build="".join(f"      - run: {one}\n" for one in builds)),
     }
     texts |= {name: _template(source) for name, source in sources.items()}
     for file, text in texts.items():
@@ -115,6 +154,10 @@ def write(folder: Path, language: str, client: str, own: str | None) -> str:
     return "\n".join(
         [f"wrote {', '.join(texts)}; next steps:", "", *(f"  {step}" for step in _steps(folder, builds, run))]
     )
+
+
+def _yaml(**fields: object) -> str:
+    return yaml.safe_dump(fields, width=sys.maxsize, allow_unicode=True, sort_keys=False)
 
 
 def _from(folder: Path, command: str) -> str:

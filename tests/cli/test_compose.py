@@ -1,0 +1,138 @@
+"""The commands on a compose file, whose services are shell scripts in an image of this machine's programs."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from splitbrain.harness.images import sources
+from tests import images
+from tests.cli.conftest import Splitbrain
+from tests.supervised import needs_supervisor
+
+SERVICES = """\
+services:
+  init:
+    image: &image oci-archive:image.tar
+    command: [sh, -c, 'read word </host/word; echo $$word >/shared/word; echo changed >/host/word']
+    volumes: [./host:/host, shared:/shared]
+  app:
+    image: *image
+    hostname: front
+    user: "70"
+    command: [sh, -c, 'echo start >>/tmp/starts; sleep 0.2; : >/tmp/up; exec sleep 1000']
+    healthcheck: {test: 'test -e /tmp/up', interval: 100ms, retries: 1000}
+    depends_on: {init: {condition: service_completed_successfully}}
+    ports: ["8080:80"]
+  tester:
+    image: *image
+    command: sleep 1000
+    depends_on: {app: {condition: service_healthy}}
+    volumes: [./host:/host:ro, shared:/shared, ./check.sh:/check.sh:ro]
+volumes: {shared: }
+"""
+
+SETTINGS = """\
+x-splitbrain:
+  spare: [tester]
+  test:
+    - {node: tester, command: sh /check.sh}
+    - {node: app, when: final, name: started-once, command: [sh, -c, 'test "$$(cat /tmp/starts)" = start']}
+"""
+
+CHECK = """set -ex
+test "$(cat /shared/word /host/word)" = "original
+changed"
+case $(cat /etc/hosts) in *front*) ;; *) exit 1 ;; esac
+test ! -e /tmp/starts
+sleep 0.3
+"""
+
+SHORT = ("--time", "1s", "--settle", "0s", "--seed", "1")
+KILLS = ("--nemesis", "kill", "--interval", "500ms", "--time", "2s", "--settle", "0s", "--seed", "1")
+
+
+@pytest.fixture(autouse=True)
+def _project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    images.oci_archive(tmp_path / "image.tar", images.programs("sh", "cat", "sleep"))
+    (tmp_path / "host").mkdir()
+    (tmp_path / "host" / "word").write_text("original\n")
+    (tmp_path / "check.sh").write_text(CHECK)
+    (tmp_path / "compose.yaml").write_text(SERVICES + SETTINGS)
+
+
+@pytest.mark.parametrize(
+    "cluster", [pytest.param("sim", marks=needs_supervisor), pytest.param("docker", marks=pytest.mark.docker)]
+)
+def test_services_start_in_order_and_share_only_their_volumes(splitbrain: Splitbrain, cluster: str) -> None:
+    try:
+        done = splitbrain("run", "compose.yaml", "--cluster", cluster, *SHORT)
+    finally:
+        if cluster == "docker":
+            loaded = sources.fetch(f"oci-archive:{splitbrain.folder}/image.tar")
+            subprocess.run(["docker", "rmi", loaded], capture_output=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert (splitbrain.folder / "host" / "word").read_text() == "original\n"
+
+
+@needs_supervisor
+def test_the_writable_layer_survives_a_kill_and_the_run_replays_without_the_file(splitbrain: Splitbrain) -> None:
+    found = splitbrain.json("run", "compose.yaml", *KILLS)
+    assert [claim["id"] for claim in found["claims"] if claim["verdict"] == "fail"] == ["exit-codes"], found
+    assert "started-once" in json.dumps(found)
+    (splitbrain.folder / "compose.yaml").unlink()
+    done = splitbrain("replay", found["run"])
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert "identical" in done.stdout
+
+
+@needs_supervisor
+@pytest.mark.slow
+def test_the_commands_that_execute_many_runs_accept_it(splitbrain: Splitbrain) -> None:
+    claim = {"id": "once", "nemeses": [{"name": "kill", "interval": "500ms"}], "expect": "exit-codes"}
+    claims = {"defaults": {"target": "compose.yaml", "time": "2s", "seeds": 1}, "claims": [claim]}
+    (splitbrain.folder / "claims.yaml").write_text(json.dumps(claims))
+    run = splitbrain.json("run", "compose.yaml", *KILLS)["run"]
+    for words, code in (
+        (("gate", "claims.yaml"), 1),
+        (("campaign", "compose.yaml", "--nemesis", "kill", "--time", "4s", "--seeds", "2", "--jobs", "1"), 1),
+        (("compare", "compose.yaml", "--nemesis", "kill", "--time", "2s"), 0),
+        (("shrink", run), 0),
+    ):
+        done = splitbrain(*words)
+        assert done.returncode == code, (words, done.stdout + done.stderr)
+
+
+@needs_supervisor
+def test_a_file_without_settings_gets_a_starting_point(
+    splitbrain: Splitbrain, refused: Callable[[subprocess.CompletedProcess[str], int], str]
+) -> None:
+    (splitbrain.folder / "compose.yaml").write_text(SERVICES)
+    assert "splitbrain new target --from" in refused(splitbrain("run", "compose.yaml"), 2)
+    assert splitbrain("new", "target", "--from", "compose.yaml").returncode == 0
+    settings = splitbrain.folder / "fault-test" / "fault-test.yaml"
+    assert "# clients: app\n# port: 80\n" in settings.read_text()
+    assert splitbrain("lint", "fault-test/claims.yaml").returncode == 0
+    settings.write_text(
+        settings.read_text().replace(
+            "# - {node: tester, command: /path/to/load-test", "- {node: tester, command: sh /check.sh"
+        )
+    )
+    done = splitbrain("run", str(settings), *SHORT)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert (splitbrain.folder / "compose.yaml").read_text() == SERVICES
+
+
+def test_a_starting_point_can_have_a_client(splitbrain: Splitbrain) -> None:
+    assert splitbrain("new", "target", "kv", "--from", "compose.yaml", "--client", "python").returncode == 0
+    done = splitbrain("lint", "kv/claims.yaml")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert (
+        "clients: app\nport: 80\nclient:\n  python: client.py:Client\n"
+        in (splitbrain.folder / "kv/kv.yaml").read_text()
+    )
