@@ -41,7 +41,8 @@ def planned(folder: Path, text: str, *files: Any, name: str = "compose.yaml", **
 
 
 def program(experiment: Experiment, node: str = "a") -> Daemon:
-    assert isinstance(service := experiment.target.service, CommandService)
+    service = experiment.target.service
+    assert isinstance(service, CommandService)
     [daemon] = service.daemons(node, {}, "")
     return daemon
 
@@ -71,7 +72,11 @@ services:
     a, b = program(experiment), program(experiment, "b")
     assert (a.user, a.directory, b.user, b.directory) == ("70:71", "/srv", "5:6", "/w")
     assert a.env == {
-        **{"PATH": "/opt/bin", "HOSTNAME": "h", "HOME": "/home/app", "KEPT": "1", "REPLACED": "2"},
+        "PATH": "/opt/bin",
+        "HOSTNAME": "h",
+        "HOME": "/home/app",
+        "KEPT": "1",
+        "REPLACED": "2",
         "TEXT": "${HOME} {name}",
     }
 
