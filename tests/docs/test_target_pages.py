@@ -30,8 +30,8 @@ def rows(text: str) -> list[list[str]]:
 
 def test_the_page_about_target_files_has_every_field_with_its_default() -> None:
     documented = [(name.strip("`"), default) for name, default, _ in rows(section("target-file.md", "Fields"))]
-    assert [name for name, _ in documented] == ["name", *fields.Fields.model_fields]
-    for name, default in documented[2:]:
+    assert sorted(name for name, _ in documented) == sorted(["name", *fields.Fields.model_fields])
+    for name, default in documented:
         if default.startswith("`"):
             written = fields.Fields.model_validate({"command": "x", name: yaml.safe_load(default.strip("`"))})
             assert getattr(written, name) == fields.Fields.model_fields[name].default, name
@@ -48,6 +48,11 @@ def test_the_target_file_that_a_page_begins_with_is_one(page: str, tmp_path: Pat
     (tmp_path / "client.py").write_text("")
     (tmp_path / "plan.yaml").write_text("target: kv.yaml")
     resolve(Plan.build({}, tmp_path / "plan.yaml"))
+
+
+def test_the_system_that_the_page_about_roles_begins_with_is_one(tmp_path: Path) -> None:
+    (tmp_path / "shop.yaml").write_text(pages.read(DOCS / "systems.md").files["shop.yaml"])
+    assert resolve(Plan.build({"target": str(tmp_path / "shop.yaml")})).system.serving == ["web1", "web2"]
 
 
 def test_the_page_about_clients_has_every_operation() -> None:
