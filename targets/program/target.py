@@ -12,7 +12,7 @@ from pydantic import BaseModel, ValidationError
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.suggestions import listed
-from splitbrain.harness.contracts.system import HealthCheck, Place, Restart, System, SystemNode
+from splitbrain.harness.contracts.system import ALL_FAULTS, HealthCheck, Place, Restart, System, SystemNode
 from splitbrain.harness.contracts.target import CommandService, Daemon
 from splitbrain.harness.running.planning import documents
 from splitbrain.targets.program import templates
@@ -114,6 +114,7 @@ class Program(Described):
             health=HealthCheck(partial(self.command, fields.health)) if fields.health else None,
             restart=Restart(fields.restart),
             one_shot=fields.one_shot,
+            spared=frozenset([ALL_FAULTS] if fields.idle else []),
             serves_clients=member.port is not None,
         )
 
@@ -129,7 +130,9 @@ class Program(Described):
     def _daemons(self, node: str, addresses: Mapping[str, str], data: str) -> list[Daemon]:
         member, filling = self._member(node), self.placeholders(Place(node, addresses, data))
         fields, daemons = member.fields, []
-        files = {path: filling.text(text) for path, text in fields.files.items()}
+        # Without roles or a host name, these placeholders are more likely the program's own.
+        unused = {} if member.role or fields.hostname else {name: f"{{{name}}}" for name in ("role", "hostname")}
+        files = {path: filling.text(text, **unused) for path, text in fields.files.items()}
         for name, program in self._programs_of(member).items():
             port = {"port": program.port} if program.port else {}
             variables = {key.upper(): str(value) for key, value in (filling.values | port).items() if key in VARIABLES}

@@ -40,7 +40,9 @@ class Scene(Program):
         cancelled = await self._running(cluster, "a1", "cancelled")
         cancelled.cancel()
         await asyncio.wait([cancelled])
-        gone = sh('for file in timed cancelled; do while kill -0 "$(cat $file)"; do sleep 0.1; done; done', timeout_s=60)
+        gone = sh(
+            'for file in timed cancelled; do while kill -0 "$(cat $file)"; do sleep 0.1; done; done', timeout_s=60
+        )
         assert (await cluster.execute("a1", gone)).status == 0
 
     async def _faults(self, cluster: Any) -> None:

@@ -36,7 +36,7 @@ SYSTEM = {
             "aliases": ["kv.test"],
             "after": "init",
         },
-        "side": {"idle": True, "after": "store"},
+        "side": {"command": "sleep 600", "after": "store"},
     },
     "setup": [{"command": "sh -c 'echo attempt; test -e tried || ! touch tried'", "node": "side"}],
     "ready": {"operation": "write"},

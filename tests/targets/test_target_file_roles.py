@@ -104,6 +104,16 @@ def test_a_file_without_a_count_runs_on_any_number_of_nodes(tmp_path: Path) -> N
         experiment(tmp_path, "command: kv\ncount: 3", nodes=2)
 
 
+def test_an_idle_node_is_spared(tmp_path: Path) -> None:
+    made = experiment(tmp_path, "roles: {kv: {command: kv, port: 80}, driver: {idle: true}}", nemeses=["kill"])
+    assert (made.nemeses[0].nodes, made.system.serving) == (("kv",), ["kv"])
+
+
+def test_a_file_without_roles_keeps_the_programs_own_placeholders(tmp_path: Path) -> None:
+    made = experiment(tmp_path, "command: kv\nfiles: {log.conf: '{hostname} {role} {name}'}")
+    assert daemons(made, "n1")[0].files == {"log.conf": "{hostname} {role} n1"}
+
+
 A = "roles:\n  a:\n    command: x\n"
 
 
