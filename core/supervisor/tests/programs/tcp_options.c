@@ -68,7 +68,7 @@ int main(void) {
     pthread_join(t, NULL);
     write(c, "abc", 3);
     set(s, SOL_SOCKET, SO_RCVLOWAT, 4);
-    SHOW(polled(s, POLLIN));
+    SHOW(polled(s, POLLIN) + recv(s, b, 9, MSG_DONTWAIT | MSG_PEEK));
     set(s, SOL_SOCKET, SO_RCVLOWAT, 1);
     SHOW(polled(s, POLLRDNORM | POLLWRNORM));
     SHOW(recv(s, NULL, 1, MSG_TRUNC));

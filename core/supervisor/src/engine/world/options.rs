@@ -39,14 +39,14 @@ fn rule(name: Name) -> Option<(i32, Values)> {
 
         // These options tune performance, or configure a feature whose use is refused elsewhere. They are only stored.
         (SOL_SOCKET, SO_DONTROUTE | SO_OOBINLINE | SO_NO_CHECK) => (0, Flag),
-        (SOL_SOCKET, SO_PRIORITY | SO_BUSY_POLL | SO_INCOMING_CPU) => (0, count),
+        (SOL_SOCKET, SO_PRIORITY | SO_BUSY_POLL | SO_INCOMING_CPU | SO_INCOMING_NAPI_ID) => (0, count),
         (IPPROTO_TCP, TCP_NODELAY | TCP_CORK | TCP_FASTOPEN_CONNECT | TCP_THIN_LINEAR_TIMEOUTS) => (0, Flag),
         (IPPROTO_TCP, TCP_QUICKACK) => (1, Flag),
         (IPPROTO_TCP, TCP_MAXSEG) => (1448, Within(0, 32767)),
         (IPPROTO_TCP, TCP_LINGER2) => (60, Within(i32::MIN, i32::MAX)),
         (IPPROTO_TCP, TCP_DEFER_ACCEPT | TCP_FASTOPEN | TCP_WINDOW_CLAMP | TCP_NOTSENT_LOWAT) => (0, count),
         (IPPROTO_IP, IP_RECVERR | IP_BIND_ADDRESS_NO_PORT) => (0, Flag),
-        (IPPROTO_IPV6, IPV6_RECVERR | IPV6_DONTFRAG) => (0, Flag),
+        (IPPROTO_IPV6, IPV6_RECVERR | IPV6_DONTFRAG | IPV6_FLOWINFO_SEND) => (0, Flag),
         (IPPROTO_IP, IP_MTU_DISCOVER) | (IPPROTO_IPV6, IPV6_MTU_DISCOVER) => (1, Within(0, 5)),
         (IPPROTO_IP, IP_MULTICAST_TTL) | (IPPROTO_IPV6, IPV6_MULTICAST_HOPS) => (1, Byte),
         (IPPROTO_IP, IP_MULTICAST_LOOP | IP_MULTICAST_ALL) => (1, Flag),

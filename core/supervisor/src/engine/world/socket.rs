@@ -62,6 +62,10 @@ impl Socket {
     pub fn receive_buffer(&self) -> usize {
         self.buffer(SO_RCVBUF, 131_072)
     }
+    /// Returns the number of bytes for which a blocking read or a poll waits (`SO_RCVLOWAT`).
+    pub fn low_water(&self) -> usize {
+        self.options.given((SOL_SOCKET, SO_RCVLOWAT)).unwrap_or(1) as usize
+    }
     fn buffer(&self, option: i32, tcp_default: usize) -> usize {
         let default = if self.is_tcp() { tcp_default } else { super::options::BUFFER_DEFAULT as usize };
         self.options.given((SOL_SOCKET, option)).map_or(default, |size| size as usize)

@@ -66,7 +66,6 @@ impl Stream {
     }
     /// Returns whether a read would return data, if it needs at least `least` bytes.
     fn has_data(&self, least: usize) -> bool {
-        let least = self.socket.options.given((SOL_SOCKET, SO_RCVLOWAT)).map_or(least, |low| least.max(low as usize));
         self.records.count() > 0 || self.received.len() >= least.min(self.socket.receive_buffer()).max(1)
     }
     /// Returns whether a read would have to wait.
@@ -116,7 +115,7 @@ impl World {
             Stage::Connecting => 0,
             Stage::Failed => IN | OUT | HANG_UP | PEER_SHUT,
             Stage::Connected => {
-                when(stream.has_data(1), IN)
+                when(stream.has_data(stream.socket.low_water()), IN)
                     | when(stream.is_ended, IN | PEER_SHUT)
                     | when(stream.is_ended && stream.is_shut, HANG_UP)
                     | when(self.is_writable(stream), OUT)

@@ -70,7 +70,7 @@ impl Engine {
         Ok(())
     }
     /// Creates the file of a Unix socket, which programs may stat, chmod, rename and unlink.
-    fn create_socket_file(&self, c: Caller, path: &[u8]) -> Result<File, i32> {
+    fn create_socket_file(&mut self, c: Caller, path: &[u8]) -> Result<File, i32> {
         let (directory, name) = path.split_at(path.iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash + 1));
         let directory = self.locate(c, AT_FDCWD, directory, O_DIRECTORY)?;
         let name = CString::new(name).map_err(|_| EINVAL)?;
@@ -82,6 +82,7 @@ impl Engine {
         let file = self.locate(c, AT_FDCWD, path, O_NOFOLLOW)?;
         let mode = Permissions::from_mode(0o777 & !Status::of(c.tid).umask());
         fs::set_permissions(link_to(&file), mode).map_err(sys::errno)?;
+        self.note_created(c, path);
         Ok(file)
     }
 

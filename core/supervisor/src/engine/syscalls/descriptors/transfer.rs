@@ -91,7 +91,10 @@ impl Engine {
             if moved > 0 && self.world.stream(object).is_some_and(|it| it.socket.error != 0 && it.received.is_empty()) {
                 break Delivery::default(); // the next call reports the error
             }
-            let least = if waits_for_all && is_peek { wanted } else { 1 };
+            let least = match self.world.socket(object).filter(|_| may_wait) {
+                Some(_) if waits_for_all && is_peek => wanted,
+                socket => socket.map_or(1, |socket| socket.low_water()),
+            };
             let taken = self.world.take(object, wanted - moved, least, is_peek);
             self.hint_if_empty(c, object);
             self.wake();
