@@ -29,6 +29,8 @@ use std::rc::Weak;
 #[derive(Default)]
 pub struct Files {
     inodes: inodes::Inodes,
+    /// The host's devices of each node's `/proc`, `/dev/shm` and similar mounts.
+    memory_devices: BTreeMap<usize, Vec<Option<u64>>>,
     /// What remains to be done once the kernel has executed the current call.
     follow_up: Option<upkeep::FollowUp>,
     timetable: upkeep::Timetable,

@@ -1,6 +1,6 @@
 //! The `stat` family, which the supervisor executes on behalf of the program.
 //!
-//! Only a file's type, permissions and size come from the host. All files appear to be on one device.
+//! Only a file's type, permissions and size come from the host.
 use super::inodes::{Time, Times};
 use super::paths::read_path;
 use crate::engine::disk::handles::path_of;
@@ -13,13 +13,17 @@ use std::ffi::OsStr;
 use std::fs::File;
 use std::os::unix::fs::MetadataExt;
 
-const DEVICE: (u32, u32) = (8, 1);
+/// The device of all files that are not on one of the `MEMORY_MOUNTS`.
+const DISK_DEVICE: (u32, u32) = (8, 1);
+/// The mounts that have devices of their own. InnoDB, for one, does not sync a log on the device of `/dev/shm`.
+const MEMORY_MOUNTS: [&str; 5] = ["/proc", "/sys", "/dev", "/dev/shm", "/tmp"];
 const BLOCK: u64 = 4096;
 /// The age, at the start of the run, of the files that existed before it.
 const OLD_AGE_S: i64 = 86_400;
 
 /// A file's attributes as a program sees them.
 struct Attributes {
+    device: (u32, u32),
     mode: u32,
     number: u64,
     links: u64,
@@ -69,6 +73,16 @@ impl Engine {
         Ok((stand_in.flatten().unwrap_or_else(|| self.locate(c, directory, &name, how))?, name))
     }
 
+    /// Returns the device that `node` sees in place of the host's device `real`.
+    fn device(&mut self, node: usize, real: u64) -> (u32, u32) {
+        let root = self.root(node);
+        let mounts = self.files.memory_devices.entry(node).or_insert_with(|| {
+            let device = |path: &str| Some(root.open(path, O_PATH).ok()?.metadata().ok()?.dev());
+            MEMORY_MOUNTS.iter().map(|path| device(path).filter(|own| Some(*own) != device("/"))).collect()
+        });
+        mounts.iter().position(|device| *device == Some(real)).map_or(DISK_DEVICE, |place| (0, 1 + place as u32))
+    }
+
     fn attributes(&mut self, c: Caller, (file, name): (File, Vec<u8>)) -> Result<Attributes, i32> {
         let data = file.metadata().map_err(errno)?;
         let inodes = &mut self.files.inodes;
@@ -82,8 +96,8 @@ impl Engine {
         let is_real = self.is_outside(c.node) || (data.is_file() && name.ends_with(b".py"));
         let old = if is_real { (data.mtime(), 0) } else { (self.config.epoch_s as i64 - OLD_AGE_S, 0) };
         let times = [times.accessed, times.modified, times.changed, times.born].map(|time| time.unwrap_or(old));
-        let owner = self.credentials_of(c.process);
-        Ok(Attributes { mode: data.mode(), number, links, size, represents: data.rdev(), owner, times })
+        let (owner, device) = (self.credentials_of(c.process), self.device(c.node, data.dev()));
+        Ok(Attributes { device, mode: data.mode(), number, links, size, represents: data.rdev(), owner, times })
     }
 
     pub(crate) fn stat(&mut self, c: Caller) -> Answer {
@@ -99,7 +113,8 @@ impl Engine {
         let file = self.attributes(c, file)?;
         // SAFETY: `stat` consists of integers, so all zeros is a valid value.
         let mut found: libc::stat = unsafe { std::mem::zeroed() };
-        (found.st_dev, found.st_ino, found.st_rdev) = (makedev(DEVICE.0, DEVICE.1), file.number, file.represents);
+        (found.st_dev, found.st_ino, found.st_rdev) =
+            (makedev(file.device.0, file.device.1), file.number, file.represents);
         (found.st_mode, found.st_nlink, (found.st_uid, found.st_gid)) = (file.mode, file.links, file.owner);
         (found.st_size, found.st_blksize, found.st_blocks) = (file.size as i64, BLOCK as i64, file.sectors() as i64);
         let [accessed, modified, changed, _] = file.times.map(|(seconds, rest)| (seconds, i64::from(rest)));
@@ -119,7 +134,7 @@ impl Engine {
         // SAFETY: `statx` consists of integers, so all zeros is a valid value.
         let mut found: libc::statx = unsafe { std::mem::zeroed() };
         found.stx_mask = STATX_BASIC_STATS | STATX_BTIME;
-        ((found.stx_dev_major, found.stx_dev_minor), found.stx_ino) = (DEVICE, file.number);
+        ((found.stx_dev_major, found.stx_dev_minor), found.stx_ino) = (file.device, file.number);
         (found.stx_rdev_major, found.stx_rdev_minor) = (major(file.represents), minor(file.represents));
         (found.stx_mode, found.stx_nlink) = (file.mode as u16, file.links as u32);
         (found.stx_uid, found.stx_gid) = file.owner;

@@ -33,7 +33,7 @@ impl Engine {
         let scope = match c.number {
             SYS_msync => return self.mapped_scopes(c),
             SYS_syncfs if number < 0 || !descriptor_link(c, number).is_symlink() => return Err(EBADF),
-            // All files appear to be on one device.
+            // All files outside memory appear to be on one device.
             SYS_sync | SYS_syncfs => self.disks.contains_key(&c.node).then_some(Scope::Everything),
             _ => {
                 let file = self.file_to_sync(c, number)?;
