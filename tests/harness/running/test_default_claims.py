@@ -1,0 +1,98 @@
+"""A crash is a finding for every target, unless the target drops the claim or the plan lists its own."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.clusters.sim.machine import Process
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run import Outcome, conclude, execute
+
+KILL = {"nemeses": [{"name": "kill", "targets": ["n1"]}], "fault_times": {"kill-1": {"at": 0.1, "lasts": 0.3}}}
+
+
+def plan(**fields: Any) -> Plan:
+    workload = {"name": "set", "rate": 60, "keys": 1}
+    return Plan.build({"target": "crdt", "workload": workload, "nodes": 3, "time": 1, "settle": 2, "seed": 1, **fields})
+
+
+def break_n1(monkeypatch: pytest.MonkeyPatch, *, from_start: int, after_s: float = 0) -> None:
+    """Makes n1 raise an exception `after_s` after each start, beginning with the start number `from_start`."""
+    boot = Process._boot
+
+    def crash(process: Process) -> None:
+        try:
+            raise KeyError("torn record")
+        except KeyError as error:
+            process._crashed(error)
+
+    def broken(process: Process, *arguments: Any) -> None:
+        is_broken = process.name == "n1" and process.incarnation >= from_start
+        if is_broken:
+            process.call_later(after_s, lambda: crash(process))
+        if after_s or not is_broken:
+            boot(process, *arguments)
+
+    monkeypatch.setattr(Process, "_boot", broken)
+
+
+def findings(outcome: Outcome) -> list[str]:
+    return [anomaly.type for claim in outcome.claims if claim.id == "no-crash" for anomaly in claim.anomalies]
+
+
+def test_a_crash_fails_the_run_with_the_end_of_the_log(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    break_n1(monkeypatch, from_start=1, after_s=2.99)
+    outcome = execute(resolve(plan()), tmp_path)
+    assert (outcome.verdict, findings(outcome), outcome.problem) == (Verdict.FAIL, ["crash"], None)
+    log = outcome.claims[-1].anomalies[0].details["log"]
+    assert "KeyError: 'torn record'" in log and 'File "test_default_claims.py"' in "".join(log)
+    assert "torn record" in outcome.folder.report.read_text()
+    assert conclude(outcome.experiment, outcome.folder).claims[-1] == outcome.claims[-1]
+
+
+def test_a_failed_restart_is_a_finding_and_no_harness_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    break_n1(monkeypatch, from_start=2)
+    outcome = execute(resolve(plan(**KILL)), tmp_path)
+    assert (outcome.verdict, findings(outcome), outcome.problem) == (Verdict.FAIL, ["failed-restart"], None)
+    assert outcome.claims[-1].anomalies[0].message.startswith("n1 could not restart after kill-1")
+    assert execute(resolve(plan(**KILL, expect=["set-final"])), tmp_path).verdict is Verdict.ERROR
+
+
+def test_a_system_that_never_started_is_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    break_n1(monkeypatch, from_start=1)
+    outcome = execute(resolve(plan()), tmp_path)
+    assert (outcome.verdict, outcome.claims) == (Verdict.ERROR, [])
+
+
+def test_a_plan_with_its_own_expectations_only_gets_a_note(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    break_n1(monkeypatch, from_start=1, after_s=1.5)
+    outcome = execute(resolve(plan(expect=["set-final"])), tmp_path)
+    assert outcome.verdict is Verdict.PASS and outcome.notes[0].startswith("no-crash was violated")
+    assert execute(resolve(plan(expect=["set-final", "no-crash"])), tmp_path).verdict is Verdict.FAIL
+
+
+@pytest.mark.parametrize(("member", "value"), [("dropped_claims", ["no-crash"]), ("expected_exits", ["torn"])])
+def test_a_target_can_allow_exits(member: str, value: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    break_n1(monkeypatch, from_start=1, after_s=1.5)
+    experiment = resolve(plan())
+    monkeypatch.setattr(type(experiment.target), member, value, raising=False)
+    outcome = execute(experiment, tmp_path)
+    assert outcome.verdict is not Verdict.FAIL and not findings(outcome)
+
+
+def test_the_watchdog_finds_crashes_on_other_clusters(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    break_n1(monkeypatch, from_start=1, after_s=1.5)
+    monkeypatch.setattr("splitbrain.harness.running.execution.exits.ReportsExits", type("Other", (), {}))
+    assert findings(execute(resolve(plan()), tmp_path)) == ["crash"]
+
+
+def test_a_campaign_gets_the_finding_with_the_log(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    break_n1(monkeypatch, from_start=1, after_s=1.5)
+    judged = run_and_judge(plan(), [], tmp_path, Keep.FAILURES).judged[-1]
+    assert judged.claim == "no-crash" and "KeyError: 'torn record'" in judged.sightings[0].witness

@@ -1,0 +1,167 @@
+"""Whole runs with a target file's own test commands, assertions and crashes."""
+
+from __future__ import annotations
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.contracts.observations import commands
+from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run import Outcome, decide
+from tests.supervised import needs_supervisor
+from tests.targets.test_program_runs import SERVER
+
+CLUSTERS = [pytest.param("sim", marks=needs_supervisor), pytest.param("process", marks=pytest.mark.process)]
+SETUP = """echo '{"antithesis_setup": {"status": "complete"}}' >>$ANTITHESIS_OUTPUT_DIR/sdk.jsonl\n"""
+
+
+def always(condition: str) -> str:
+    """Returns a line of a script that reports an assertion."""
+    body = f'"assert_type": "always", "message": "<b>holds</b>", "condition": {condition}, "details": {{"n": 7}}'
+    return f"""echo '{{"antithesis_assert": {{{body}}}}}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT\n"""
+
+
+def plan_of(folder: Path, target: dict[str, Any], scripts: dict[str, str], **fields: Any) -> Plan:
+    for name, text in scripts.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(f"#!/bin/sh\n{text}\n")
+        (folder / name).chmod(0o755)
+    (folder / "db.yaml").write_text(json.dumps(target, indent=1))
+    return Plan.build({"target": str(folder / "db.yaml"), "time": 2, "settle": 0, "seed": 1, **fields})
+
+
+def run(folder: Path, target: dict[str, Any], scripts: dict[str, str], **fields: Any) -> Outcome:
+    return decide(resolve(plan_of(folder, target, scripts, **fields)), folder / "runs")
+
+
+def verdicts(outcome: Outcome) -> dict[str, str]:
+    assert outcome.problem is None
+    return {claim.id: claim.verdict.value for claim in outcome.claims}
+
+
+def system(*test: Any, db: str = "sleep 1000", **more: Any) -> dict[str, Any]:
+    return {"roles": {"db": {"command": db}, "client": {"idle": True}}, "spare": "client", "test": test, **more}
+
+
+def fault(family: str, at: float, lasts: float) -> dict[str, Any]:
+    nemeses = [{"name": family, "targets": ["db"]}]
+    return {"nemeses": nemeses, "fault_times": {f"{family}-1": {"at": at, "lasts": lasts}}}
+
+
+@pytest.mark.parametrize("cluster", CLUSTERS)
+def test_an_exit_code_is_a_claim(tmp_path: Path, cluster: str) -> None:
+    target = system("./load {name}", {"command": "./verify", "when": "final"})
+    scripts = {"load": "echo $1 >>written", "verify": "echo lost $(uniq written); exit 3"}
+    outcome = run(tmp_path, target, scripts, cluster=cluster, time=0.5)
+    [anomaly] = outcome.claims[0].anomalies
+    assert verdicts(outcome) == {"exit-codes": "fail"} and anomaly.details["log"] == ["lost client"]
+    assert anomaly.message.startswith("verify exited with status 3 on client")
+
+
+@needs_supervisor
+def test_a_final_check_follows_any_workload(tmp_path: Path) -> None:
+    command = [sys.executable, "-S", str(SERVER), "{address}", "{port}"]
+    target = {"command": command, "count": 1, "test": {"command": "false", "when": "final"}}
+    outcome = run(tmp_path, target, {}, workload={"name": "read-write", "rate": 20}, time=1)
+    assert verdicts(outcome) == {"linearizable": "pass", "exit-codes": "fail"}
+
+
+@needs_supervisor
+def test_a_command_that_a_fault_kills_is_indeterminate(tmp_path: Path) -> None:
+    outcome = run(tmp_path, system({"command": "sleep 0.4", "node": "db"}), {}, **fault("kill", 0.2, 0.3))
+    assert outcome.history and verdicts(outcome) == {"exit-codes": "pass"}
+    assert next(commands(outcome.history))[1].type is Type.INFO
+
+
+@needs_supervisor
+def test_there_is_no_pass_if_the_commands_end_before_the_faults(tmp_path: Path) -> None:
+    outcome = run(tmp_path, system({"command": "true", "when": "once"}), {}, **fault("pause", 1, 0.5))
+    assert verdicts(outcome) == {"exit-codes": "inconclusive"} and "no pause was injected" in outcome.claims[0].why
+
+
+@needs_supervisor
+def test_a_template_waits_for_the_setup_and_can_suspend_faults(tmp_path: Path) -> None:
+    scripts = {
+        "db": f"sleep 3\n{SETUP}exec sleep 1000",
+        "v1/main/first_prepare": "touch prepared",
+        "v1/main/singleton_driver_load": "sleep 1; $ANTITHESIS_STOP_FAULTS 2; sleep 4; test -e prepared",
+        "v1/main/finally_verify": always("true"),
+        "v1/main/helper_library": "exit 1",
+    }
+    times = {"pause-1": {"at": 0.5, "lasts": 1.5}, "pause-2": {"at": 2.5, "lasts": 0.5}}
+    target = system({"templates": "v1"}, db="./db")
+    outcome = run(tmp_path, target, scripts, **fault("pause", 0, 0) | {"fault_times": times, "time": 60})
+    assert outcome.history and verdicts(outcome) == {"exit-codes": "pass", "assertions": "pass"}
+    names = [invoked.key for invoked, _ in commands(outcome.history)]
+    assert names == ["main/first_prepare", "main/singleton_driver_load", "main/finally_verify"]
+    load, heal = (phases(outcome.history)[name].time / 1e9 for name in ("load", "heal"))
+    assert 2.5 < load < 3.5 and 5 < heal - load < 5.5
+    first, second = outcome.faults
+    assert first["end_ns"] / 1e9 - load < 1.2 and second["start_ns"] - first["end_ns"] >= 2e9
+
+
+@needs_supervisor
+@pytest.mark.parametrize(
+    ("db", "problem"),
+    [("sleep 1000", "no program reported that the setup is complete"), ("sleep 1", "db exited with status 0 before")],
+)
+def test_a_setup_that_never_completes_is_an_error(tmp_path: Path, db: str, problem: str) -> None:
+    target = system({"templates": "v1"}, db=db, test_timeout="3s")
+    outcome = run(tmp_path, target, {"v1/main/anytime_probe": "true"})
+    assert outcome.verdict is Verdict.ERROR and problem in str(outcome.problem)
+
+
+@needs_supervisor
+def test_a_power_loss_loses_no_assertion(tmp_path: Path) -> None:
+    script = f"test -e once || {{ touch once; sync; sleep 0.98\n{always('false')}}}\nexec sleep 1000"
+    outcome = run(tmp_path, system("true", db="./db"), {"db": script}, **fault("power", 1, 0.2))
+    assert verdicts(outcome) == {"exit-codes": "pass", "assertions": "fail"}
+    assert 0.8 < outcome.claims[1].anomalies[0].details["time_s"] < 1.1
+    report = outcome.folder.report.read_text()
+    assert "&lt;b&gt;holds&lt;/b&gt;" in report and "<b>holds" not in report
+
+
+@pytest.mark.parametrize("cluster", CLUSTERS)
+def test_a_program_that_exits_by_itself_fails_the_run(tmp_path: Path, cluster: str) -> None:
+    scripts = {"db": "until test -e crash; do sleep 0.1; done; echo 'panic: no'; exit 2"}
+    target = system({"command": "sh -c 'touch crash; sleep 60'", "when": "once", "node": "db"}, db="./db")
+    outcome = run(tmp_path, target | {"test_timeout": 1}, scripts, cluster=cluster, time=1)
+    assert verdicts(outcome)["no-crash"] == "fail" and outcome.claims[-1].anomalies[0].details["log"] == ["panic: no"]
+
+
+@needs_supervisor
+@pytest.mark.parametrize(
+    ("more", "claims"), [({"restart": "on-failure"}, {"no-crash": "pass"}), ({"drop_claims": "no-crash"}, {})]
+)
+def test_a_file_can_allow_exits(tmp_path: Path, more: dict[str, Any], claims: dict[str, str]) -> None:
+    outcome = run(tmp_path, system("true", db="./db", **more), {"db": "sleep 1; exit 2"})
+    assert verdicts(outcome) == {"exit-codes": "pass", **claims}
+
+
+@pytest.mark.parametrize(
+    ("more", "message"),
+    [
+        ({"test": [{"command": "true", "node": "bd"}]}, r"db.yaml:\d+: .*no role or node 'bd'"),
+        ({"test": [{"command": "true", "when": "often"}]}, r"db.yaml:\d+: .*often"),
+        ({"test": [{"when": "once"}]}, r"db.yaml:\d+: .*one of command and templates"),
+        ({"test": [{"templates": "nowhere"}]}, r"db.yaml:\d+: .*found none"),
+        ({"test": [{"templates": "a"}]}, "main/load on client is no test command"),
+        ({"test": [{"templates": "b"}]}, "main needs a driver"),
+        ({"test": [{"templates": "c"}]}, "is not executable"),
+        ({"drop_claims": ["no-crashes"]}, r"db.yaml:\d+: .*did you mean"),
+    ],
+)
+def test_mistakes_are_reported_before_the_run(tmp_path: Path, more: dict[str, Any], message: str) -> None:
+    (tmp_path / "c/main").mkdir(parents=True)
+    (tmp_path / "c/main/anytime_probe").touch()
+    with pytest.raises(UsageError, match=message):
+        admit(resolve(plan_of(tmp_path, system() | more, {"a/main/load": "", "b/main/finally_verify": ""})))
