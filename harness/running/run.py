@@ -16,6 +16,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.clusters.supervised import refusals
 from splitbrain.harness.contracts import faults, plugins
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError
@@ -195,7 +196,7 @@ def assess(
     history = History.read(folder.history) if folder.history.exists() else None
     if history is None or len(history) == 0:
         problem = problem or unhealed or "the run recorded nothing"
-        return Outcome(experiment, folder, [], [], dict(stats or {}), history, problem)
+        return _with_refusals(Outcome(experiment, folder, [], [], dict(stats or {}), history, problem))
     simulated = folder.simulated()
     checked = time.monotonic()
     unfaithful = [simulated.unfaithful()] if simulated and simulated.unsupported else []
@@ -213,4 +214,12 @@ def assess(
     with explaining("likely causes could not be determined", notes.append):
         claims = node_errors.explained(claims, folder.logs)
         notes += likely_mistakes.notes(experiment.plan.workload.name, claims, spans, folder.logs)
-    return Outcome(experiment, folder, claims, spans, dict(counts) | timing, history, problem, notes)
+    return _with_refusals(Outcome(experiment, folder, claims, spans, dict(counts) | timing, history, problem, notes))
+
+
+def _with_refusals(outcome: Outcome) -> Outcome:
+    """Adds a note on the features that the simulator refused to the programs, if the run did not go well."""
+    is_clean = outcome.verdict is Verdict.PASS and not outcome.stats.get("crashes")
+    simulated = None if is_clean or "does not support" in (outcome.problem or "") else outcome.folder.simulated()
+    note = refusals.explain(simulated.refused) if simulated else ""
+    return replace(outcome, notes=[*outcome.notes, note]) if note else outcome
