@@ -87,7 +87,7 @@ class SqlClient:
     async def _connected(self) -> Session:
         """Returns the session, reconnecting if the previous connection has closed."""
         if self._session is None or self._session.ended:
-            self._session = None
+            await self.close()
             session = await self._connect()
             try:
                 await session.run(self._dialect.isolate.format(level=self._level))
