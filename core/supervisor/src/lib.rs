@@ -28,7 +28,7 @@
 //! | `latency` | If `"exponential"`, latency is exponentially distributed, with the midpoint of `latency_us` as its mean. |
 //! | `stall` | `{"reads": 300, "ms": [10, 40]}`: the mean number of clock reads between stalls, and the range of their duration. Default: no stalls. Many bugs appear only when a thread stalls at the wrong moment. |
 //! | `slack_us`, `call_ns` | The timer slack that is added to sleeps, and the virtual duration of a system call. Default: 1000 each. |
-//! | `compute_ms` | The CPU time after which a thread that makes no system call is preempted, in case it is spinning on another thread. Default: 1000, or ten times that while no other thread is runnable. Preemption depends on real CPU time and makes the run nondeterministic; after the first one, the limit drops to a twentieth. |
+//! | `compute_ms` | A thread that makes no system call is preempted after ten times this CPU time, which makes the run nondeterministic. From then on, the limit is a twentieth of this time while other threads are runnable. A thread that is found spinning is preempted sooner, and deterministically. Default: 1000. |
 //! | `epoch_s` | The initial wall-clock time. Default: 2026-01-01. |
 //! | `namespaces` | If `false`, namespaces are not used even where they are available. |
 //! | `shortcuts` | If `false`, Go programs also make the system calls that would find nothing. This affects only performance, except that shortcuts send consecutive output lines together. |
@@ -72,7 +72,9 @@
 //! | `{"do": "shape", "fault": "f2", "links": [["n1", "n2"]], "delay_ms": 9, "jitter_ms": 3, "loss": 0.1, "duplicate": 0.1, "reorder": 0.1, "rate_kbit": 100}` | Degrades the links. Every numeric parameter is optional. |
 //! | `{"do": "mend", "fault": "f1"}` | Removes a network fault. Returns `{"links": [["n1", "n2", 12]]}`, the number of affected messages per link. |
 //! | `{"do": "clock", "node": "n1", "offset_ms": 200.5}` | Sets the wall-clock offset and returns `{"offset_ms": 200.5}`. `"drift_ppm": 1000` makes the clock drift from its current value. With neither field, only reads the offset. |
-//! | `{"do": "power", "node": "n1"}` | Cuts power until the next program starts on the node. Returns `{"bytes": 17, "names": 2}`, the data and directory changes lost. |
+//! | `{"do": "power", "node": "n1", "loses": "some"}` | Cuts power until the next program starts on the node. The disk loses `some` or `all` of its unsynced changes. Returns counts of the `bytes` and `names` lost, of the `kept_bytes` and `kept_names`, and of the `torn_pages`, with `reordered`, `reverted` and `files`. |
+//! | `{"do": "aim", "fault": "f4", "node": "n1", "at": "during-sync", "selective_ms": 0, "sync_delay_ms": 0}` | Pauses the node when it reaches the event. Returns `false` if another fault is already aimed at the node. |
+//! | `{"do": "hits", "fault": "f4"}`, `disarm` | Returns the file at which each node was paused. `disarm` also ends the aim, and leaves the nodes paused. |
 //! | `{"do": "impair", "fault": "f3", "node": "n1", "kind": "slow", "delay_ms": 200}` | Injects a disk fault: `full`, `read-only`, `hang`, `slow`, or `error` with `"error": "EIO"`. A disk can have one fault at a time. |
 //! | `{"do": "repair", "fault": "f3"}` | Removes a disk fault. Returns `{"hits": 3}`, the number of affected calls. |
 //! | `{"do": "take part"}` | Switches this connection from commands to Maelstrom messages (see below). |

@@ -146,7 +146,7 @@ class ProgramsCluster(Cluster):
         """See `harness.contracts.cluster.SupervisedCluster`."""
         path, system, disks = _path(target), system_of(target, self.nodes), bool(needs & _OF_DISKS)
         self._describe_nodes(home, target, path)
-        folders = filter(None, [getattr(target, "folder", None)])
+        folders = filter(None, [getattr(target, "folder", None), *getattr(target.service, "files", ())])
         nodes = lay_out(home, list(self._nodes.values()), path, disks=disks, folders=folders)
         return configuration(
             home,

@@ -20,7 +20,7 @@ from splitbrain.harness.images import node_roots
 def lay_out(home: Path, nodes: Sequence[Node], path: str, *, disks: bool, folders: Iterable[Path] = ()) -> list[Node]:
     """Creates the nodes' directories and the view in `home`, and returns the nodes with their mounts.
 
-    `path` is the nodes' PATH variable, and `folders` are host directories that later commands may name. If `disks` is
+    `path` is the nodes' PATH variable, and `folders` are host paths that later commands may name. If `disks` is
     true, the nodes' disks are simulated. Raises `ClusterError`, or `Unsupported` if an image cannot be mounted here.
     """
     for node in nodes:

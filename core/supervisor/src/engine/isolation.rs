@@ -54,9 +54,10 @@ impl Engine {
         }
     }
 
-    /// Deletes the files that a node keeps in memory, as a power loss does.
+    /// Deletes the files and semaphores that a node keeps in memory, as a power loss does.
     pub(super) fn clear_memory_files(&mut self, node: usize) {
         self.shared_files.retain(|(other, _), _| *other != node);
+        self.semaphores.clear(node);
         if !self.has_namespaces(node) {
             return;
         }

@@ -95,16 +95,11 @@ pub struct Engine {
     launch: launch::Launch,
     /// The number of system calls that the harness can still make without taking virtual time.
     free_calls: u64,
-    /// The signalfd objects that are about to become readable. They are notified after the kernel has posted the
-    /// signals that the running thread sent.
-    signal_objects: Vec<usize>,
+    /// The processes that have been sent a signal; see `assign_signals`.
+    signalled: Vec<usize>,
     free_hint_pages: Vec<usize>,
     record: Record,
     inputs: inputs::Inputs,
-    /// The real time at which the simulation started, in seconds since the Unix epoch.
-    began_s: i64,
-    /// The simulated inode number of each file, assigned in order of first access.
-    inodes: BTreeMap<(u64, u64), u64>,
     ending: Option<Ending>,
     stall_random: Random,
     disk_random: Random,

@@ -83,7 +83,7 @@ impl Engine {
     }
     /// Notes that a process has a new signal, or will have one when the running thread's call has returned.
     pub(super) fn process_signalled(&mut self, process: usize) {
-        self.signal_objects.push(process);
+        self.signalled.push(process);
     }
     /// Notes that a thread has a new signal, or will have one when the running thread's call has returned.
     pub(super) fn thread_signalled(&mut self, tid: i32) {
@@ -112,7 +112,7 @@ impl Engine {
     /// Notifies the signalfds of each signalled process, and gives each of its signals to the first thread that accepts
     /// the signal.
     pub(super) fn assign_signals(&mut self) {
-        for process in std::mem::take(&mut self.signal_objects) {
+        for process in std::mem::take(&mut self.signalled) {
             for object in self.signalfds(process) {
                 self.world.notify(object);
             }

@@ -20,7 +20,7 @@ use std::fs::File;
 use std::io::BufWriter;
 use std::rc::Rc;
 use std::sync::{mpsc, Arc};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 // Each source of randomness has its own stream, so that an extra draw from one does not affect the others.
 const LINKS_STREAM: u64 = 1;
@@ -73,7 +73,6 @@ impl Engine {
         let disks = config.nodes.iter().enumerate();
         let disks =
             disks.filter(|(_, node)| !node.disk.is_empty()).map(|(i, node)| (i + 1, Disk::of(node.disk.clone())));
-        let began = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs() as i64);
         let mut engine = Engine {
             world: World::new(clock, nodes, links, config.control),
             is_isolated,
@@ -95,12 +94,10 @@ impl Engine {
             to_launch: VecDeque::new(),
             launch: Default::default(),
             free_calls: 0,
-            signal_objects: vec![],
+            signalled: vec![],
             free_hint_pages: if config.shortcuts { (1..PROCESSES_MAX).rev().collect() } else { vec![] },
             record,
             inputs: Default::default(),
-            began_s: began - 1,
-            inodes: BTreeMap::new(),
             ending: None,
             stall_random: Random::stream(config.seed, STALLS_STREAM),
             disk_random: Random::stream(config.seed, DISKS_STREAM),

@@ -1,8 +1,8 @@
 //! Integration tests that require only a C compiler, `sh` and `python3`. They share one binary to save link time.
-#[path = "../support/mod.rs"]
-mod support;
 #[path = "../support/power_cycles.rs"]
 mod power_cycles;
+#[path = "../support/mod.rs"]
+mod support;
 
 mod cleanup;
 mod cpu;

@@ -33,38 +33,31 @@ const FORBIDDEN: Treatment = Refused(libc::EPERM);
 #[rustfmt::skip]
 static NOT_EMULATED: &[(i64, &str, Treatment)] = calls! {
     // Memory, IDs, privileges and resource limits
-    Kernel => SYS_mmap SYS_mprotect SYS_munmap SYS_brk SYS_mremap SYS_mincore SYS_madvise SYS_mlock SYS_munlock
-        SYS_mlockall SYS_munlockall SYS_mlock2 SYS_memfd_create SYS_membarrier SYS_shmget SYS_shmat SYS_shmctl SYS_shmdt SYS_arch_prctl SYS_prctl SYS_personality SYS_modify_ldt
-        SYS_getpid SYS_getppid SYS_gettid SYS_getuid SYS_getgid SYS_geteuid SYS_getegid SYS_setuid SYS_setgid
-        SYS_setreuid SYS_setregid SYS_getgroups SYS_setgroups SYS_setresuid SYS_getresuid SYS_setresgid SYS_getresgid
-        SYS_setfsuid SYS_setfsgid SYS_capget SYS_capset SYS_setpgid SYS_getpgrp SYS_setsid SYS_getpgid SYS_getsid
-        SYS_umask SYS_getrlimit SYS_setrlimit SYS_prlimit64 SYS_getpriority SYS_setpriority SYS_ioprio_set
-        SYS_ioprio_get SYS_sched_setparam SYS_sched_getparam SYS_sched_setscheduler SYS_sched_getscheduler
-        SYS_sched_setattr SYS_sched_getattr SYS_sched_get_priority_max SYS_sched_get_priority_min SYS_seccomp
-        SYS_set_robust_list SYS_get_robust_list SYS_clock_getres SYS_chroot;
+    Kernel => SYS_mmap SYS_munmap SYS_brk SYS_mremap SYS_mincore SYS_madvise SYS_mlock SYS_munlock SYS_mlockall
+        SYS_munlockall SYS_mlock2 SYS_memfd_create SYS_membarrier SYS_shmget SYS_shmat SYS_shmctl SYS_shmdt
+        SYS_arch_prctl SYS_prctl SYS_personality SYS_modify_ldt SYS_getpid SYS_getppid SYS_gettid SYS_capget SYS_capset
+        SYS_setpgid SYS_getpgrp SYS_setsid SYS_getpgid SYS_getsid SYS_umask SYS_getrlimit SYS_setrlimit SYS_prlimit64
+        SYS_getpriority SYS_setpriority SYS_ioprio_set SYS_ioprio_get SYS_sched_setparam SYS_sched_getparam
+        SYS_sched_setscheduler SYS_sched_getscheduler SYS_sched_setattr SYS_sched_getattr SYS_sched_get_priority_max
+        SYS_sched_get_priority_min SYS_seccomp SYS_set_robust_list SYS_get_robust_list SYS_clock_getres SYS_chroot;
     // Signal calls that do not block
     Kernel => SYS_rt_sigaction SYS_rt_sigprocmask SYS_rt_sigreturn SYS_rt_sigpending SYS_sigaltstack
         SYS_restart_syscall;
     // Files. Reads are served from the page cache, even while the disk hangs
-    Kernel => SYS_lseek SYS_pread64 SYS_preadv SYS_access SYS_faccessat SYS_faccessat2 SYS_getdents SYS_getdents64
-        SYS_getcwd SYS_chdir SYS_fchdir SYS_symlink SYS_symlinkat SYS_readlink SYS_readlinkat SYS_chmod SYS_fchmod
-        SYS_fchmodat SYS_chown SYS_fchown SYS_lchown SYS_fchownat SYS_utime SYS_utimes SYS_futimesat SYS_utimensat
-        SYS_mknod SYS_mknodat SYS_readahead SYS_fadvise64 SYS_setxattr SYS_lsetxattr SYS_fsetxattr SYS_getxattr
-        SYS_lgetxattr SYS_fgetxattr SYS_listxattr SYS_llistxattr SYS_flistxattr SYS_removexattr SYS_lremovexattr
-        SYS_fremovexattr SYS_inotify_add_watch SYS_inotify_rm_watch;
+    Kernel => SYS_pread64 SYS_preadv SYS_getcwd SYS_chdir SYS_fchdir SYS_readlink SYS_readlinkat SYS_chmod SYS_fchmod
+        SYS_fchmodat SYS_readahead SYS_fadvise64 SYS_setxattr SYS_lsetxattr SYS_fsetxattr SYS_getxattr SYS_lgetxattr
+        SYS_fgetxattr SYS_listxattr SYS_llistxattr SYS_flistxattr SYS_removexattr SYS_lremovexattr SYS_fremovexattr
+        SYS_inotify_add_watch SYS_inotify_rm_watch;
 
     // Calls that many kernels lack, so programs have fallbacks
-    ABSENT => SYS_pkey_mprotect SYS_pkey_alloc SYS_pkey_free
-        SYS_rseq SYS_io_uring_setup SYS_io_uring_enter SYS_io_uring_register SYS_io_setup SYS_io_destroy
-        SYS_io_getevents SYS_io_submit SYS_io_cancel SYS_fanotify_init SYS_fanotify_mark SYS_pidfd_open SYS_pidfd_getfd
-        SYS_pidfd_send_signal SYS_openat2 SYS_copy_file_range SYS_preadv2 SYS_pwritev2 SYS_futex_waitv SYS_execveat
-        SYS_tee SYS_vmsplice SYS_userfaultfd SYS_process_madvise SYS_memfd_secret SYS_landlock_create_ruleset
+    ABSENT => SYS_pkey_mprotect SYS_pkey_alloc SYS_pkey_free SYS_rseq SYS_io_uring_setup SYS_io_uring_enter
+        SYS_io_uring_register SYS_fanotify_init SYS_fanotify_mark SYS_pidfd_getfd SYS_openat2 SYS_futex_waitv SYS_tee
+        SYS_vmsplice SYS_userfaultfd SYS_process_madvise SYS_memfd_secret SYS_landlock_create_ruleset
         SYS_landlock_add_rule SYS_landlock_restrict_self SYS_name_to_handle_at SYS_open_by_handle_at SYS_kcmp
         SYS_get_mempolicy SYS_set_mempolicy SYS_mbind SYS_migrate_pages SYS_move_pages SYS_perf_event_open SYS_bpf
         SYS_add_key SYS_request_key SYS_keyctl SYS_remap_file_pages SYS_quotactl SYS_syslog SYS_adjtimex
-        SYS_clock_adjtime SYS_timer_create SYS_timer_settime SYS_timer_gettime SYS_timer_getoverrun SYS_timer_delete
-        SYS_semget SYS_semop SYS_semctl SYS_semtimedop SYS_msgget SYS_msgsnd SYS_msgrcv SYS_msgctl SYS_mq_open
-        SYS_mq_unlink SYS_mq_timedsend SYS_mq_timedreceive SYS_mq_notify SYS_mq_getsetattr;
+        SYS_clock_adjtime SYS_msgget SYS_msgsnd SYS_msgrcv SYS_msgctl SYS_mq_open SYS_mq_unlink SYS_mq_timedsend
+        SYS_mq_timedreceive SYS_mq_notify SYS_mq_getsetattr;
     // Calls whose effects would escape the simulation
     FORBIDDEN => SYS_ptrace SYS_process_vm_readv SYS_process_vm_writev SYS_unshare SYS_setns SYS_mount SYS_umount2
         SYS_pivot_root SYS_reboot SYS_swapon SYS_swapoff SYS_settimeofday SYS_clock_settime SYS_sethostname
@@ -116,6 +109,9 @@ mod tests {
     fn each_call_is_treated_once() {
         let numbers: BTreeSet<i64> = emulations().map(|call| call.0).collect();
         assert_eq!(numbers.len(), emulations().count());
+        // The filter decides about `mmap` by its arguments.
+        let twice = NOT_EMULATED.iter().filter(|call| numbers.contains(&call.0));
+        assert_eq!(twice.map(|call| call.1).collect::<Vec<_>>(), ["SYS_mmap"]);
     }
 
     #[test]

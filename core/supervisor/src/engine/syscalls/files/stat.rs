@@ -56,7 +56,7 @@ fn give<T>(c: Caller, address: u64, value: &T) -> Answer {
 impl Engine {
     /// Returns the file that a call with a directory, a path and `AT_` flags refers to, and the path. Without a path,
     /// that is the descriptor `directory` itself.
-    pub(super) fn file_at(
+    pub(crate) fn file_at(
         &mut self,
         c: Caller,
         directory: i32,

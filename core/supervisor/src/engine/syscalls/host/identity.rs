@@ -99,26 +99,19 @@ impl Engine {
 
     /// Handles the `chown` family, which checks its arguments but changes nothing.
     pub(crate) fn chown(&mut self, c: Caller) -> Answer {
-        let Some(identity) = &self.processes[c.process].identity else { return Ok(Kernel) };
-        let (here, a) = (AT_FDCWD as u64, c.args);
-        let (path, user, flags) = match c.number {
-            SYS_fchown => (None, a[1], 0),
-            SYS_fchownat if a[4] as i32 & AT_EMPTY_PATH != 0 && memory::read_text(c.tid, a[1]).is_empty() => {
-                (None, a[2], 0)
-            }
-            SYS_fchownat => (Some((a[0], a[1])), a[2], a[4] as i32),
-            _ => (Some((here, a[0])), a[1], if c.number == SYS_lchown { AT_SYMLINK_NOFOLLOW } else { 0 }),
+        let Some(identity) = self.processes[c.process].identity.clone() else { return Ok(Kernel) };
+        let a = c.args;
+        let (directory, path, [user, group], flags) = match c.number {
+            SYS_fchown => (a[0] as i32, None, [a[1], a[2]], 0),
+            SYS_fchownat => (a[0] as i32, Some(a[1]), [a[2], a[3]], a[4] as i32),
+            SYS_lchown => (AT_FDCWD, Some(a[0]), [a[1], a[2]], AT_SYMLINK_NOFOLLOW),
+            _ => (AT_FDCWD, Some(a[0]), [a[1], a[2]], 0),
         };
-        match path.map(|(directory, address)| self.absolute(c, directory, address)) {
-            None => drop(std::fs::read_link(format!("/proc/{}/fd/{}", c.tid, a[0] as i32)).map_err(|_| EBADF)?),
-            // These are links to open descriptors, which the node's root cannot resolve.
-            Some(path) if path.starts_with("/dev/std") || path.starts_with("/proc/") => {}
-            Some(path) => {
-                let follow = if flags & AT_SYMLINK_NOFOLLOW == 0 { 0 } else { O_NOFOLLOW };
-                self.root(c.node).open(path, O_PATH | follow).map_err(crate::engine::kernel::sys::errno)?;
-            }
-        }
-        let is_allowed = identity.users[1] == 0 || [UNCHANGED, identity.users[1]].contains(&(user as u32));
+        self.file_at(c, directory, path, flags)?;
+        let (user, group) = (user as u32, group as u32);
+        let is_own_group = [UNCHANGED, identity.groups[1]].contains(&group)
+            || identity.others.chunks(4).any(|other| other == group.to_le_bytes());
+        let is_allowed = identity.users[1] == 0 || [UNCHANGED, identity.users[1]].contains(&user) && is_own_group;
         is_allowed.then_some(Return(0)).ok_or(EPERM)
     }
 }

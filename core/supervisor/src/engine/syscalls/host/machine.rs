@@ -20,10 +20,18 @@ impl Engine {
     }
     /// Reports a single CPU, which keeps Go and the JVM from spinning.
     pub(crate) fn sched_getaffinity(&mut self, c: Caller) -> Answer {
-        if c.args[1] < 8 {
-            return Err(EINVAL);
+        match c.args {
+            [pid, ..] if (pid as i32) < 0 => Err(ESRCH),
+            [_, ..8, ..] => Err(EINVAL),
+            [_, _, mask, ..] => self.put(c, mask, &1u64.to_le_bytes(), 8),
         }
-        self.put(c, c.args[2], &1u64.to_le_bytes(), 8)
+    }
+    pub(crate) fn sched_setaffinity(&mut self, c: Caller) -> Answer {
+        match memory::read_array::<1>(c.tid, c.args[2]).ok_or(EFAULT)? {
+            _ if (c.args[0] as i32) < 0 => Err(ESRCH),
+            [mask] if mask & 1 == 0 => Err(EINVAL),
+            _ => Ok(Return(0)),
+        }
     }
     pub(crate) fn getcpu(&mut self, c: Caller) -> Answer {
         for address in c.args[..2].iter().filter(|address| **address != 0) {
@@ -53,6 +61,10 @@ impl Engine {
     /// Reports fixed file system statistics, because the real free space depends on other host processes.
     pub(crate) fn statfs(&mut self, c: Caller) -> Answer {
         const EXT4: u64 = 0xef53;
+        match c.number {
+            SYS_statfs => self.file_at(c, AT_FDCWD, Some(c.args[0]), 0)?,
+            _ => self.file_at(c, c.args[0] as i32, None, 0)?,
+        };
         let fields = [EXT4, BLOCK, DISK_BLOCKS, DISK_BLOCKS / 2, DISK_BLOCKS / 2, 6_553_600, 6_000_000, 0, 255, BLOCK];
         let mut bytes = [0u8; 120];
         for (to, field) in bytes.chunks_mut(8).zip(fields) {

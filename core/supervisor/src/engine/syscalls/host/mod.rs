@@ -11,13 +11,12 @@ pub use identity::Identity;
 pub use system_files::SYS_FILES;
 
 use super::table::{calls, Emulation};
-use super::Outcome;
 use crate::engine::Engine;
 
 #[rustfmt::skip]
 pub(super) static CALLS: &[Emulation] = calls! {
     Engine::sched_getaffinity => SYS_sched_getaffinity;
-    |_, _| Ok(Outcome::Return(0)) => SYS_sched_setaffinity;
+    Engine::sched_setaffinity => SYS_sched_setaffinity;
     Engine::get_ids => SYS_getuid SYS_geteuid SYS_getresuid SYS_setfsuid SYS_getgid SYS_getegid SYS_getresgid
         SYS_setfsgid;
     Engine::set_ids => SYS_setuid SYS_setreuid SYS_setresuid SYS_setgid SYS_setregid SYS_setresgid;
