@@ -12,11 +12,13 @@ import re
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
+from itertools import chain
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote, unquote
 
 from splitbrain.harness.clusters.supervised.view import TEMPORARY
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.running.planning import file_records
 from splitbrain.harness.running.planning.documents import Document
 from splitbrain.harness.running.planning.file_records import is_below
@@ -49,15 +51,16 @@ def inputs_of(fields: Mapping[str, Any]) -> Inputs:
         return text
 
     _map_host_texts(fields["target"], note)
-    modules = _modules(fields)
-    named += [file for files in modules.values() for file in files]
+    sources = _modules(fields)
+    modules = [entry for entry in sources if not entry.endswith("-packages")]
+    named += [file for entry in modules for file in sources[entry]]
     folders += [*modules, *(path for path in mounted if not is_below(path, _SYSTEM))]
     folders = [path for path in folders if path not in ("/", *TEMPORARY)]
     for file in named:
         if not is_below(file, (*_SYSTEM, *folders)):
             folders.append(file if (parent := str(Path(file).parent)) in ("/", *TEMPORARY) else parent)
     folders = [path for path in dict.fromkeys(folders) if is_recordable(path)]
-    used = [*named, *(file for directory in mounted for file in _files_in(directory))]
+    used = [*named, *chain(*sources.values()), *(file for directory in mounted for file in _files_in(directory))]
     files = {path: file_records.describe(path, folders) for path in used if is_recordable(path)}
     return Inputs(
         machine=describe_machine(),
@@ -76,19 +79,24 @@ def _paths(text: str) -> list[str]:
 
 
 def _modules(fields: Mapping[str, Any]) -> dict[str, list[str]]:
-    """Returns the user's source files that the plan's `module:name` references need, by their entry in `sys.path`."""
+    """Returns the source files of the plan's target and its `module:name` references, by their entry in `sys.path`."""
     names = {found[1] for word in re.findall(r"'([\w.:]+)'", repr(fields)) if (found := _OBJECT.fullmatch(word))}
+    if _name(fields["target"]) in plugins.names("targets"):
+        names.add(str(plugins.load("targets", _name(fields["target"])).__module__).partition(".")[0])
     sources: dict[str, list[str]] = {}
-    for name in sorted(names & sys.modules.keys() - {"splitbrain"}):
+    for name in sorted(names & sys.modules.keys() - {"splitbrain", *sys.stdlib_module_names}):
         module = sys.modules[name]
-        place = Path(next(iter(getattr(module, "__path__", ())), None) or getattr(module, "__file__", None) or "/")
-        entry = str(place.parent.resolve())
-        if place.name and name not in sys.stdlib_module_names and "-packages" not in Path(entry).name:
+        if place := next(iter(getattr(module, "__path__", ())), None) or getattr(module, "__file__", None):
+            entry = str(Path(place).absolute().parent)
             loaded = (getattr(other, "__file__", None) for other in list(sys.modules.values()))
-            files = [*(file for file in loaded if isinstance(file, str)), *map(str, place.glob("**/*.py"))]
-            files = [os.path.abspath(file) for file in files]  # noqa: PTH100
-            sources[entry] = sorted({file for file in files if file_records.is_of_target(file, [entry])})
+            beside = [file for file in loaded if isinstance(file, str) and file_records.is_of_target(file, [entry])]
+            own = map(str, Path(place).absolute().glob("**/*.py")) if Path(place).is_dir() else [place]
+            sources[entry] = sorted({*sources.get(entry, ()), *beside, *own})
     return sources
+
+
+def _name(plugin: Any) -> str:
+    return str(plugin["name"] if isinstance(plugin, Mapping) else plugin)
 
 
 def _files_in(directory: str) -> Iterator[str]:

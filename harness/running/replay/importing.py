@@ -14,7 +14,7 @@ import shutil
 import stat
 import zipfile
 import zlib
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -200,20 +200,15 @@ class _Tree:
     def _differing_top_levels(self) -> list[str]:
         """Returns the top-level paths below which the export can supply something that this machine lacks."""
         differing = [path for path in self._included if not _has_contents(path, self._files[path])]
-        if any(self._files[path].origin == "installed" for path in self._included):
-            differing += [
-                path for path, file in self._files.items() if file.kind == "examined" and not _looks(path, file)
-            ]
-            links = self._inputs.links.items()
-            differing += [path for path, target in links if not _leads(path, target)]
-        tops = {f"/{path.split('/')[1]}" for path in differing if not is_below(path, _NEVER_REPLACED)}
-        # A link in a replaced directory needs its target beside it, so that splitbrain too can follow it.
-        for _ in self._inputs.links:
-            targets = (target for path, target in self._inputs.links.items() if is_below(path, tops))
-            more = {f"/{path.split('/')[1]}" for path in targets if path in self._included} - {*tops, *_NEVER_REPLACED}
-            if not more:
-                break
-            tops |= more
+        if not any(self._files[path].origin == "installed" for path in self._included):
+            return sorted(_top_levels(differing))
+        differing += [path for path, file in self._files.items() if file.kind == "examined" and not _looks(path, file)]
+        differing += [path for path, target in self._inputs.links.items() if not _leads(path, target)]
+        tops = _top_levels(differing)
+        # Both ends of a link are replaced together, so that it leads to the same file inside and outside the nodes.
+        pairs = {frozenset(_top_levels(ends)) for ends in self._inputs.links.items()}
+        while joined := {pair for pair in pairs if pair & tops}:
+            tops, pairs = tops.union(*joined), pairs - joined
         return sorted(tops)
 
     def _on_this_machine(self, path: str) -> str | None:
@@ -250,6 +245,10 @@ class _Tree:
         for path in paths:
             if not os.path.lexists(self._copy_of(path)):  # a file that the plan names is recorded under that name
                 self._copy_of(path).symlink_to(os.path.relpath(self._inputs.links[path], Path(path).parent))
+
+
+def _top_levels(paths: Iterable[str]) -> set[str]:
+    return {f"/{path.split('/')[1]}" for path in paths if not is_below(path, _NEVER_REPLACED)}
 
 
 def _has_contents(path: str, file: File) -> bool:

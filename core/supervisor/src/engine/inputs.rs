@@ -50,8 +50,10 @@ impl Engine {
         if usage == Use::Read && !cpu::model().has_faulting && is_library(&path) {
             self.inputs.loading.insert(c.tid);
         }
+        let is_simulated = SIMULATED.iter().any(|directory| path.starts_with(directory))
+            || path.strip_prefix("/etc/").is_some_and(|name| self.configuration_file(c, name).is_some());
         let paths = self.inputs.paths.entry(c.node).or_default();
-        if paths.len() < PATHS_MAX && !SIMULATED.iter().any(|directory| path.starts_with(directory)) {
+        if paths.len() < PATHS_MAX && !is_simulated {
             paths.entry(path).and_modify(|known| *known = usage.max(*known)).or_insert(usage);
         }
     }
