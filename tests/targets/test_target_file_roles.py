@@ -166,7 +166,10 @@ def test_a_short_password_never_enters_the_plan(tmp_path: Path, monkeypatch: pyt
         experiment(tmp_path, "command: kv ${DB_PASSWORD}")
 
 
-@pytest.mark.parametrize("naming", ["command: kv tls/a.crt", "command: kv --certs={folder}/tls", "files: {a: {from: tls/a.crt}}\ncommand: kv"])  # fmt: skip
+@pytest.mark.parametrize(
+    "naming",
+    ["command: kv tls/a.crt", "command: kv --certs={folder}/tls", "files: {a: {from: tls/a.crt}}\ncommand: kv"],
+)
 @pytest.mark.parametrize(("valid_from", "start_s"), [(b"270301000000", 1_803_859_200 + 3600), (b"250301000000", None)])
 def test_a_simulation_begins_once_certificates_are_valid(
     tmp_path: Path, naming: str, valid_from: bytes, start_s: int | None

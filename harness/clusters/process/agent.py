@@ -158,6 +158,7 @@ class Nodes(NodeCommands):
         environment: Mapping[str, str],
     ) -> None:
         super().__init__(nodes)
+        self._rooms = nodes
         self._capabilities = capabilities
         self._directory = directory
         self._needs = needs
@@ -168,13 +169,13 @@ class Nodes(NodeCommands):
         if self._needs & {cgroups.MEMORY, cgroups.CPU}:
             self._capabilities.limits.prepare()
         if self._needs & OF_A_VOLUME:
-            making = [partial(topology.give_volume, node, self._directory) for node in self._nodes.values()]
+            making = [partial(topology.give_volume, node, self._directory) for node in self._rooms.values()]
             self._capabilities.volumes |= {made.name: made for made in await asyncio.gather(*map(to_its_end, making))}
 
     async def dial(self, name: str, port: int) -> socket.socket:
-        if name not in self._nodes:
-            raise UsageError(f"there is no node {name!r}; nodes are {', '.join(self._nodes)}")
-        return await dial(self._nodes[name].address, port)
+        if name not in self._rooms:
+            raise UsageError(f"there is no node {name!r}; nodes are {', '.join(self._rooms)}")
+        return await dial(self._rooms[name].address, port)
 
     async def start_client(self, name: str, argv: Sequence[str]) -> socket.socket:
         """Starts a client program in the agent's network namespace. That namespace has no route to any other
