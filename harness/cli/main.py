@@ -31,6 +31,7 @@ _COMMANDS = {
     "check": "Check a finished run again, or any history file.",
     "history": "Print the history of a run.",
     "replay": "Replay a run and compare the histories.",
+    "export": "Write a run to one file that replays on another machine.",
     "shrink": "Find a smaller run that fails in the same way.",
     "maelstrom": "Run programs written for Maelstrom, unchanged.",
     "new": "Generate a starter target file, server and client.",
