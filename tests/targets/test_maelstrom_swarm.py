@@ -38,6 +38,7 @@ def test_each_run_has_its_own_faults_and_conditions() -> None:
     plans = later(20, nemesis=["partition", "kill"])
     assert {tuple(plan.families) for plan in plans} == {("partition",), ("kill",), ("partition", "kill")}
     assert len({plan.cluster.options.get("stall_reads") for plan in plans}) == 3
+    assert {plan.cluster.options.get("split_input") for plan in plans[:4]} == {True, None}
     for plan in plans:
         resolve(plan)
     assert not any(plan.cluster.options for plan in later(cluster="local"))

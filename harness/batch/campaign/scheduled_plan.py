@@ -61,7 +61,9 @@ def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
     is_timed = any(timed >= families for timed in menu.timed.get(workload, ()))
     scale_s = menu.recovery_s or random.choice(RECOVERIES_S)
     timing = _timing(menu, scale_s, is_timed, random)
-    conditions = swarm.cluster_options(menu.cluster, random, slow=not is_timed) if menu.cluster else {}
+    conditions = (
+        swarm.cluster_options(menu.cluster, random, slow=not is_timed, prefers=schedule.prefers) if menu.cluster else {}
+    )
     variant = random.choice(menu.variants) if menu.variants and random.randrange(2) else {}
     fields = {
         "target": PluginSpec(name=menu.target.name, options={**variant, **menu.target.options}),

@@ -12,6 +12,7 @@ from random import Random
 from typing import Any
 
 from splitbrain.harness.running.planning.plan import PluginSpec
+from splitbrain.harness.running.planning.swarm import SYNC, Condition
 
 FAMILIES_MAX = 4
 """The maximum number of fault families in a run. With more families, too few operations complete to check a claim."""
@@ -40,14 +41,16 @@ class Schedule:
 
     `parts` are the faults that the schedule needs. Each other family is added with the probability `others`. `paces`
     are the possible intervals, as in `RECOVERIES`. `crowds` is the probability of many clients on few keys.
+    `prefers` lists the simulated conditions that should be slow.
     """
 
     name: str
     parts: Sequence[Alternatives]
-    others: float = 0.15
+    others: float = 0.1
     paces: Sequence[float] = RECOVERIES
     nodes: Sequence[int] = (3, 3, 3, 5)
     crowds: float = 0.25
+    prefers: Sequence[Condition] = ()
 
     def only(self, is_possible: Callable[[PluginSpec], bool]) -> Schedule:
         """Returns the schedule without the alternatives that are not possible."""
@@ -94,9 +97,10 @@ SWARM = Schedule("swarm", (), others=0.4, nodes=(3, 5))
 SCHEDULES = (
     # Data that was acknowledged before it was durable survives as long as one node remembers it.
     Schedule("outage", [_crashes(*_OUTAGE)], paces=(0.25, 0.5, 1)),
-    Schedule("blackout", [[*_ACKNOWLEDGED, _fault("power", targets="all")]], paces=(0.25, 0.5)),
+    # The longer a sync takes, the likelier a power loss is to come between an early acknowledgement and the sync.
+    Schedule("blackout", [[_fault("power", targets="all")]], others=0.05, paces=(0.25, 0.5), prefers=[SYNC]),
     # At a random instant a node is almost always idle, so these faults wait for an event.
-    Schedule("unsynced-acknowledgement", [_ACKNOWLEDGED], others=0.1, paces=(0.25, 0.5), nodes=(3,)),
+    Schedule("unsynced-acknowledgement", [_ACKNOWLEDGED], others=0, paces=(0.25, 0.5), nodes=(3,), prefers=[SYNC]),
     Schedule(
         "interrupted-write",
         [
@@ -113,7 +117,9 @@ SCHEDULES = (
     Schedule(
         "outage-in-partition",
         [[_fault("partition", grudges=["one", "primaries", "halves"])], _crashes(*_OUTAGE)],
-        paces=(0.5, 1, 2),
+        others=0.05,
+        paces=(0.5, 1),
+        crowds=0,
     ),
     Schedule("crash-in-partition", [[_fault("partition")], _crashes(["one", "primaries", "followers", "majority"])]),
     # A deposed leader has clients and uncommitted entries, and does not know that it was deposed.
@@ -133,13 +139,13 @@ SCHEDULES = (
         paces=(0.5, 1),
         crowds=0.5,
     ),
-    Schedule("handover", [[_fault("partition", when="handover")]], others=0, paces=(0.5, 1), nodes=(3,), crowds=0.5),
+    Schedule("handover", [[_fault("partition", when="handover")]], others=0, paces=(0.5,), nodes=(3,), crowds=0.5),
     # A membership change makes the cluster's size even, and a partition then splits it into equal halves.
     Schedule(
         "reconfiguration",
         [[_fault("membership")], [_fault("partition", grudges=one) for one in (["halves"], ["halves", "primaries"])]],
-        others=0.1,
         paces=(1, 2),
+        crowds=0,
     ),
     SWARM,
     SWARM,

@@ -85,7 +85,8 @@ class _Stops(Generator):
 class FaultInjector:
     """Executes the operations of a schedule by calling a nemesis, and tracks the active faults.
 
-    `leaders` returns the current leaders. By default, the target is asked for its primaries.
+    `leaders` returns the current leaders. By default, the target is asked for its primaries. A handover waits at least
+    `recovery_s` for each new leader.
     """
 
     def __init__(
@@ -95,10 +96,12 @@ class FaultInjector:
         target: Target,
         in_force: InForce,
         leaders: Callable[[], Awaitable[Sequence[str]]] | None = None,
+        recovery_s: float = 0,
     ) -> None:
         self.nemesis = nemesis
         self._cluster = cluster
         self._leaders = leaders or (lambda: target.primaries(cluster))
+        self._recovery_s = recovery_s
         self._account = in_force
         self._faults: dict[str, Fault] = {}
         self.is_healing = False
@@ -151,7 +154,8 @@ class FaultInjector:
         draw, since = dict(value["draw"]), self._account.changes
         aim: dict[str, Any] = {}
         if ELECTION in draw.values() or "reign_s" in draw:
-            patience_s = min(PATIENCE_INTERVALS * self.nemesis.interval_s, PATIENCE_S_MAX)
+            least_s = self._recovery_s if "reign_s" in draw else 0  # only a handover is certain to cause an election
+            patience_s = min(max(PATIENCE_INTERVALS * self.nemesis.interval_s, least_s), PATIENCE_S_MAX)
             aim["elected"] = await election(self._leaders, patience_s)
         if "reign_s" in draw and aim["elected"]:
             await asyncio.sleep(draw["reign_s"])

@@ -19,9 +19,9 @@ from splitbrain.harness.running.planning.experiment import Experiment
 
 def injectors_of(experiment: Experiment, cluster: Cluster, in_force: InForce) -> list[FaultInjector]:
     """Returns an injector for each nemesis of the experiment."""
-    target = experiment.target
-    leaders = InferredLeaders(target, cluster) if experiment.plan.infer_leader else None
-    return [FaultInjector(each, cluster, target, in_force, leaders) for each in experiment.nemeses]
+    target, plan = experiment.target, experiment.plan
+    leaders = InferredLeaders(target, cluster) if plan.infer_leader else None
+    return [FaultInjector(each, cluster, target, in_force, leaders, plan.await_recovery) for each in experiment.nemeses]
 
 
 def load_of(experiment: Experiment, injectors: Sequence[FaultInjector], recorded: Recorded) -> Generator:

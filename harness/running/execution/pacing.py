@@ -7,6 +7,8 @@ exactly that, such as a crash during recovery. Faults therefore come in pairs:
   failover. This does not apply to faults that restart nodes, which show their effect afterwards.
 - The second fault follows on schedule, whether or not the system has recovered.
 - The pause before the next pair starts only when the system serves requests again.
+
+A fault that is aimed at an event, such as a sync, needs a working system, so every such fault waits for recovery.
 """
 
 from __future__ import annotations
@@ -14,6 +16,7 @@ from __future__ import annotations
 from splitbrain.harness.contracts.faults import RESTARTS
 from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
+from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.operation import Operation, Type
 
 SERVED = 3
@@ -21,9 +24,9 @@ SERVED = 3
 may serve them while nothing can be written."""
 
 
-def paced(schedule: Generator, family: str, patience_s: float) -> Generator:
-    """Returns the schedule of a fault family with waits for recovery, each of at most `patience_s` seconds."""
-    return _Paced(schedule, family, round(patience_s * 1e9), False)
+def paced(schedule: Generator, nemesis: Nemesis, patience_s: float) -> Generator:
+    """Returns the schedule of a nemesis with waits for recovery, each of at most `patience_s` seconds."""
+    return _Paced(schedule, nemesis, round(patience_s * 1e9), False)
 
 
 @node
@@ -31,7 +34,7 @@ class _Paced(Generator):
     """A schedule that is not waiting. `waits` is true if a wait follows the nemesis's operation in progress."""
 
     schedule: Generator
-    family: str
+    nemesis: Nemesis
     patience_ns: int
     waits: bool
 
@@ -42,10 +45,10 @@ class _Paced(Generator):
         waits = self._is_awaited(op) if isinstance(op, Operation) else self.waits
         if schedule is self.schedule and waits == self.waits:
             return op, self
-        return op, _Paced(schedule, self.family, self.patience_ns, waits)
+        return op, _Paced(schedule, self.nemesis, self.patience_ns, waits)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
-        if event.process is None or event.process >= 0 or event.f.partition("-")[2] != self.family:
+        if event.process is None or event.process >= 0 or event.f.partition("-")[2] != self.nemesis.family:
             return self
         if self.waits and event.type is not Type.INVOKE:
             return _Awaiting(self, event, ctx.time + self.patience_ns, frozenset(), SERVED)
@@ -53,11 +56,13 @@ class _Paced(Generator):
 
     def after(self, ctx: Context, event: Operation) -> Generator:
         """Passes an event of the nemesis to the schedule."""
-        return _Paced(self.schedule.update(ctx, event), self.family, self.patience_ns, self.waits)
+        return _Paced(self.schedule.update(ctx, event), self.nemesis, self.patience_ns, self.waits)
 
     def _is_awaited(self, op: Operation) -> bool:
         is_first = int(op.value["fault"].rpartition("-")[2]) % 2 == 1
-        return is_first and self.family not in RESTARTS if op.f.startswith("start") else not is_first
+        if op.f.startswith("start"):
+            return is_first and self.nemesis.family not in RESTARTS
+        return not is_first or "aimed-faults" in self.nemesis.needs
 
 
 @node

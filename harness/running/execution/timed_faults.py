@@ -43,7 +43,7 @@ def faults_of(
         if hands_over(nemesis, streams):
             return handovers(nemesis, streams, only)
         seeded = schedule(nemesis, streams, only)
-        return paced(seeded, nemesis.family, patience_s) if patience_s else seeded
+        return paced(seeded, nemesis, patience_s) if patience_s else seeded
     timed = [
         _Timed(
             id,

@@ -226,6 +226,8 @@ def _swarmed(plan: Plan, options: Options, seed: int) -> Plan:
     random = Streams(seed).stream("swarm")
     is_simulated = plan.cluster.name == "sim"
     conditions = swarm.cluster_options(SimulatedLines, random, slow=False) if is_simulated else {}
+    if is_simulated and dealt("split input", (True, True, False), seed):
+        conditions["split_input"] = True
     kept = [part for part in plan.nemeses if random.random() < KEPT_SHARE] or plan.nemeses
     fields = {"seed": seed, "cluster": PluginSpec(name=plan.cluster.name, options=conditions), "nemeses": kept}
     # Linearizability is checked during the run, so a failed run can stop early.

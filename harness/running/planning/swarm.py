@@ -38,8 +38,14 @@ STALLS = Condition(
 CONDITIONS = (LATENCY, SYNC, STALLS)
 
 
-def cluster_options(cluster: type, random: Random, *, slow: bool) -> dict[str, Any]:
-    """Returns random options for a cluster class. Leaves out the conditions that the class cannot control."""
+def cluster_options(cluster: type, random: Random, *, slow: bool, prefers: Sequence[Condition] = ()) -> dict[str, Any]:
+    """Returns random options for a cluster class. Leaves out the conditions that the class cannot control.
+
+    Slow values are used only if `slow` is true. The conditions in `prefers` are then always slow.
+    """
     known = inspect.signature(cluster).parameters.keys()
-    drawn = [random.choice([*one.ordinary, *(one.slow if slow else ())]) for one in CONDITIONS]
+    values = [
+        (one.slow if one in prefers else [*one.ordinary, *one.slow]) if slow else one.ordinary for one in CONDITIONS
+    ]
+    drawn = [random.choice(one) for one in values]
     return {name: value for options in drawn if options.keys() <= known for name, value in options.items()}

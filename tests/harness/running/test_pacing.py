@@ -55,12 +55,26 @@ def test_each_pair_of_crashes_waits_until_the_store_serves_again(tmp_path: Path)
     assert [fault["draw"] for fault in paced.faults] == [fault["draw"] for fault in hurried.faults[: len(paced.faults)]]
 
 
+def test_every_aimed_fault_waits_until_the_store_serves_again(tmp_path: Path) -> None:
+    experiment = resolve(plan(nemeses=[OUTAGES], await_recovery="10s", time="3s"))
+    experiment.nemeses[0].needs |= {"aimed-faults"}
+    outcome = attempt(experiment, RunFolder.create(tmp_path, "raft", 1))
+    first, second = outcome.faults[:2]
+    assert writes(outcome, first["end_ns"], second["start_ns"]) >= 3
+
+
 def test_an_isolated_leader_stays_isolated_until_its_successor_serves(tmp_path: Path) -> None:
     outcome = run(tmp_path, nemeses=[ISOLATIONS | {"targets": "primaries"}], await_recovery="10s")
     first = outcome.faults[0]
     assert first["end_ns"] - first["start_ns"] > 1e9
     assert writes(outcome, first["start_ns"], first["end_ns"]) >= 3
     assert outcome.verdict is Verdict.PASS
+
+
+def test_a_handover_waits_for_elections_that_take_longer_than_its_interval(tmp_path: Path) -> None:
+    nemeses = [{"name": "partition", "when": "handover", "interval": "200ms"}]
+    hurried, paced = (run(tmp_path, nemeses=nemeses, time="3s", await_recovery=wait) for wait in (0, "10s"))
+    assert not hurried.faults[1]["resolved"]["elected"] and paced.faults[1]["resolved"]["elected"]
 
 
 def test_waiting_and_extending_are_bounded_and_do_not_make_a_pass(tmp_path: Path) -> None:
