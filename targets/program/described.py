@@ -150,9 +150,9 @@ class Described:
 
         Raises `Unsupported` if the client is a program or a Python class, and the cluster cannot start client programs.
         """
-        return self._client(workload, cluster, node, self._results[workload])
+        return self._client(workload, cluster, node, self._results.get(workload))
 
-    def _client(self, workload: str, cluster: Cluster, node: str, results: HttpResults) -> Client:
+    def _client(self, workload: str, cluster: Cluster, node: str, results: HttpResults | None = None) -> Client:
         described = self._fields.client
         if described.http is not None:
             return HttpClient(workload, described.http[workload], self._connection(cluster, node), results)
@@ -250,7 +250,7 @@ class Described:
         else:
             workload, op = self._probe(str(check.operation))
             await readiness.wait_for(
-                lambda: readiness.perform(self._client(workload, cluster, node, HttpResults(workload)), op),
+                lambda: readiness.perform(self._client(workload, cluster, node), op),
                 f"no {op.f} succeeded on {node}",
                 timeout_s,
             )

@@ -112,6 +112,7 @@ class Here:
     """The part of a cluster that clients which are programs need."""
 
     name = "here"
+    nodes = ("n1",)
 
     def __init__(self, folder: Path) -> None:
         self.programs = ClientPrograms(folder, dict(os.environ))
