@@ -19,6 +19,7 @@ from splitbrain.harness.clusters.supervised import refusals
 from splitbrain.harness.clusters.supervised.cluster import collect_logs
 from splitbrain.harness.clusters.supervised.supervisor import Supervisor
 from splitbrain.harness.contracts.cluster import SupervisedCluster
+from splitbrain.harness.contracts.command_suite import HasCommandSuite
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.service import system_of
@@ -124,10 +125,17 @@ def _configuration(experiment: Experiment, home: Path) -> Mapping[str, Any]:
         experiment.target,
         [sys.executable, "-P", "-m", inner_harness.__name__],
         seed=experiment.load_streams.seed,
-        limit_s=plan.time + plan.extend + plan.settle + SPARE_S,
+        limit_s=plan.time + plan.extend + plan.settle + _commands_s(experiment) + SPARE_S,
         needs=frozenset().union(*(nemesis.needs for nemesis in experiment.nemeses)),
         variables=experiment.confidential.variables,
     )
+
+
+def _commands_s(experiment: Experiment) -> float:
+    """Returns the virtual time that the target's test commands may take before, during and after the load."""
+    if not isinstance(experiment.target, HasCommandSuite):
+        return 0.0
+    return 3 * experiment.target.command_suite(experiment.plan.node_names).timeout_s
 
 
 def _end(report: Mapping[str, Any]) -> str:
