@@ -2,7 +2,7 @@
 use std::ffi::CStr;
 use std::fs::File;
 use std::io::{Error, Result};
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
 
 /// Takes ownership of the descriptor that a system call returned, or returns the call's error.
 ///
@@ -73,14 +73,6 @@ pub fn pipe() -> Result<(OwnedFd, OwnedFd)> {
 pub fn pidfd_open(pid: i32) -> Result<OwnedFd> {
     // SAFETY: the call takes no pointers and returns a new descriptor.
     unsafe { owned(libc::syscall(libc::SYS_pidfd_open, pid, 0)) }
-}
-pub fn pidfd_getfd(process: BorrowedFd, number: i32) -> Result<OwnedFd> {
-    // SAFETY: the call takes no pointers and returns a new descriptor.
-    unsafe { owned(libc::syscall(libc::SYS_pidfd_getfd, process.as_raw_fd(), number, 0)) }
-}
-/// Duplicates descriptor `number` of process `pid` into the supervisor.
-pub fn copy_descriptor(pid: i32, number: i32) -> Result<File> {
-    pidfd_getfd(pidfd_open(pid)?.as_fd(), number).map(File::from)
 }
 
 pub fn signal_process(pid: i32, signal: i32) {
