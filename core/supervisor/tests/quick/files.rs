@@ -56,8 +56,10 @@ os.symlink(os.path.abspath("d"), "absolute"); os.symlink(f"/dev/fd/{f}", "own")
 paths = ["d/../d/f", "absolute/f", "own", f"/proc/self/fd/{f}", f"/proc/{os.getpid()}/fd/{f}", "/proc/self/cwd/d/f"]
 print([path for path in paths if not os.path.samestat(os.stat(path), os.fstat(f))])
 print(os.path.isdir("/proc/self"), os.path.islink("/proc/self"), os.path.isdir(f"/proc/self/task/{os.getpid()}"))
+for _ in range(30): os.mkdir("x" * 200); os.chdir("x" * 200)
+print(os.path.samestat(os.stat("../" * 30 + "d/f"), os.fstat(f)), os.path.samefile("../" * 99, "/"))
 "#;
-    check("links", script, "[]\nTrue True True");
+    check("links", script, "[]\nTrue True True\nTrue True");
 }
 
 #[test]

@@ -62,6 +62,16 @@ pub fn mount_of(file: &File) -> u64 {
     }
 }
 
+/// Returns the magic number of the file system that holds `file`.
+pub fn file_system_of(file: &File) -> i64 {
+    // SAFETY: `statfs` consists of integers, and `found` is valid for writes.
+    unsafe {
+        let mut found: libc::statfs = std::mem::zeroed();
+        libc::fstatfs(file.as_raw_fd(), &mut found);
+        found.f_type
+    }
+}
+
 /// Fills `bytes` from offset `at` and returns the number of bytes that the file holds there. The rest becomes zero.
 pub fn read_padded(file: &File, bytes: &mut [u8], at: u64) -> usize {
     let mut filled = 0;

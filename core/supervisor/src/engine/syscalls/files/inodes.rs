@@ -1,9 +1,8 @@
 //! The attributes of files that would differ between hosts or runs: inode numbers, link counts and times.
-use crate::engine::disk::handles::id_of;
+use crate::engine::disk::handles::{file_system_of, id_of};
 use crate::engine::disk::FileId;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{File, Metadata};
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 
 const FIRST_NUMBER: u64 = 1_000_000;
@@ -83,15 +82,8 @@ impl Inodes {
     }
     /// Returns whether `file` is in `/proc` or `/sys`, where the kernel may change a file's inode number at any time.
     pub fn is_synthetic(&mut self, file: &File, data: &Metadata) -> bool {
-        *self.is_synthetic.entry(data.dev()).or_insert_with(|| {
-            // SAFETY: `statfs` consists of integers, and `found` is valid for writes.
-            let kind = unsafe {
-                let mut found: libc::statfs = std::mem::zeroed();
-                libc::fstatfs(file.as_raw_fd(), &mut found);
-                found.f_type
-            };
-            matches!(kind, libc::PROC_SUPER_MAGIC | libc::SYSFS_MAGIC)
-        })
+        let is_synthetic = || matches!(file_system_of(file), libc::PROC_SUPER_MAGIC | libc::SYSFS_MAGIC);
+        *self.is_synthetic.entry(data.dev()).or_insert_with(is_synthetic)
     }
 
     pub fn created(&mut self, data: &Metadata, now: Time) {

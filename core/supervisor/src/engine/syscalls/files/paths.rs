@@ -80,10 +80,21 @@ impl Engine {
             return self.locate_absolute(c, name, flags);
         }
         let base = pin(descriptor_link(c, directory), 0).map_err(|_| EBADF)?;
-        match name {
+        let (base, rest) = Self::ascend(base, name).map_err(errno)?;
+        match rest {
             b"" => Ok(base),
-            _ => self.locate_below(c, &base, name, flags),
+            _ => self.locate_below(c, &base, rest, flags),
         }
+    }
+    /// Follows the `..` components at the start of `name`, but not out of the node's root. Returns the rest of `name`.
+    fn ascend(mut base: File, mut name: &[u8]) -> std::io::Result<(File, &[u8])> {
+        while let Some(rest @ ([] | [b'/', ..])) = name.strip_prefix(b"..") {
+            if path_of(&base) != Path::new("/") {
+                base = pin(link_to(&base).join(".."), 0)?;
+            }
+            name = &rest[rest.iter().take_while(|byte| **byte == b'/').count()..];
+        }
+        Ok((base, name))
     }
     fn locate_absolute(&self, c: Caller, name: &[u8], flags: i32) -> Result<File, i32> {
         let (root, follows) = (self.root(c.node), flags & O_NOFOLLOW == 0);

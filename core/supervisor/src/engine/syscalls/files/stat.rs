@@ -3,7 +3,7 @@
 //! Only a file's type, permissions and size come from the host.
 use super::inodes::{Time, Times};
 use super::paths::read_path;
-use crate::engine::disk::handles::path_of;
+use crate::engine::disk::handles::{file_system_of, path_of};
 use crate::engine::kernel::{memory, sys::errno};
 use crate::engine::random::mix;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
@@ -77,8 +77,10 @@ impl Engine {
     fn device(&mut self, node: usize, real: u64) -> (u32, u32) {
         let root = self.root(node);
         let mounts = self.files.memory_devices.entry(node).or_insert_with(|| {
-            let device = |path: &str| Some(root.open(path, O_PATH).ok()?.metadata().ok()?.dev());
-            MEMORY_MOUNTS.iter().map(|path| device(path).filter(|own| Some(*own) != device("/"))).collect()
+            let is_in_memory =
+                |file: &File| matches!(file_system_of(file), TMPFS_MAGIC | PROC_SUPER_MAGIC | SYSFS_MAGIC);
+            let device = |path: &&str| Some(root.open(path, O_PATH).ok().filter(is_in_memory)?.metadata().ok()?.dev());
+            MEMORY_MOUNTS.iter().map(device).collect()
         });
         mounts.iter().position(|device| *device == Some(real)).map_or(DISK_DEVICE, |place| (0, 1 + place as u32))
     }
