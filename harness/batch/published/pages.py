@@ -29,7 +29,7 @@ failed. An empty cell means that the control was run only a few times.
 
 _CURRENT = """## Current versions
 
-The table counts the results of `splitbrain campaign ARGUMENTS --seeds RUNS` in the simulator. Each run has its own workload and faults. `fail` means that a claim was violated, and `error` that a run could not be completed. A run is inconclusive if too little happened during one of its faults ([coverage](checkers.md#coverage)). Three nodes are too few for membership changes. The same seed can give a different run on another machine.
+The table counts the results of `splitbrain campaign ARGUMENTS --seeds RUNS` in the simulator. Each run has its own workload and faults. `fail` means that a claim was violated, and `error` that a run could not be completed. These counts treat a node that cannot restart as an error, whereas `no-crash` reports it as a violation. A run is inconclusive if too little happened during one of its faults ([coverage](checkers.md#coverage)). Three nodes are too few for membership changes. The same seed can give a different run on another machine.
 """  # noqa: E501
 
 
