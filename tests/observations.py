@@ -36,7 +36,7 @@ class Script:
         return self.mark(at, "assertion", value | fields, "n1")
 
     def fault(self, family: str, at: float, until: float, nodes: Sequence[str] = ("n1",), **draw: Any) -> Script:
-        """Adds a fault. `errors` lists the messages of heals that fail, one per second; `heals=False` omits the last."""
+        """Adds a fault. Heals fail with the messages in `errors`, one a second, and then succeed if `heals`."""
         errors, heals = draw.pop("errors", ()), draw.pop("heals", True)
         self._faults[family] += 1
         value, process = {"fault": f"{family}-{self._faults[family]}"}, -1 - self._faults.total()

@@ -42,6 +42,8 @@ class Kafka:
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()
     recovery_s: float = 5
+    expected_exits: Sequence[str] = ("while waiting for the (controller to acknowledge|broker to be unfenced)",)
+    """A starting broker gives up if it cannot reach the controllers in time."""
 
     @property
     def claims(self) -> Sequence[Claim]:

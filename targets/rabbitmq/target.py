@@ -40,6 +40,8 @@ class RabbitMQ:
     bugs: Sequence[Bug] = ()
     recovery_s: float = 10
     partitions: str = "ignore"
+    expected_exits: Sequence[str] = ("timeout_waiting_for_",)
+    """A starting node gives up if it cannot reach its peers in time."""
 
     @property
     def claims(self) -> Sequence[Claim]:

@@ -51,11 +51,9 @@ public class Main { public static void main(String[] arguments) {
 }}
 """
 
-JARS = (
-    "com.antithesis:sdk:1.4.4",
-    "com.antithesis:ffi:1.4.4",
-    *(f"com.fasterxml.jackson.core:jackson-{name}:2.17.2" for name in ("core", "databind", "annotations")),
-)
+POM = """<project><modelVersion>4.0.0</modelVersion><groupId>a</groupId><artifactId>a</artifactId><version>1</version>
+<dependencies><dependency><groupId>com.antithesis</groupId><artifactId>sdk</artifactId><version>1.4.4</version>
+</dependency></dependencies></project>"""
 
 
 def build(folder: Path, files: dict[str, str], *commands: str, **variables: str) -> None:
@@ -87,9 +85,9 @@ def rust(folder: Path) -> list[str]:
 
 
 def java(folder: Path) -> list[str]:
-    downloads = [f"mvn --quiet dependency:copy -Dartifact={jar} -DoutputDirectory=jars" for jar in JARS]
-    build(folder, {"Main.java": JAVA}, *downloads, "javac -cp jars/* Main.java")
-    return ["java", "-Xshare:auto", "-XX:+UseSerialGC", "-cp", "{folder}:{folder}/jars/*", "Main"]
+    download = "mvn --quiet dependency:copy-dependencies -DoutputDirectory=jars"
+    build(folder, {"Main.java": JAVA, "pom.xml": POM}, download, "javac -cp jars/* Main.java")
+    return ["java", "-XX:+UseSerialGC", "-cp", "{folder}:{folder}/jars/*", "Main"]
 
 
 @pytest.mark.parametrize(

@@ -147,6 +147,11 @@ def _run(bug: PublishedBug, release: Release, seed: int, runs: Path) -> SeedResu
     expected = {claim.id: claim.expect.name for claim in resolve(plan).claims}
     run = run_and_judge(plan, plan.expect, runs, Keep.FAILURES)
     shown = next(filter(None, (_shown(bug, expected.get(one.claim, one.claim), one) for one in run.judged)), None)
+    # A violated default claim, such as a crash, is usually another defect, which says nothing about this one.
+    if not shown and (other := next((one for one in run.judged if one.claim not in expected and one.sightings), None)):
+        own = [one.verdict for one in run.judged if one.claim in expected]
+        verdict = Verdict.worst([*own, Verdict.INCONCLUSIVE])
+        return SeedResult(seed, verdict, None, other.sightings[0].message, run.folder, run.wall_s)
     verdict = Verdict.worst([*(one.verdict for one in run.judged), *([Verdict.ERROR] if run.problem else [])])
     return SeedResult(seed, verdict, shown, run.problem or _why_undecided(run), run.folder, run.wall_s)
 
