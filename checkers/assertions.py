@@ -53,7 +53,9 @@ class Assertions:
             why = f"{len(violations):,} of {count(len(known), 'assertion')} violated"
             return Result(Verdict.FAIL, ASSERTIONS, anomalies, stats, why)
         if unreadable := [op for op in messages if op.value.get("type") == "unreadable"]:
-            why = f"{unreadable[0].node} reported an assertion that cannot be read: {unreadable[0].value.get('text')}"
+            why = (
+                f"an assertion of {unreadable[0].node or 'a node'} could not be read: {unreadable[0].value.get('text')}"
+            )
             return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, why)
         if not known and not messages:
             why = "no program reported anything through an Antithesis SDK"

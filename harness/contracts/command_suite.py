@@ -11,7 +11,7 @@ from splitbrain.harness.contracts.system import PlacedCommand
 WORKLOAD = "commands"
 """The name of the workload that consists of a target's test commands."""
 
-TIMEOUT_S = 240.0
+TIMEOUT_S = 120.0
 
 Kind = Literal["first", "parallel", "serial", "singleton", "anytime", "eventually", "finally", "check"]
 """The rule by which a command is scheduled. `check` commands all run after the final reads of any workload. The other

@@ -143,8 +143,9 @@ def test_a_program_that_exits_by_itself_fails_the_run(tmp_path: Path, cluster: s
     ("more", "claims"), [({"restart": "on-failure"}, {"no-crash": "pass"}), ({"drop_claims": "no-crash"}, {})]
 )
 def test_a_file_can_allow_exits(tmp_path: Path, more: dict[str, Any], claims: dict[str, str]) -> None:
-    outcome = run(tmp_path, system("true", db="./db", **more), {"db": "sleep 1; exit 2"})
+    outcome = run(tmp_path, system("true", db="./db", **more), {"db": "sleep 0.1; exit 2"})
     assert verdicts(outcome) == {"exit-codes": "pass", **claims}
+    assert bool(outcome.stats["crashes"]) is ("restart" not in more)
 
 
 @pytest.mark.parametrize(

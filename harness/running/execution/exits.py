@@ -35,7 +35,7 @@ class ExitObserver:
         self._ready_ns = None if awaits_setup else 0
         self._seen = 0
         self._counts: Counter[str] = Counter()
-        self._finished: set[str] = set()
+        self._excused: set[str] = set()
         self.early = ""
 
     def ready(self) -> None:
@@ -57,24 +57,23 @@ class ExitObserver:
             self._record(one)
 
     async def is_crash(self, node: str) -> bool:
-        """Returns whether a node that the watchdog found stopped has crashed, rather than finished its work.
+        """Returns whether a node that the watchdog found stopped has crashed.
 
-        If the cluster does not report exits itself, this records one.
+        A node has not crashed if it has finished its work, or if its restart policy will start it again. If the
+        cluster does not report exits itself, this records one.
         """
         if self._reporter is None:
             self._record(Exit(node, "", None, at_ns=self._cluster.now()))
-        elif node not in self._finished:
+        elif node not in self._excused:
             await self.look()
-        return node not in self._finished
+        return node not in self._excused
 
     def _record(self, one: Exit) -> None:
         node, at_ns = self._system.node(one.node), one.at_ns - self._epoch_ns
         expected = node.restart.follows(one.status, self._counts[one.node])
         self._counts[one.node] += 1
-        if node.finishes(one.status):
-            self._finished.add(one.node)
-            return
-        if expected and (at_ns < 0 or self._seen > RECORDED_MAX):
+        (self._excused.add if expected or node.finishes(one.status) else self._excused.discard)(one.node)
+        if node.finishes(one.status) or (expected and (at_ns < 0 or self._seen > RECORDED_MAX)):
             return
         log, cause = excerpt(self._journal.hide(one.log))
         is_checked = self._awaits_setup or node.container is None or node.health is not None

@@ -60,7 +60,7 @@ class Watchdog:
     """Monitors a cluster's services. If `restart` is true, also restarts the services that crash.
 
     `now` returns the current time on the history's clock. `is_crash` is asked about each node that is found
-    stopped, and returns false for one that has finished its work.
+    stopped, and returns false if the node's exit was expected.
     """
 
     def __init__(
@@ -96,18 +96,18 @@ class Watchdog:
         changes = self._in_force.changes
         alive = await self._cluster.processes.alive()
         stopped = [name for name, is_alive in alive.items() if not is_alive and name not in self._down]
-        finished = [name for name in stopped if changes == self._in_force.changes and await self._has_finished(name)]
+        expected = [name for name in stopped if changes == self._in_force.changes and await self._is_expected(name)]
         if changes != self._in_force.changes:
             return  # a fault started or ended during the poll
         for name, is_alive in alive.items():
             if is_alive:
                 self._down.pop(name, None)
                 self._in_force.crashed(name, False)
-            elif name in stopped and name not in finished and not self._in_force.held(name):
+            elif name in stopped and name not in expected and not self._in_force.held(name):
                 self._down[name] = _Down()
                 self._in_force.crashed(name, True)
 
-    async def _has_finished(self, name: str) -> bool:
+    async def _is_expected(self, name: str) -> bool:
         return self._is_crash is not None and not self._in_force.held(name) and not await self._is_crash(name)
 
     def end(self) -> None:
