@@ -1,6 +1,8 @@
 //! Tests of what a power loss keeps and loses after real system calls. `disk_script.c` describes the operations.
-use crate::power_cycles::simulate;
-use crate::support::{is_possible, Folder};
+use crate::power_cycles::{simulate, HELPERS};
+use crate::support::{is_possible, python, skip, Folder, Simulation};
+use serde_json::json;
+use std::os::unix::fs::symlink;
 
 fn check(name: &str, script: &str, expected: &str) {
     if let Some(text) = is_possible().then(|| simulate(&Folder::new(&format!("disks-{name}")), script)).flatten() {
@@ -136,4 +138,43 @@ before-rename {'n1': 'g'} paused f=a3 | f=a3
 after-rename {'n1': 'g'} paused g=a3 | f=a3
 {'n1': 'snapshot'}";
     check("aimed", script, expected);
+}
+
+#[test]
+fn the_root_of_an_image_loses_unsynced_changes_but_its_memory_mounts_are_not_on_the_disk() {
+    if !splitbrain_supervisor::support().is_ok_and(|support| support.is_isolated) {
+        return skip("namespaces are unavailable");
+    }
+    let Some(python) = python() else { return };
+    let folder = Folder::new("disks-image");
+    for directory in ["layer/etc", "upper", "work"] {
+        std::fs::create_dir_all(folder.path(directory)).expect("the directory should be writable");
+    }
+    for name in ["written", "replaced", "removed", "renamed", "synced"] {
+        std::fs::write(folder.path(&format!("layer/etc/{name}")), "old\n").expect("the directory should be writable");
+    }
+    for name in ["bin", "lib", "lib64"] {
+        symlink(format!("usr/{name}"), folder.path(&format!("layer/{name}"))).expect("the name should be free");
+    }
+    let nodes = json!([
+        {
+            "name": "n1", "address": "10.0.0.1", "disk": ["/"],
+            "image": {"layers": [folder.path("layer")], "upper": folder.path("upper"), "work": folder.path("work")},
+            "mounts": [{"at": "/usr", "from": "/usr", "read_only": true}],
+        },
+        {"name": "harness", "address": "10.0.0.2"},
+    ]);
+    let script = r#"
+def run(script):
+    do("start", name="sh", node="n1", directory="/etc", log=LOG, argv=["/bin/sh", "-c", script], env={"PATH": "/bin"})
+    time.sleep(1)
+    return do("power", node="n1", loses="all")
+run("echo new >synced; sync synced; echo new >>written; echo new >replaced; rm removed; mv renamed x; echo new >>x")
+print(run("grep . *; echo new >/dev/shm/file")["names"], *output())
+"#;
+    let script = format!("{HELPERS}\n{script}");
+    let simulation = Simulation { programs: vec![], ..Simulation::of(&folder, 1, &[]) };
+    let simulation = simulation.and("main", "harness", 0, &[&python, "-BSc", &script, "", &folder.path("n1")]);
+    let (report, text) = simulation.with("nodes", nodes).run();
+    assert_eq!(text, "0 removed:old renamed:old replaced:old synced:new written:old\n", "{}", report["why"]);
 }

@@ -176,12 +176,6 @@ impl<'a> Reverter<'a> {
         let (_directory, path) = self.reach(path)?;
         let data = fs::symlink_metadata(&path)?;
         if data.is_dir() {
-            // Sockets are not in the journal, and do not outlive their directory.
-            for entry in fs::read_dir(&path)?.flatten() {
-                if entry.metadata()?.mode() & libc::S_IFMT == libc::S_IFSOCK {
-                    fs::remove_file(entry.path())?;
-                }
-            }
             fs::remove_dir(&path)?;
         } else {
             fs::remove_file(&path)?;

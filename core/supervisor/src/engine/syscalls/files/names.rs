@@ -102,7 +102,6 @@ impl Engine {
         self.execute_then(move |engine| engine.record_creation(c.node, &name, path, source.is_some(), now))
     }
     /// Records that the supervisor has just created the file that the caller calls `path`.
-    #[allow(dead_code)]
     pub(crate) fn note_created(&mut self, c: Caller, path: &[u8]) {
         if let Some(name) = self.name(c, AT_FDCWD, path) {
             self.record_creation(c.node, &name, self.path_on_disk(c, &name), false, self.file_time(c.node));

@@ -142,13 +142,6 @@ impl Engine {
         }
     }
 
-    /// Reads a path from the caller's memory at `address`, and returns it as an absolute path. A relative path is
-    /// resolved against the caller's descriptor `directory`.
-    pub(crate) fn absolute(&self, c: Caller, directory: u64, address: u64) -> String {
-        let base = fs::read_link(descriptor_link(c, directory as i32)).unwrap_or_default();
-        base.join(memory::read_text(c.tid, address)).to_string_lossy().into_owned()
-    }
-
     /// Resolves all but the last component of `path`. Returns `None` if no call can create or remove such a name.
     pub(super) fn name(&self, c: Caller, directory: i32, path: &[u8]) -> Option<Name> {
         let (parent, leaf) = split(path)?;
