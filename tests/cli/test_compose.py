@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 import json
+import os
+import shutil
 import subprocess
+import sys
+import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from nobody import as_nobody
 
+from splitbrain.harness.contracts.target import NOBODY
 from splitbrain.harness.images import sources
 from tests import images
 from tests.cli.conftest import Splitbrain
@@ -89,6 +95,20 @@ def test_the_writable_layer_survives_a_kill_and_the_run_replays_without_the_file
     done = splitbrain("replay", found["run"])
     assert done.returncode == 1, done.stdout + done.stderr
     assert "identical" in done.stdout
+
+
+@needs_supervisor
+@pytest.mark.system
+@pytest.mark.skipif(os.geteuid() != 0, reason="the other tests already run without root")
+def test_the_simulator_needs_no_root_for_an_image_and_its_disk_faults(tmp_path: Path) -> None:
+    with tempfile.TemporaryDirectory() as name:
+        shutil.copytree(tmp_path, name, dirs_exist_ok=True)
+        os.chown(name, NOBODY, NOBODY)
+        script = 'cd "$1" && shift && XDG_CACHE_HOME=$PWD/cache exec "$@"'
+        (Path(name) / "compose.yaml").write_text(SERVICES + SETTINGS.partition("    - {node: app")[0])
+        run = ["run", "compose.yaml", "--nemesis", "power", *KILLS[2:]]
+        done = as_nobody("sh", "-c", script, "sh", name, sys.executable, "-m", "splitbrain", *run)
+    assert done.returncode == 0, done.stdout + done.stderr
 
 
 @needs_supervisor

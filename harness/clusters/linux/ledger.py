@@ -125,7 +125,18 @@ def remove_scratch(record: Record) -> None:
         if time.monotonic() >= deadline:
             raise ClusterError(f"cannot remove {record.scratch}")
         time.sleep(0.02)
+        _make_writable(record.scratch)
         shutil.rmtree(record.scratch, ignore_errors=True)
+
+
+def _make_writable(directory: Path) -> None:
+    """Gives the owner full access to the directories below `directory`. Programs, and the kernel's overlay file system,
+    create directories that only root could empty. Links are not followed."""
+    for parent, names, _ in os.walk(directory):
+        for path in (Path(parent, name) for name in names):
+            with suppress(OSError):
+                if not path.is_symlink():
+                    path.chmod(0o700)
 
 
 def strike(record: Record) -> None:
