@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import stat
@@ -14,6 +15,8 @@ from splitbrain.harness.contracts.system import Container, Mount
 from splitbrain.harness.images import cache
 from splitbrain.harness.images.bind_mounts import BindMounts
 from splitbrain.harness.images.paths import inside
+
+_DISK = "disk.json"
 
 
 def lay_out(directory: Path, containers: Mapping[str, Container]) -> dict[str, dict[str, Any]]:
@@ -46,17 +49,27 @@ def lay_out(directory: Path, containers: Mapping[str, Container]) -> dict[str, d
                 path.chmod(0o755)
             mounts = sorted(container.mounts, key=lambda mount: PurePosixPath(mount.at).parts)
             places = [(mount, place(mount, container.image)) for mount in mounts]
+            stored = {mount.at: str(path) for mount, path in places if _is_stored(mount) and path.is_dir()}
+            disk = {"/": str(layer["upper"]), **stored}
+            (directory / "layers" / name / _DISK).write_text(json.dumps(disk), encoding="utf-8")
             nodes[name] = {
                 "image": {
                     "layers": [str(cache.root(container.image))],
                     **{key: str(one) for key, one in layer.items()},
                 },
                 "mounts": [{"at": mount.at, "from": str(path), "read_only": mount.read_only} for mount, path in places],
-                "disk": ["/", *(mount.at for mount, path in places if _is_stored(mount) and path.is_dir())],
+                "disk": list(disk),
             }
     except OSError as problem:
         raise ClusterError(f"cannot prepare the files of the services: {problem}") from problem
     return nodes
+
+
+def disk_of(directory: Path, node: str) -> dict[str, Path]:
+    """Returns the host directory of each part of a node's disk, by the path at which the node sees it. `directory` is
+    the one given to `lay_out`. Raises OSError."""
+    disk = json.loads((directory / "layers" / node / _DISK).read_text(encoding="utf-8"))
+    return {at: Path(path) for at, path in disk.items()}
 
 
 def _is_stored(mount: Mount) -> bool:

@@ -151,7 +151,7 @@ class Healthcheck(Section):
     timeout: Seconds = 0.0
     start_period: Seconds = 0.0
     start_interval: Seconds = 0.0
-    retries: int = Field(0, ge=0)
+    retries: int = Field(default=0, ge=0)
     disable: bool = False
 
     @model_validator(mode="after")
@@ -256,7 +256,7 @@ class Ipam(Section):
     """The `ipam` field of a network."""
 
     driver: Literal["default"] = "default"
-    config: list[Pool] = Field([], max_length=1)
+    config: list[Pool] = Field(default=[], max_length=1)
 
 
 class Network(Section):

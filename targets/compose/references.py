@@ -6,6 +6,7 @@ import graphlib
 from ipaddress import IPv4Address
 from pathlib import Path
 
+from splitbrain.harness.clusters.supervised.nodes import HARNESS
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.planning.documents import Document, Location
@@ -24,6 +25,8 @@ def check(document: Document, content: ComposeFile) -> None:
     for name, service in content.services.items():
         if not NAME.fullmatch(name):
             raise error(document, ("services", name), "expected a name of at most 63 letters, digits, `.`, `_` and `-`")
+        if name == HARNESS:
+            raise error(document, ("services", name), "the simulator uses this name for itself: rename the service")
         _check_volumes(document, content, name, service)
     _check_dependencies(document, content)
     _check_networks(document, content)

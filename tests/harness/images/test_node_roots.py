@@ -10,7 +10,7 @@ import pytest
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.system import Container, Mount
 from splitbrain.harness.images import bind_mounts, sources
-from splitbrain.harness.images.node_roots import lay_out
+from splitbrain.harness.images.node_roots import disk_of, lay_out
 from tests.images import entry, layer, oci_archive
 
 
@@ -82,3 +82,4 @@ def test_the_disk_is_the_writable_layer_and_the_writable_volumes(tmp_path: Path,
     )
     [node] = lay_out(tmp_path / "home", {"a": Container(image, mounts)}).values()
     assert node["disk"] == ["/", "/data", "/data/wal"]
+    assert (disk_of(tmp_path / "home", "a")["/data"] / "seed").exists()

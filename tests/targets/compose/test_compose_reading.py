@@ -231,6 +231,7 @@ def test_settings_choose_variables_profiles_and_ignored_fields(tmp_path: Path) -
         ("\tuser: x", 4, "there is a tab"),
         ("  b:", 4, "a service needs an image or a build"),
         ("  ../b: {image: b}", 4, "expected a name of at most 63"),
+        ("  harness: {image: b}", 4, "the simulator uses this name"),
         ("---\nservices: {}", 5, "a second YAML document"),
         ("x-deep: " + "[" * 60 + "]" * 60, 4, "more than 50 levels"),
         ("x-0: &a [" + "1, " * 300 + "]\nx-1: [" + "*a, " * 300 + "]", 4, "more than 50000 values"),
