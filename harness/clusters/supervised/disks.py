@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import posixpath
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
+from pathlib import Path
 
 from splitbrain.harness.clusters.damage import Place
 from splitbrain.harness.clusters.linux.disks import files
 from splitbrain.harness.clusters.supervised.control import Control
+from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.processes import PAUSED, STOPPED, Processes
 from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Corruption, Impairment
 from splitbrain.harness.contracts.errors import UsageError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.simulated_disks import Aim
+from splitbrain.harness.images import node_roots
 
 POLL_S = 0.01
 """The interval at which an aimed fault asks whether a node has met its event."""
@@ -112,8 +116,11 @@ class Disks:
         evidence: dict[str, Evidence] = {}
         for node in check_nodes(self._processes.nodes, nodes):
             with files.explained(f"{node}: corrupting its files"):
-                data = self._processes.nodes[node].data
-                places = files.corrupt(data, corruption, self._kept.setdefault(node, {}))
+                places = [
+                    replace(place, file=posixpath.join(at, place.file))
+                    for at, directory in _directories(self._processes.nodes[node]).items()
+                    for place in files.corrupt(directory, corruption, self._kept.setdefault(node + at, {}))
+                ]
             if not places:
                 evidence[node] = Evidence(Status.SKIPPED, why="there is no data that could be damaged")
                 continue
@@ -121,3 +128,8 @@ class Disks:
                 self._damaged.add(node)
             evidence[node] = Evidence(Status.APPLIED, {corruption.kind: [place.to_json() for place in places]})
         return evidence
+
+
+def _directories(node: Node) -> Mapping[str, Path]:
+    """Returns the host directories of a node's disk, by the prefix with which their files are reported."""
+    return node_roots.disk_of(node.data.parent / "images", node.name) if node.described.container else {"": node.data}
