@@ -44,7 +44,7 @@ _ACTIONS = {
 }
 """For each bundled fault family, the words for its injection and for its healing."""
 
-_DESCRIBED = ("nodes", "drops", "elected", "aimed")
+_DESCRIBED = ("nodes", "drops", "elected", "aimed", "roles")
 """The parameters of a fault that its sentence already contains."""
 
 

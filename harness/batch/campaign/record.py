@@ -302,7 +302,7 @@ _FAILURE = ("claim", "anomaly", "message", "fingerprint")
 
 
 def _failure(raw: Any) -> Failure:
-    return Failure(*(_string(raw[name]) for name in _FAILURE), _string(raw.get("subject", "")))
+    return Failure(**{name: _string(raw[name]) for name in _FAILURE}, subject=_string(raw.get("subject", "")))
 
 
 def _property(raw: Any) -> Property:

@@ -11,9 +11,10 @@ from random import Random
 from typing import Any
 
 from splitbrain.harness.batch.campaign.schedules import Schedule
-from splitbrain.harness.batch.campaign.search_space import STAYS, SearchSpace
+from splitbrain.harness.batch.campaign.search_space import NODES_MIN, STAYS, SearchSpace
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts.nemesis import ROLES
 from splitbrain.harness.contracts.randomness import Streams, dealt
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning import swarm
@@ -65,16 +66,15 @@ def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
         swarm.cluster_options(menu.cluster, random, slow=not is_timed, prefers=schedule.prefers) if menu.cluster else {}
     )
     variant = random.choice(menu.variants) if menu.variants and random.randrange(2) else {}
+    paces = [min(scale_s * pace, timing["time"] / ROOM) for pace in schedule.paces]
+    intervals_s = [bounds.interval_s or random.choice(paces) for _ in faults]
+    role = _role(menu, Streams(seed).stream("role"))
+    nemeses = [_nemesis(menu, one, role, interval_s) for one, interval_s in zip(faults, intervals_s, strict=True)]
     fields = {
         "target": PluginSpec(name=menu.target.name, options={**variant, **menu.target.options}),
         "cluster": PluginSpec(name=bounds.cluster, options=conditions),
         "nodes": nodes,
-        "nemeses": [
-            _nemesis(
-                one, nodes, bounds.interval_s or min(scale_s * random.choice(schedule.paces), timing["time"] / ROOM)
-            )
-            for one in faults
-        ],
+        "nemeses": nemeses,
         "infer_leader": bounds.cluster == "sim",
         "seed": seed,
     }
@@ -83,9 +83,24 @@ def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
     return Plan.build(fields | timing | _load(menu, workload, schedule, is_timed, random))
 
 
-def _nemesis(fault: PluginSpec, nodes: int, interval_s: float) -> PluginSpec:
-    options = {name: value for name, value in fault.options.items() if name != "grudges" or nodes >= GRUDGE_NODES}
-    return PluginSpec(name=fault.name, options=options | {"interval": f"{interval_s * 1000:g}ms"})
+def _role(menu: SearchSpace, random: Random) -> str | None:
+    """Returns the role on which a run concentrates its faults, or None for all roles. Larger roles are likelier."""
+    roles = menu.system.roles if menu.system else {}
+    if len(roles) < 2 or random.randrange(2):
+        return None
+    return random.choices(list(roles), [len(nodes) for nodes in roles.values()])[0] or None
+
+
+def _nemesis(menu: SearchSpace, fault: PluginSpec, role: str | None, interval_s: float) -> PluginSpec:
+    """Returns a fault with its interval. Uses the role and the partition shapes only if there are enough nodes."""
+    options = fault.options | {"interval": f"{interval_s * 1000:g}ms"}
+    if role and (menu.exposed(fault.name, role) or 0) >= NODES_MIN.get(fault.name, 1):
+        options[ROLES] = [role]
+    else:
+        role = None
+    if (menu.exposed(fault.name, role) or GRUDGE_NODES) < GRUDGE_NODES:
+        options.pop("grudges", None)
+    return PluginSpec(name=fault.name, options=options)
 
 
 def _timing(menu: SearchSpace, scale_s: float, is_timed: bool, random: Random) -> dict[str, Any]:

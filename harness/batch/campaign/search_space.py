@@ -17,7 +17,9 @@ from splitbrain.harness.batch.campaign.schedules import SCHEDULES, SWARM, Schedu
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.nemesis import MeetsTarget
+from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
+from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import Target, Trial, optional
 from splitbrain.harness.running.planning.experiment import cluster_class, make
 from splitbrain.harness.running.planning.nemesis_packages import ALL, PACKAGES
@@ -72,7 +74,7 @@ class SearchSpace:
     `revealing` to the options that it recommends. `recovery_s` is the target's declared recovery time, if any. `timed`
     has the sets of `promised` whose claims depend on timing. `variants` are other options of the target, under which
     the same claims hold. `cluster` is the class of the cluster, and `schedules` are limited to the faults that it
-    supports.
+    supports. `system` has the nodes and their roles, if the number of nodes is fixed.
     """
 
     target: PluginSpec
@@ -88,6 +90,15 @@ class SearchSpace:
     variants: Sequence[Mapping[str, Any]] = ()
     cluster: type | None = None
     schedules: Sequence[Schedule] = (SWARM,)
+    system: System | None = None
+
+    def exposed(self, family: str, role: str | None = None) -> int | None:
+        """Returns how many nodes, or nodes of a role, a fault family may affect. Returns None if that varies."""
+        return _exposed(self.system, family, role) if self.system else None
+
+
+def _exposed(system: System, family: str, role: str | None = None) -> int:
+    return sum(not node.is_spared(family) and role in (None, node.role) for node in system.nodes)
 
 
 def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
@@ -107,8 +118,10 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     missing = _missing(target, bounds.cluster, named)
     if named and (impossible := [name for name in named if name in missing]):
         raise Unsupported(f"cluster {bounds.cluster} cannot inject {impossible[0]}: {missing[impossible[0]]}")
-    if named is None and bounds.nodes:
-        missing |= _too_few_nodes(target, bounds.nodes)
+    names = optional(target, "node_names") or [f"n{number + 1}" for number in range(bounds.nodes or 0)]
+    system = system_of(target, names) if names else None
+    if named is None and system:
+        missing |= _too_few_nodes(target, system)
     promised = {name: [one.nemeses for one in _claims(target, name)] for name in bounds.workloads or target.workloads}
     regimes = {workload: found for workload, sets in promised.items() if (found := _regimes(sets, missing, named))}
     if not regimes:
@@ -135,6 +148,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         variants=[one for one in optional(target, "variants") if _keeps_claims(target, asked, one)],
         cluster=cluster,
         schedules=[one.only(partial(_is_possible, capabilities)) for one in SCHEDULES],
+        system=system,
     )
 
 
@@ -216,12 +230,15 @@ def _missing(target: Target, cluster: str, named: Collection[str] | None) -> dic
     return found
 
 
-def _too_few_nodes(target: Target, nodes: int) -> dict[str, str]:
-    return {
-        family: f"it needs at least {least} nodes"
-        for family, least in NODES_MIN.items()
-        if nodes < least and any(family in claim.nemeses for claim in target.claims)
-    }
+def _too_few_nodes(target: Target, system: System) -> dict[str, str]:
+    found = {}
+    for family in sorted({family for claim in target.claims for family in claim.nemeses}):
+        least, exposed = NODES_MIN.get(family, 1), _exposed(system, family)
+        if len(system.nodes) < least:
+            found[family] = f"it needs at least {least} nodes"
+        elif exposed < (least if family != "pause" else 1):  # a spared node can respond during a pause
+            found[family] = f"the target spares {len(system.nodes) - exposed} of its {len(system.nodes)} nodes"
+    return found
 
 
 def _expanded(named: Sequence[str]) -> tuple[str, ...] | None:

@@ -20,7 +20,8 @@ from splitbrain.harness.running.planning.experiment import Experiment
 def injectors_of(experiment: Experiment, cluster: Cluster, in_force: InForce) -> list[FaultInjector]:
     """Returns an injector for each nemesis of the experiment."""
     target, plan = experiment.target, experiment.plan
-    leaders = InferredLeaders(target, cluster) if plan.infer_leader else None
+    largest_role = max(experiment.system.roles.values(), key=len, default=cluster.nodes)
+    leaders = InferredLeaders(target, cluster, largest_role) if plan.infer_leader else None
     return [FaultInjector(each, cluster, target, in_force, leaders, plan.await_recovery) for each in experiment.nemeses]
 
 

@@ -18,6 +18,7 @@ from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.simulated_disks import AIMED_FAULTS
 
 SERVED = 3
 """The number of successful operations that show that the system serves requests. Reads do not count, because replicas
@@ -62,7 +63,7 @@ class _Paced(Generator):
         is_first = int(op.value["fault"].rpartition("-")[2]) % 2 == 1
         if op.f.startswith("start"):
             return is_first and self.nemesis.family not in RESTARTS
-        return not is_first or "aimed-faults" in self.nemesis.needs
+        return not is_first or AIMED_FAULTS in self.nemesis.needs
 
 
 @node

@@ -22,17 +22,18 @@ SAMPLE_S = 0.2
 _numbers = count(1)
 
 
-async def busiest(cluster: Cluster, seconds: float) -> Sequence[str]:
+async def busiest(cluster: Cluster, seconds: float, candidates: Sequence[str] = ()) -> Sequence[str]:
     """Counts messages for `seconds`, and returns the node that sent the most, as a one-element list.
 
-    The list is empty unless that node sent more than `LEAD` times as many messages as any other node.
+    The list is empty unless that node sent more than `LEAD` times as many messages as any other node. If there
+    are `candidates`, the other nodes are ignored.
     """
     network = cluster.network
     if network is None or len(cluster.nodes) < 2:
         return ()
     # Links count the messages that a fault applies to, even if the fault has no effect.
     listening = f"listening-{next(_numbers)}"
-    await network.shape(listening, cluster.nodes, Shape())
+    await network.shape(listening, candidates or cluster.nodes, Shape())
     try:
         await asyncio.sleep(seconds)
     finally:
@@ -51,9 +52,13 @@ def _messages(measured: Mapping[str, Any]) -> int:
 
 
 class InferredLeaders:
-    """A source of the current leaders that uses the traffic until the target reports a leader for the first time."""
+    """A source of the current leaders that uses the traffic until the target reports a leader for the first time.
 
-    def __init__(self, target: Target, cluster: Cluster) -> None:
+    Only `candidates` can be inferred to lead, since a proxy or a load generator may send even more messages.
+    """
+
+    def __init__(self, target: Target, cluster: Cluster, candidates: Sequence[str]) -> None:
+        self._candidates = candidates
         self._target = target
         self._cluster = cluster
         self._is_reported = False
@@ -61,4 +66,4 @@ class InferredLeaders:
     async def __call__(self) -> Sequence[str]:
         reported = await self._target.primaries(self._cluster)
         self._is_reported = self._is_reported or bool(reported)
-        return reported if self._is_reported else await busiest(self._cluster, SAMPLE_S)
+        return reported if self._is_reported else await busiest(self._cluster, SAMPLE_S, self._candidates)

@@ -16,7 +16,7 @@ from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, 
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.randomness import dealt
 from splitbrain.harness.running.planning import target_files
-from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning.experiment import admit, check_nodes, resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
@@ -79,6 +79,27 @@ def test_a_target_file_gets_them_too(tmp_path: Path) -> None:
     assert any("during-sync" in part.options.get("aim", ()) for plan in drawn for part in plan.nemeses)
     assert all(plan.infer_leader and plan.await_recovery and plan.extend for plan in drawn)
     assert len({plan.cluster.options.get("stall_reads") for plan in drawn}) > 2
+
+
+@needs_supervisor
+def test_faults_concentrate_on_roles_and_leave_out_what_is_spared(tmp_path: Path) -> None:
+    file = tmp_path / "kv.yaml"
+    file.write_text(
+        "roles:\n"
+        "  store: {command: [sleep, '1'], count: 3}\n"
+        "  cache: {command: [sleep, '1'], count: 2}\n"
+        "  proxy: {command: [sleep, '1'], count: 1}\n"
+        "spare: {store: [clock], cache: [clock], proxy: [clock, kill]}\n"
+        "client: {command: [cat], workloads: [register]}\nclaims: [linearizable]\n"
+    )
+    offered = menu(PluginSpec.of(target_files.expanded({"name": str(file)}, tmp_path)), Bounds())
+    assert offered.missing["clock"] == "the target spares 6 of its 6 nodes"
+    drawn = plans(offered)
+    aims = {(part.name, *part.options.get("roles", ())) for plan in drawn for part in plan.nemeses}
+    assert {("kill",), ("kill", "store"), ("partition", "store"), ("partition", "cache")} <= aims
+    assert not {("kill", "proxy"), ("partition", "proxy"), ("clock",)} & aims
+    for plan in drawn:
+        check_nodes(resolve(plan))
 
 
 @pytest.mark.parametrize("faults", ["partition", "kill", "clock", "pause packet", "partition power", ""])
