@@ -74,9 +74,11 @@ class Simulated:
         return f"the run used features that the simulator does not support: {_counted(self.unsupported)}"
 
     def caveat(self) -> str:
-        """Returns a message that lists the run's sources of nondeterminism, or an empty string."""
+        """Returns a message that lists the reasons why a replay may differ, or an empty string."""
         reasons = machine.describe(_counted({name: count}) for name, count in sorted(self.chance.items()))
-        return f"this run may not replay exactly: {reasons}" if reasons else ""
+        here = f"this run may not replay exactly: {reasons}" if reasons else ""
+        elsewhere = f"another machine may give a different history: {'; '.join(self.machine)}" if self.machine else ""
+        return "; ".join(filter(None, (here, elsewhere)))
 
     def to_json(self) -> dict[str, Any]:
         """Returns the report as it appears in the run's statistics."""

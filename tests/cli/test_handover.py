@@ -19,6 +19,7 @@ from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.replay import differences, importing
 from splitbrain.harness.running.run import decide
+from tests import images
 from tests.supervised import needs_supervisor
 from tests.tiers import needs
 
@@ -139,20 +140,30 @@ def test_two_executions_make_the_same_calls_until_a_library_changes(recorded: Re
 @needs_supervisor
 @needs("gdb")
 def test_gdb_shows_the_stacks_of_all_threads(recorded: Recorded, splitbrain: Splitbrain) -> None:
-    moment = splitbrain.json("replay", str(recorded.run), "--until", "200ms", "--core", "n1")
+    target = json.dumps({"name": "maelstrom", "bin": str(recorded.home / "project" / "ids"), "args": ["watch"]})
+    cluster = "{name: sim, stall_reads: 300}"
+    (splitbrain.folder / "test.yaml").write_text(f"target: {target}\ncluster: {cluster}\nworkload: unique-ids\n{SHORT}")
+    run = splitbrain.json("run", "--plan", "test.yaml")["run"]
+    moment = splitbrain.json("replay", run, "--until", "200ms", "--core", "n1")
     [core] = moment["cores"]
     commands = ["-batch", "-nx", "-ex", "thread apply all backtrace", "-ex", "print generated", "-ex", "info shared"]
-    done = subprocess.run([*shlex.split(core["command"]), *commands], capture_output=True, text=True, check=True)
+    done = subprocess.run(
+        [*shlex.split(core["command"]), *commands], capture_output=True, text=True, check=True, cwd=splitbrain.folder
+    )
     for part in (
         "in wait_for_nothing (marker=4242)",
         "in waiter (",
         "in tick ()",
         "in ticker (",
-        "in main ()",
+        "in main (",
+        "in look_at_clock ()",
+        "in watcher (",
         "libids",
     ):
         assert part in done.stdout, done.stdout + done.stderr
-    events = [json.loads(line) for line in (Path(moment["folder"]) / "history.jsonl").read_text().splitlines()]
+    events = [
+        json.loads(line) for line in (splitbrain.folder / moment["folder"] / "history.jsonl").read_text().splitlines()
+    ]
     invoked, generated = (
         sum(event["type"] == "invoke" for event in events),
         done.stdout.partition("$1 = ")[2].split()[0],
@@ -219,6 +230,36 @@ def test_secrets_stay_out_of_an_export(recorded: Recorded, splitbrain: Splitbrai
     assert [files[str(tmp_path / name)]["sha256"] for name in secrets] == [None] * 3
 
 
+COMPOSE = """\
+services:
+  app: {image: "oci-archive:app.tar", command: [sleep, "1000"], volumes: ["./checks:/checks"]}
+x-splitbrain:
+  test:
+    - {node: app, command: sh /checks/check.sh}
+"""
+
+
+@needs_supervisor
+@needs_namespaces
+@pytest.mark.system
+def test_a_compose_run_travels_with_its_files_and_image_ids(splitbrain: Splitbrain, tmp_path: Path) -> None:
+    sender = Splitbrain(tmp_path / "sender")
+    (sender.folder / "checks").mkdir(parents=True)
+    (sender.folder / "checks" / "check.sh").write_text("sleep 0.1\n")
+    (sender.folder / "compose.yaml").write_text(COMPOSE)
+    images.oci_archive(sender.folder / "app.tar", images.programs("sh", "sleep"))
+    cache = {"XDG_CACHE_HOME": str(sender.folder / "cache")}
+    done = sender("run", "compose.yaml", "--time", "300ms", "--settle", "0s", "--seed", "7", "--json", **cache)
+    assert done.returncode == 0, done.stdout + done.stderr
+    exported = json.loads(
+        sender("export", json.loads(done.stdout)["run"], "-o", "../run.zip", "--json", **cache).stdout
+    )
+    assert (exported["included"], len(exported["images"])) == (3, 1), exported
+    shutil.rmtree(sender.folder)
+    done = splitbrain("replay", "run.zip", XDG_CACHE_HOME=str(tmp_path / "cache"))
+    assert "the history is identical" in done.stdout, done.stdout + done.stderr
+
+
 @needs_supervisor
 def test_a_run_of_the_earlier_simulator_opens_and_its_replay_says_why_it_differs(splitbrain: Splitbrain) -> None:
     shutil.copytree(STORED / "earlier-simulator", splitbrain.folder / "old")
@@ -226,3 +267,9 @@ def test_a_run_of_the_earlier_simulator_opens_and_its_replay_says_why_it_differs
     replayed = splitbrain.json("replay", "old")
     assert (replayed["identical"], replayed["exit_code"]) == (False, 4)
     assert replayed["difference"]["causes"][0].startswith("the simulator has changed")
+
+
+def test_a_python_store_of_the_first_release_replays_or_says_why_not(splitbrain: Splitbrain) -> None:
+    [run] = (STORED / "format1").glob("runs/*/*")
+    replayed = splitbrain.json("replay", str(run))
+    assert replayed["identical"] or replayed["difference"]["causes"][0].startswith("the simulator has changed")

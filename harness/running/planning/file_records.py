@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import os
 import stat
@@ -9,6 +10,7 @@ import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
+from typing import Literal
 
 import splitbrain
 from splitbrain.harness.contracts.files import cache
@@ -30,7 +32,7 @@ def describe(path: str, folders: Iterable[str], *, is_read: bool = True) -> File
             # Python only examines a source file that it has a compiled copy of.
             is_read = (is_read or (is_own and path.endswith(".py"))) and os.access(path, os.R_OK)
             return File(
-                kind=_kind(path) if is_read else "examined",  # type: ignore[arg-type]
+                kind=_kind(path) if is_read else "examined",
                 origin="target" if is_own else "installed",
                 sha256=sha256(Path(path)) if is_read else None,
                 size=status.st_size,
@@ -40,7 +42,7 @@ def describe(path: str, folders: Iterable[str], *, is_read: bool = True) -> File
     return None
 
 
-def _kind(path: str) -> str:
+def _kind(path: str) -> Literal["binary", "script", "data"]:
     with Path(path).open("rb") as file:
         start = file.read(4)
     return "binary" if start in _BINARY else "script" if start[:2] == b"#!" or path.endswith(_SCRIPTS) else "data"
@@ -55,16 +57,16 @@ def is_of_target(path: str, folders: Iterable[str]) -> bool:
     """Returns whether a file is in one of the target's directories, and is not software that is installed there."""
     if not is_below(path, folders) or "/site-packages/" in path:
         return False
-    package = Path(splitbrain.__file__).parent
-    installed = [
-        sys.prefix,
-        sys.base_prefix,
-        cache(),
-        package,
-        *(part for part in package.iterdir() if part.is_symlink()),
-    ]
     # A prefix such as /usr may itself contain the target's directory.
-    return not is_below(path, (real for real in map(os.path.realpath, installed) if is_below(real, folders)))
+    return not is_below(path, (place for place in _installations(cache()) if is_below(place, folders)))
+
+
+@functools.cache
+def _installations(downloads: Path) -> list[str]:
+    """Returns the real directories of Python, splitbrain and its downloads."""
+    package = Path(splitbrain.__file__).parent
+    links = (part for part in package.iterdir() if part.is_symlink())
+    return [os.path.realpath(place) for place in (Path(sys.prefix), Path(sys.base_prefix), downloads, package, *links)]
 
 
 def sha256(path: Path) -> str:

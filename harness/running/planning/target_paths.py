@@ -115,7 +115,8 @@ def relocated(document: Document) -> Document:
     Also makes the run's Python modules importable. Raises `UsageError` if the run's record is invalid.
     """
     run = RunFolder(Path(document.file).parent)
-    if Path(document.file) != run.plan or "target" not in document.value or not (inputs := Inputs.read(run)):
+    is_stored = Path(document.file) == run.plan and run.history.exists() and "target" in document.value
+    if not is_stored or not (inputs := Inputs.read(run)):
         return document
     places = {folder: new for folder in inputs.folders if (new := _new_place(folder, inputs, run)) != folder}
     sys.path += [entry for entry in (_substitute(entry, places) for entry in inputs.modules) if entry not in sys.path]

@@ -75,6 +75,12 @@ impl Engine {
     /// Returns the report's `machine` field: the reasons why this host may give another history than other hosts.
     pub(super) fn report_machine(&self) -> Vec<String> {
         let mut limitations = cpu::model().limitations();
+        // Of the common runtimes, only the JVM generates its `CPUID` instructions, which therefore cannot be patched.
+        let mut paths = self.inputs.paths.values().flatten();
+        if !cpu::model().has_faulting && paths.any(|(path, usage)| *usage == Use::Read && path.ends_with("/libjvm.so"))
+        {
+            limitations.push("this CPU cannot make CPUID fault, so the JVM sees the real CPU".into());
+        }
         if self.channel.vdso_remained.load(SeqCst) {
             limitations.push("the kernel's vDSO cannot be unmapped, so addresses depend on the kernel".into());
         }

@@ -158,7 +158,6 @@ impl Model {
         let found = [
             (!missing.is_empty(), format!("the CPU lacks {missing}")),
             (is_larger, "the CPU has more registers than the simulated model allows for".into()),
-            (!self.has_faulting, "CPUID cannot fault, so generated code, as in a JVM, sees the real CPU".into()),
         ];
         found.into_iter().filter_map(|(applies, text)| applies.then_some(text)).collect()
     }
@@ -212,6 +211,6 @@ mod tests {
     fn the_model_stays_within_the_host_and_reports_it() {
         let model = Model::within(host(!(1 << 25), 20000), 0, false);
         assert_eq!((model.cpuid(1, 0)[ECX] >> 25 & 1, model.cpuid(XSAVE_LEAF, 0)[EBX]), (0, 20000));
-        assert_eq!((model.limitations().len(), model.limitations()[0].as_str()), (3, "the CPU lacks aes"));
+        assert_eq!((model.limitations().len(), model.limitations()[0].as_str()), (2, "the CPU lacks aes"));
     }
 }
