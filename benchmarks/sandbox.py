@@ -1,0 +1,124 @@
+"""Runs a command natively or as a simulated node, without privileges and with only a loopback interface."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness import _core
+
+NOBODY = 65534
+OUTPUT_BYTES_MAX = 50_000_000
+LIMIT_MS = 1_800_000
+
+SUPERVISE = """
+import importlib.util, sys
+spec = importlib.util.spec_from_file_location("_core", sys.argv[1])
+core = importlib.util.module_from_spec(spec)
+spec.loader.exec_module(core)
+print(core.supervise(open(sys.argv[2]).read()))
+"""
+"""A script that runs the supervisor from a copy, because the user `nobody` may be unable to read the installation."""
+
+
+@dataclass(frozen=True, slots=True)
+class Execution:
+    """The output of a command, and the supervisor's report. `ended` in the report may also be `hang` or `crash`."""
+
+    output: str
+    report: Mapping[str, Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Sandbox:
+    """Executes commands in the directory `home`, which is below `work`.
+
+    A command hangs if it prints nothing for `silence_s`. `python` runs the supervisor.
+    """
+
+    work: Path
+    home: Path
+    python: str
+    silence_s: float
+
+    def execute(self, argv: Sequence[str], *, simulated: bool, files: Path | None = None) -> Execution:
+        """Runs a command in a fresh directory that holds a copy of `files`."""
+        data, log, report = self.home / "n1", self.home / "main.log", self.home / "report.json"
+        self._remove_home()
+        if files:
+            shutil.copytree(files, data)
+        (data / "t").mkdir(parents=True)
+        log.touch()
+        env = {"PATH": "/usr/bin:/bin", "LANG": "C.UTF-8", "HOME": str(data), "TMPDIR": str(data / "t")}
+        env["PYTHONPATH"] = str(self.work / "python")
+        if simulated:
+            argv = self._supervised(argv, env, data)
+        if os.geteuid() == 0:
+            subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", self.home], check=True)
+        command = _confined(["env", "-i", *(f"{name}={value}" for name, value in env.items()), *argv])
+        with (report if simulated else log).open("ab") as out:
+            child = subprocess.Popen(
+                command, cwd=data, stdin=subprocess.DEVNULL, stdout=out, stderr=out, start_new_session=True
+            )
+        try:
+            has_ended = self._wait(child, log)
+        finally:
+            child.kill()
+            child.wait()
+        output = log.read_text(errors="replace")
+        if not has_ended or not simulated:
+            return Execution(output, {"ended": "until" if has_ended else "hang"})
+        try:
+            return Execution(output, json.loads(report.read_text().splitlines()[-1]))
+        except (ValueError, IndexError):
+            return Execution(output, {"ended": "crash", "why": report.read_text()[-600:]})
+
+    def _remove_home(self) -> None:
+        if self.home.exists():
+            subprocess.run(["chmod", "-R", "u+rwX", self.home], check=False)
+            shutil.rmtree(self.home)
+
+    def _supervised(self, argv: Sequence[str], env: Mapping[str, str], data: Path) -> list[str]:
+        mounts = [{"at": "/tmp"}, {"at": str(self.work), "from": str(self.work)}]
+        program = {"name": "main", "node": "n1", "argv": list(argv), "env": env, "directory": str(data)}
+        configuration = {
+            "seed": 1,
+            "directory": str(self.home),
+            "until": "main",
+            "limit_ms": LIMIT_MS,
+            "nodes": [{"name": "n1", "address": "10.0.0.1", "disk": [str(data)], "mounts": mounts}],
+            "programs": [program | {"user": NOBODY, "group": NOBODY}],
+        }
+        (self.home / "configuration.json").write_text(json.dumps(configuration))
+        core = shutil.copy(_core.__file__, self.home)
+        return [self.python, "-IS", "-c", SUPERVISE, str(core), str(self.home / "configuration.json")]
+
+    def _wait(self, child: subprocess.Popen[bytes], log: Path) -> bool:
+        """Returns True when the command exits, or False when it hangs."""
+        size, since = 0, time.monotonic()
+        while child.poll() is None:
+            time.sleep(0.05)
+            if log.stat().st_size != size:
+                size, since = log.stat().st_size, time.monotonic()
+            if time.monotonic() - since > self.silence_s or size > OUTPUT_BYTES_MAX:
+                return False
+        return True
+
+
+def _confined(argv: Sequence[str]) -> list[str]:
+    """Returns a command that runs `argv` in new namespaces. Killing the command kills all of its processes."""
+    as_root = os.geteuid() == 0
+    if as_root:
+        drop = f"setpriv --reuid={NOBODY} --regid={NOBODY} --clear-groups"
+    else:
+        drop = f"unshare --map-user={NOBODY} --map-group={NOBODY}"
+    script = f'ip link set lo up && mount -t tmpfs none /dev/shm && {drop} "$@"; exit $?'
+    unshare = ["unshare", "-nipf" if as_root else "-rnipf", "--mount-proc", "--kill-child"]
+    return ["setpriv", "--pdeathsig", "KILL", *unshare, "sh", "-c", script, "sh", *argv]
