@@ -2,7 +2,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 /// The virtual time for which a thread may keep running while others are runnable, in nanoseconds.
-const TIME_SLICE: u64 = 200_000;
+pub const TIME_SLICE: u64 = 200_000;
 
 /// The reason why a runnable thread is not scheduled.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

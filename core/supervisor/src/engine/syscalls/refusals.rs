@@ -5,8 +5,9 @@ use crate::engine::record::Record;
 use crate::engine::Engine;
 use std::collections::BTreeSet;
 
+const FCHMODAT2: &str = "call 452";
 /// The calls that C libraries and language runtimes try on their own and do without. They explain no failure.
-const PROBES: [&str; 5] = ["rseq", "get_mempolicy", "copy_file_range", "openat2", "call 452"];
+const PROBES: [&str; 5] = ["rseq", "get_mempolicy", "pkey_alloc", "openat2", FCHMODAT2];
 
 impl Engine {
     /// Fails a call that has no handler, as a kernel that lacks or forbids the call would.

@@ -71,9 +71,9 @@ impl Engine {
                 }
                 Ok(Return(woken))
             }
-            other => {
-                // Priority-inheritance futexes are not emulated. C libraries pass the error on to the program.
-                self.unsupported(format!("futex operation {other}"));
+            _ => {
+                // C libraries probe for these operations, and report to the program that they are missing.
+                self.refused(c, "priority-inheritance futexes");
                 Err(ENOSYS)
             }
         }

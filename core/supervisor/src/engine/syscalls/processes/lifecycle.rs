@@ -16,6 +16,7 @@ impl Engine {
             _ => (0, 0),
         };
         if flags & (CLONE_NEWPID | CLONE_NEWUSER | CLONE_NEWNET | CLONE_NEWNS) as u64 != 0 {
+            self.refused(c, "new namespaces");
             return Err(EPERM);
         }
         let pidfd = (flags & CLONE_PIDFD as u64 != 0).then(|| self.next_descriptor(c)).flatten();

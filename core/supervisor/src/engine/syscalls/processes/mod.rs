@@ -20,6 +20,7 @@ pub(super) static CALLS: &[Emulation] = calls! {
     Engine::nanosleep => SYS_nanosleep;
     Engine::clock_nanosleep => SYS_clock_nanosleep;
     |engine, _| engine.sched_yield() => SYS_sched_yield;
+    Engine::sched_rr_get_interval => SYS_sched_rr_get_interval;
     Engine::alarm => SYS_alarm;
     Engine::setitimer => SYS_setitimer;
     Engine::getitimer => SYS_getitimer;

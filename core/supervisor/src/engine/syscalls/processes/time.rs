@@ -1,6 +1,7 @@
 //! System calls for clocks and sleeps.
 use crate::engine::clock::{MICROSECOND, MILLISECOND, SECOND};
 use crate::engine::kernel::memory::{self, pair};
+use crate::engine::schedule::TIME_SLICE;
 use crate::engine::syscalls::{sleep_until, Answer, Caller, Outcome::*};
 use crate::engine::threads::Thread;
 use crate::engine::Engine;
@@ -188,6 +189,9 @@ impl Engine {
             return Ok(Return(0));
         }
         sleep_until(self.clock.now() + YIELD, 0)
+    }
+    pub(crate) fn sched_rr_get_interval(&mut self, c: Caller) -> Answer {
+        self.store(c, c.args[1], &pair(0, TIME_SLICE))
     }
     /// Suspends the calling thread for a random time, as a loaded machine might. Without such stalls, threads would
     /// switch only at system calls, and some races would never occur.
