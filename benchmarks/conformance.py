@@ -34,10 +34,13 @@ MORE = (
     *(f"py:test_asyncio.test_{name}" for name in ("events", "sock_lowlevel", "subprocess", "sendfile", "server")),
     *(f"go:{name}" for name in ("net", "os", "time", "os/exec", "os/signal", "net/http")),
 )
+SHOWN = ("ended", "why", "hash", "calls", "supervisor_s", "refused", "unsupported", "chance")
+"""The fields of the supervisor's report that are saved with an output."""
 
 
 def save(path: Path, *executions: Execution) -> None:
-    path.write_text("".join(f"{one.output}\n{json.dumps(one.report)}\n" for one in executions))
+    reports = ({field: one.report.get(field) for field in SHOWN} for one in executions)
+    path.write_text("".join(f"{one.output}\n{report}\n" for one, report in zip(executions, reports, strict=True)))
 
 
 def passing_natively(suite: Suite, cache: Path, first: int | None) -> list[str]:

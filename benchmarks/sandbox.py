@@ -16,6 +16,7 @@ from splitbrain.harness import _core
 
 NOBODY = 65534
 OUTPUT_BYTES_MAX = 50_000_000
+POLL_S = 0.05
 LIMIT_MS = 1_800_000
 
 SUPERVISE = """
@@ -40,7 +41,8 @@ class Execution:
 class Sandbox:
     """Executes commands in the directory `home`, which is below `work`.
 
-    A command hangs if it prints nothing for `silence_s`. `python` runs the supervisor.
+    A command hangs if it prints nothing for `silence_s`, or accordingly longer on an overloaded machine.
+    `python` runs the supervisor.
     """
 
     work: Path
@@ -102,12 +104,13 @@ class Sandbox:
 
     def _wait(self, child: subprocess.Popen[bytes], log: Path) -> bool:
         """Returns True when the command exits, or False when it hangs."""
-        size, since = 0, time.monotonic()
+        size, silent_s = 0, 0.0
         while child.poll() is None:
-            time.sleep(0.05)
+            time.sleep(POLL_S)
+            silent_s += POLL_S / max(1.0, os.getloadavg()[0] / (os.cpu_count() or 1))
             if log.stat().st_size != size:
-                size, since = log.stat().st_size, time.monotonic()
-            if time.monotonic() - since > self.silence_s or size > OUTPUT_BYTES_MAX:
+                size, silent_s = log.stat().st_size, 0.0
+            if silent_s > self.silence_s or size > OUTPUT_BYTES_MAX:
                 return False
         return True
 
