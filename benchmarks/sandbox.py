@@ -50,6 +50,9 @@ class Sandbox:
     python: str
     silence_s: float
 
+    def __post_init__(self) -> None:
+        shutil.copy(_core.__file__, self.home.with_suffix(".so"))
+
     def execute(self, argv: Sequence[str], *, simulated: bool, files: Path | None = None) -> Execution:
         """Runs a command in a fresh directory that holds a copy of `files`."""
         data, log, report = self.home / "n1", self.home / "main.log", self.home / "report.json"
@@ -99,7 +102,7 @@ class Sandbox:
             "programs": [program | {"user": NOBODY, "group": NOBODY}],
         }
         (self.home / "configuration.json").write_text(json.dumps(configuration))
-        core = shutil.copy(_core.__file__, self.home)
+        core = self.home.with_suffix(".so")
         return [self.python, "-IS", "-c", SUPERVISE, str(core), str(self.home / "configuration.json")]
 
     def _wait(self, child: subprocess.Popen[bytes], log: Path) -> bool:
