@@ -22,7 +22,7 @@ sys.exit(ctypes.CDLL(None).msgget(0, 0o600) < 0)
 def test_a_failure_names_the_refused_call(splitbrain: Splitbrain, when: str) -> None:
     (splitbrain.folder / "server.py").write_text(SERVER)
     (splitbrain.folder / "kv.yaml").write_text(f"command: {sys.executable} -IS server.py {when}\n")
-    done = splitbrain("run", "kv.yaml", "--nodes", "1", "--time", "1s", "--rate", "2")
+    done = splitbrain("run", "kv.yaml", "--nodes", "1", "--time", "1s", "--rate", "2", "--settle", "0s")
     output = " ".join((done.stdout + done.stderr).split())
     assert done.returncode != 0
     assert output.count("the simulator does not support msgget (used by n1.kv)") == 1, output

@@ -135,10 +135,9 @@ impl Engine {
             }
         }
     }
-    /// Makes a thread handle its process's `signals`. The kernel prefers the main thread, but does not reveal which
-    /// other thread it has chosen.
+    /// Makes a thread handle its process's `signals`. The kernel does not reveal which of several threads it has chosen.
     fn redirect(&self, tid: i32, signals: u64) {
-        if signals != 0 && !self.pids.contains_key(&tid) {
+        if signals != 0 && self.processes[self.threads[&tid].process].threads_made > 1 {
             self.channel.interrupt(tid, Action::CheckSignals);
         }
     }

@@ -15,6 +15,11 @@ static void *reader(void *unused) {
     char byte;
     return (void *)(read(ends[0], &byte, 1) < 0 ? (long)errno : 0);
 }
+static void *forker(void *unused) {
+    if (fork() == 0) _exit(0);
+    sleep_ms(50), sleep_ms(50);
+    return (void *)write(ends[1], "x", 1);
+}
 
 int main(void) {
     struct sigaction action = {.sa_sigaction = note, .sa_flags = SA_SIGINFO};
@@ -83,5 +88,11 @@ int main(void) {
         delayed += result == 0 && handled_at - start > 50;
     }
     SHOW(delayed);
+
+    // The kernel directs SIGCHLD at the thread that forked. The calls of the other threads continue.
+    action.sa_flags |= SA_RESTART;
+    sigaction(SIGCHLD, &action, NULL);
+    pthread_create(&readers[0], NULL, forker, NULL);
+    SHOW((long)reader(NULL));
     return 0;
 }

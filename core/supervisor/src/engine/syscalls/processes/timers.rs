@@ -9,6 +9,10 @@ use crate::engine::Engine;
 use libc::*;
 use std::collections::BTreeMap;
 
+/// The virtual time that reading an armed CPU-time timer takes. Computation takes none, so a program that computes until
+/// such a timer expires would otherwise need a million rounds for each second.
+const CPU_TIMER_READ: u64 = 100 * MICROSECOND;
+
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TimerId {
     /// `ITIMER_REAL`, `ITIMER_VIRTUAL` or `ITIMER_PROF`.
@@ -63,6 +67,9 @@ impl Engine {
     /// Writes an `itimerspec`, or an `itimerval` if `unit` is a microsecond.
     fn store_setting(&self, c: Caller, address: u64, timer: &Timer, unit: u64) -> Answer {
         let (left, interval) = self.timer_setting(timer);
+        if left > 0 && address != 0 && timer.source.is_cpu_time() {
+            self.clock.advance_to(self.clock.now() + CPU_TIMER_READ);
+        }
         let encode = |time: u64| pair(time / SECOND, time % SECOND / unit);
         self.store(c, address, &[encode(interval), encode(left.div_ceil(unit).saturating_mul(unit))].concat())
     }
