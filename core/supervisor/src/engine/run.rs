@@ -163,9 +163,9 @@ impl Engine {
             self.copy_folders();
         }
         self.dump_cores();
-        // The kernel has now posted the signals that the last thread sent.
-        self.assign_signals();
         self.world.poll_file_watches();
+        // The kernel has now posted the signals that the last thread sent or caused.
+        self.assign_signals();
         self.wake();
         while let Some(event) = self.world.events.due(self.clock.now()) {
             match event {
@@ -208,7 +208,10 @@ impl Engine {
                 return true;
             }
             State::Answered(answer) => answer.map(syscalls::Outcome::Return),
-            _ => self.answer(tid),
+            _ => {
+                self.expect_terminal_signals(process, call.args[0] as i32);
+                self.answer(tid)
+            }
         };
         use syscalls::Outcome::*;
         let outcome = match outcome {

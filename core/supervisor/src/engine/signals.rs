@@ -25,9 +25,9 @@ const NEVER_RESTARTED: [i64; 15] = [
 ];
 /// The waits that have no timeout, although the supervisor may poll for their end.
 const ALWAYS_RESTARTED: [i64; 4] = [SYS_wait4, SYS_waitid, SYS_flock, SYS_fcntl];
-/// The signals that have no effect without a handler. `kill` emulates those that stop a process.
-const HARMLESS: u64 =
-    bit(SIGCHLD) | bit(SIGURG) | bit(SIGWINCH) | bit(SIGCONT) | bit(SIGTSTP) | bit(SIGTTIN) | bit(SIGTTOU);
+const TERMINAL_STOPS: u64 = bit(SIGTSTP) | bit(SIGTTIN) | bit(SIGTTOU);
+/// The signals that interrupt no call without a handler. The supervisor emulates those that stop a process.
+const HARMLESS: u64 = bit(SIGCHLD) | bit(SIGURG) | bit(SIGWINCH) | bit(SIGCONT) | TERMINAL_STOPS;
 
 /// Returns the set that contains only `signal`.
 pub const fn bit(signal: i32) -> u64 {
@@ -54,6 +54,10 @@ impl Signals {
     }
     pub fn pending(&self) -> u64 {
         self.own | self.shared
+    }
+    /// Returns whether the thread could handle a signal that is pending for its process.
+    pub fn may_take_shared(&self) -> bool {
+        self.shared & self.effective() & !self.blocked != 0
     }
     /// Returns the signals that run a handler or end the process. A traced process queues the others too.
     fn effective(&self) -> u64 {
@@ -93,6 +97,17 @@ impl Engine {
             self.process_signalled(process);
         }
     }
+    /// Notes that a call on `descriptor` may make the kernel signal the node's processes, if that is a terminal.
+    pub(super) fn expect_terminal_signals(&mut self, process: usize, descriptor: i32) {
+        if self.world.terminals.is_empty() {
+            return;
+        }
+        let caller = &self.processes[process];
+        if caller.descriptors.get(&descriptor).is_some_and(|one| self.world.terminals.contains(&one.object)) {
+            let on_node = self.processes.iter().enumerate().filter(|(_, one)| one.is_alive && one.node == caller.node);
+            self.signalled.extend(on_node.map(|(index, _)| index));
+        }
+    }
     fn mark_signalled(&mut self, tid: i32, wakes: bool) {
         let Some(thread) = self.threads.get_mut(&tid) else { return };
         thread.is_signalled = true;
@@ -112,7 +127,8 @@ impl Engine {
     /// Notifies the signalfds of each signalled process, and gives each of its signals to the first thread that accepts
     /// the signal.
     pub(super) fn assign_signals(&mut self) {
-        for process in std::mem::take(&mut self.signalled) {
+        while !self.signalled.is_empty() {
+            let process = self.signalled.remove(0);
             for object in self.signalfds(process) {
                 self.world.notify(object);
             }
@@ -123,6 +139,9 @@ impl Engine {
                 let awaited = is_awaiting.then(|| memory::read_u64(tid, thread.call.args[0])).flatten().unwrap_or(0);
                 let blocked = temporary_mask(thread).map_or(signals.blocked, |(_, mask)| mask);
                 let accepted = unassigned & signals.shared & (!blocked | awaited);
+                if accepted & TERMINAL_STOPS != 0 {
+                    self.stop_by_pending(process, accepted);
+                }
                 if accepted != 0 {
                     let wakes = accepted & (signals.effective() | awaited) != 0;
                     self.redirect(tid, accepted & signals.effective() & !signals.blocked);

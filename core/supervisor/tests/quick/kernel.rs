@@ -34,3 +34,13 @@ families! { job_control pidfds posix_timers robust_mutexes semaphores signal_mas
 fn only_spinning_threads_are_preempted() {
     compare("spinning", "20: sigismember(&all, SIGTRAP) = 1\n32: now_ms() - start < 2 = 1\n");
 }
+
+/// This is no family, because the report lists every use of a terminal under `chance`.
+#[test]
+fn a_terminal_stops_and_interrupts_its_foreground_group() {
+    if is_possible() {
+        let folder = Folder::new("kernel-terminal-signals");
+        let (report, text) = Simulation::of(&folder, 1, &[&compile("terminal_signals", &folder)]).run();
+        assert_eq!(text, include_str!("../programs/terminal_signals.expected"), "{report}");
+    }
+}

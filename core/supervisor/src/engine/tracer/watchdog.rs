@@ -3,6 +3,7 @@ use super::channel::{Channel, Notice};
 use super::interrupts::Action;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::kernel::procfs;
+use crate::engine::signals::Signals;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -13,7 +14,7 @@ const INTERVAL: Duration = Duration::from_millis(50);
 /// The CPU time after which a thread is first inspected for spinning. Each further inspection comes twice as late.
 const FIRST_INSPECTION: u64 = 50 * MILLISECOND;
 /// The interval for a thread that has been found spinning, which may have to be preempted many times.
-const SPINNER_INTERVAL: Duration = Duration::from_millis(1);
+const SPINNER_INTERVAL: Duration = Duration::from_millis(2);
 /// The factor by which the CPU time limit grows until the first nondeterministic preemption, and while no other thread
 /// is runnable.
 const PATIENCE: u64 = 10;
@@ -45,7 +46,7 @@ fn watch(channel: &Weak<Channel>, compute_ns: u64) {
         if now != turn {
             (turn, used_before, since, inspection) = (now, used, Instant::now(), FIRST_INSPECTION);
             if channel.interrupts.spinner.load(SeqCst) == tid {
-                (interval, inspection) = (SPINNER_INTERVAL, 0);
+                (interval, inspection) = (SPINNER_INTERVAL, SPINNER_INTERVAL.as_nanos() as u64);
             }
             continue;
         }
@@ -61,7 +62,8 @@ fn watch(channel: &Weak<Channel>, compute_ns: u64) {
             if used >= limit {
                 has_preempted = true;
                 channel.interrupt(tid, Action::Preempt(turn));
-            } else if used >= inspection {
+            } else if used >= inspection && (used >= compute_ns || !Signals::of(tid).may_take_shared()) {
+                // Any stop makes a thread take its process's signals, which would differ between runs.
                 (interval, inspection) = (SPINNER_INTERVAL, FIRST_INSPECTION.max(2 * used));
                 channel.interrupt(tid, Action::Inspect(turn));
             }

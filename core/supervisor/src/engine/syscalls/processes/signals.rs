@@ -114,6 +114,13 @@ impl Engine {
             _ => None,
         }
     }
+    /// Stops a process if one of its `pending` signals would. `SIGCONT` discards that signal before any thread sees it.
+    pub(crate) fn stop_by_pending(&mut self, process: usize, pending: u64) {
+        let stops = |signal: &i32| pending & bit(*signal) != 0 && self.is_stopped_by(process, *signal);
+        if let Some(signal) = [SIGTSTP, SIGTTIN, SIGTTOU].into_iter().find(stops) {
+            self.set_stopped(process, true, W_STOPCODE(signal));
+        }
+    }
     fn is_stopped_by(&self, process: usize, signal: i32) -> bool {
         if !matches!(signal, SIGTSTP | SIGTTIN | SIGTTOU) {
             return signal == SIGSTOP;
