@@ -160,14 +160,18 @@ class Processes:
             await asyncio.sleep(POLL_S)  # the supervisor launches the programs while the harness waits
         why = await self._failure(node, began_s, lambda: self._kills[node.name] > kills)
         if why and (allowed := self.allowed_failure(node.name)):
-            measured = {"state": self.states()[node.name]}
-            return Evidence(Status.INDETERMINATE, measured, f"{allowed}, and it does not start: {why}")
+            state = {"state": self.states()[node.name]}
+            return Evidence(Status.INDETERMINATE, state, f"{allowed}, and it does not start: {why}")
         if why:
             raise NodeError(
                 with_log(with_refusals(f"{node.name} {why}", self._control.ask("programs"), node.name), node)
             )
         took_ms = (asyncio.get_running_loop().time() - began_s) * 1000
-        return self._read(node, RUNNING, {"start_ms": round(took_ms, 3)})
+        measured = {"start_ms": round(took_ms, 3)}
+        has_ports = any(daemon.port is not None for daemon in node.daemons)
+        if not has_ports and self._kills[node.name] == kills and self.states()[node.name] == STOPPED:
+            return Evidence(Status.APPLIED, {"state": "exited", **measured})  # `exits` reports the exit
+        return self._read(node, RUNNING, measured)
 
     async def _failure(self, node: Node, began_s: float, disturbed: Callable[[], bool]) -> str:
         """Waits for a node to start, and returns the reason if the start failed. Returns an empty string if the node
