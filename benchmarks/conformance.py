@@ -1,7 +1,7 @@
 """Runs CPython's and Go's own tests natively and as a simulated node, and compares them test by test.
 
-A test counts if it passes natively. One that then fails in the simulator is run again alone, both ways. The passing
-tests of each suite are simulated twice, to check that the output and the hash repeat.
+A test counts if it passes natively. One that then fails in the simulator is run again alone, both ways. Each suite
+is simulated twice, to check that the output and the hash repeat.
 
 Needs unshare, setpriv and ip; Go for its suites; and a Python of at least 3.11 that the user nobody may run. Debian's
 package of CPython's tests is downloaded if that Python lacks them.
@@ -66,9 +66,10 @@ def compare(suite: Suite, names: Sequence[str], out: Path) -> dict[str, Any]:
         else:
             differences[name] = alone[name]
             save(out / f"{name}.txt", execution)
-    passing = [name for name in names if results[name] == "PASS"]
-    first = executions[0] if executions and passing == names else suite.execute(passing, simulated=True)
-    second = suite.execute(passing, simulated=True)
+    # A suite that did not finish in one execution is repeated without the tests that did not pass.
+    repeated = names if len(executions) == 1 else [name for name in names if results[name] == "PASS"]
+    first = executions[0] if len(executions) == 1 else suite.execute(repeated, simulated=True)
+    second = suite.execute(repeated, simulated=True)
     save(out / "first.txt", first)
     save(out / "second.txt", second)
     return {

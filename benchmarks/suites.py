@@ -61,7 +61,7 @@ class Suite:
         self._command = self._prepare_go() if self._language == "go" else self._prepare_python()
 
     def _prepare_python(self) -> list[str]:
-        """Copies the interpreter's `test` package. Debian ships most of it separately; that is unpacked, not installed."""
+        """Copies the interpreter's `test` package. Downloads the part that Debian ships separately."""
         work, python = self._sandbox.work, self._sandbox.python
         tests = work / "python" / "test"
         if not tests.exists():

@@ -19,6 +19,7 @@ const CALLS_PER_CHECK: u64 = 4096;
 impl Engine {
     pub(super) fn run(&mut self, is_interrupted: &mut dyn FnMut() -> bool) -> Ending {
         let end = super::clock::START + self.config.limit_ns;
+        self.watch_clock_reads();
         // The zygote is already running, so wait for its first call.
         self.listen(is_interrupted);
         loop {

@@ -1,4 +1,4 @@
-// Threads that run for long without a system call: two that wait for something, and one that computes.
+// Threads that run for long without a system call: some that wait for something, and one that computes.
 #include "show.h"
 
 static volatile int flag;
@@ -30,5 +30,8 @@ int main(void) {
     pthread_create(&thread, NULL, later, NULL);
     __asm__ volatile("1: decl %0; jnz 1b" : "+m"(rounds));
     SHOW(now_ms() - start < 2);
+
+    // A loop that reads the clock lets other threads run.
+    for (flag = 0; !flag;) now_ms();
     return 0;
 }

@@ -15,6 +15,8 @@ const YIELD: u64 = 10 * MICROSECOND;
 const SHORT_SLEEP: u64 = 100 * MICROSECOND;
 const MONITOR_WAITS: u32 = 10;
 const MONITOR_INTERVAL: u64 = 10 * MILLISECOND;
+/// The number of clock reads that take about one time slice.
+const READS_PER_CALL: u64 = 8000;
 const TICK: u64 = 10 * MILLISECOND;
 
 /// What a clock measures. The CPU time of a thread is the virtual time that passes while it runs.
@@ -193,9 +195,22 @@ impl Engine {
     pub(crate) fn sched_rr_get_interval(&mut self, c: Caller) -> Answer {
         self.store(c, c.args[1], &pair(0, TIME_SLICE))
     }
+    /// Makes clock reads enter the supervisor from time to time even without stalls. A thread that only reads the clock
+    /// would otherwise keep running past its time slice, and past the timeouts of other threads.
+    pub(in crate::engine) fn watch_clock_reads(&mut self) {
+        if self.config.stall_reads == 0 {
+            let nodes = (0..self.world.nodes.len()).filter(|node| !self.is_outside(*node));
+            nodes.for_each(|node| self.clock.allow_stalls(node));
+            self.clock.stall_after(READS_PER_CALL);
+        }
+    }
     /// Suspends the calling thread for a random time, as a loaded machine might. Without such stalls, threads would
     /// switch only at system calls, and some races would never occur.
     pub(crate) fn stall(&mut self) -> Answer {
+        if self.config.stall_reads == 0 {
+            self.clock.stall_after(READS_PER_CALL);
+            return Ok(Return(0));
+        }
         self.clock.stall_after(self.stall_random.within((1, 2 * self.config.stall_reads + 1)));
         sleep_until(self.clock.now() + self.stall_random.within(self.config.stall_ns), 0)
     }
