@@ -194,7 +194,8 @@ for name in b"\x02N2", b"\x07example\x03org":
 fn a_pseudo_terminal_blocks_in_virtual_time() {
     let script = r#"import os, select, time
 master, terminal = os.openpty()
-if os.fork() == 0: time.sleep(100); os.write(master, b"line\n"); os._exit(0)
+source, sink = os.pipe(); os.write(sink, b"line\n")
+if os.fork() == 0: time.sleep(100); os.splice(source, master, 99); os._exit(0)
 print(os.isatty(terminal), select.select([terminal], [], [], 50)[0], os.read(terminal, 99), os.read(master, 4))"#;
     let Some(text) = output_of("terminal", script) else { return };
     assert_eq!(text, "True [] b'line\\n' b'line'\n");

@@ -2,7 +2,9 @@
 //! waits for it.
 use super::object::{Kind, HANG_UP, IN, OUT};
 use super::World;
+use crate::engine::kernel::sys;
 use std::fs::File;
+use std::io::Write;
 use std::os::fd::AsRawFd;
 
 /// One side of a pseudo-terminal.
@@ -14,6 +16,14 @@ pub struct Terminal {
 }
 
 impl Terminal {
+    /// Writes as much of `bytes` as fits. Fails with `EAGAIN` if nothing does.
+    pub fn write(&mut self, bytes: &[u8]) -> Result<usize, i32> {
+        let written = self.kernel.write(bytes).map_err(sys::errno);
+        if written == Err(libc::EAGAIN) {
+            self.ready &= !OUT;
+        }
+        written
+    }
     fn poll(&self) -> u32 {
         let mut request = libc::pollfd { fd: self.kernel.as_raw_fd(), events: (IN | OUT) as i16, revents: 0 };
         // SAFETY: the call accesses one `pollfd`, which `request` is.

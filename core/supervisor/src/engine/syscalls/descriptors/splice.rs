@@ -74,6 +74,9 @@ impl Engine {
             (None, None) => Ok(Kernel),
             _ if !self.is_pipe(from) && !self.is_pipe(to) => Err(EINVAL),
             _ if to.object.is_some() && to.offset_at != 0 => Err(ESPIPE),
+            (Some(source), Some(target)) if self.world.terminal(target).is_some() => {
+                self.pipe_to_terminal(c, (source, target), transfer)
+            }
             (_, Some(object)) => self.transfer_to(c, object, transfer),
             (Some(object), None) => self.pipe_to_file(c, object, transfer),
         }
@@ -172,6 +175,19 @@ impl Engine {
         }
     }
 
+    fn pipe_to_terminal(&mut self, c: Caller, (source, target): (usize, usize), transfer: Transfer) -> Answer {
+        let bytes = match self.take_for_transfer(source, transfer, transfer.count.min(PAGE), true) {
+            Err(EAGAIN) => return self.wait_to_transfer(c, source, transfer, true),
+            bytes => bytes?,
+        };
+        let count = match self.world.terminal(target).ok_or(EINVAL)?.write(&bytes) {
+            Err(EAGAIN) => return self.wait_to_transfer(c, target, transfer, false),
+            count => count?,
+        };
+        self.take_for_transfer(source, transfer, count, false)?;
+        self.wake();
+        Ok(Return(count as i64))
+    }
     fn pipe_to_file(&mut self, c: Caller, source: usize, transfer: Transfer) -> Answer {
         let Transfer { from, to, count, .. } = transfer;
         match procfs::descriptor(c.tid, to.number).1 {

@@ -10,7 +10,7 @@ use crate::engine::world::terminal::Terminal;
 use crate::engine::Engine;
 use libc::*;
 use std::fs::{File, Metadata};
-use std::io::{Error, Read, Write};
+use std::io::{Error, Read};
 use std::os::fd::{AsRawFd, FromRawFd};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 
@@ -61,12 +61,8 @@ impl Engine {
         let mut moved = self.threads[&c.tid].moved;
         while moved < total(buffers) {
             let bytes = self.gather(c, buffers, moved, BUFFER)?;
-            let terminal = self.world.terminal(object).ok_or(EINVAL)?;
-            match terminal.kernel.write(&bytes).map_err(sys::errno) {
-                Ok(0) | Err(EAGAIN) => {
-                    terminal.ready &= !(POLLOUT as u32);
-                    return self.block_on(c, object, 0, false);
-                }
+            match self.world.terminal(object).ok_or(EINVAL)?.write(&bytes) {
+                Err(EAGAIN) => return self.block_on(c, object, 0, false),
                 count => moved += count?,
             }
             self.replace_moved(c, moved);
