@@ -126,7 +126,7 @@ def _failed_start(start: FailedStart) -> Failure:
 
 def _just_healed(one: Failure, faults: Sequence[FaultSpan]) -> FaultSpan | None:
     for fault in reversed(faults):
-        is_recent = fault.healed_at_ns is not None and fault.end_ns <= one.at_ns <= fault.healed_at_ns + NOTICE_NS
+        is_recent = fault.end_ns <= one.at_ns <= (fault.healed_at_ns or fault.end_ns) + NOTICE_NS
         if fault.family in RESTARTS and is_recent and hits(fault, one.node):
             return fault
     return None

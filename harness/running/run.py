@@ -24,6 +24,7 @@ from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.target import Built
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.witness import invocations_of
 from splitbrain.harness.running.execution.installing import installed
 from splitbrain.harness.running.execution.lifecycle import Progress, run_on_cluster
 from splitbrain.harness.running.execution.live_checks import Stop
@@ -132,7 +133,9 @@ def needs_replay(outcome: Outcome) -> bool:
     """Returns whether `explain` would replay the run."""
     if outcome.history is None or outcome.verdict is not Verdict.FAIL:
         return False
-    return violation_messages.can_retrace(outcome.experiment, outcome.claims)
+    history = outcome.history
+    has_operations = any(invocations_of(history, one) for claim in outcome.claims for one in claim.anomalies)
+    return has_operations and violation_messages.can_retrace(outcome.experiment, outcome.claims)
 
 
 def explain(outcome: Outcome, progress: Progress | None = None) -> None:

@@ -23,7 +23,7 @@ MARKUP = "</title></pre></script><img src=x>"
 
 
 def failed_run() -> RunData:
-    script = Script().command(0, 9, "load").assertion(1, "sometimes", True)
+    script = Script().command(0, 9, "load").mark(10, "phase", "end").assertion(1, "sometimes", True)
     script.assertion(4, "always", False, MARKUP, details=MARKUP).exit(7, "n2", log=[MARKUP, "the end"], cause=MARKUP)
     history = script.history()
     results = [checker.check(history, budget=Budget()) for checker in (Assertions(), NoCrash())]

@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.experiment import admit, resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome, decide
+from splitbrain.harness.running.run import Outcome, decide, needs_replay
 from tests.supervised import needs_supervisor
 from tests.targets.test_program_runs import SERVER
 
@@ -136,6 +136,14 @@ def test_a_program_that_exits_by_itself_fails_the_run(tmp_path: Path, cluster: s
     target = system({"command": "sh -c 'touch crash; sleep 60'", "when": "once", "node": "db"}, db="./db")
     outcome = run(tmp_path, target | {"test_timeout": 1}, scripts, cluster=cluster, time=1)
     assert verdicts(outcome)["no-crash"] == "fail" and outcome.claims[-1].anomalies[0].details["log"] == ["panic: no"]
+
+
+@needs_supervisor
+def test_a_program_that_cannot_restart_fails_the_run(tmp_path: Path) -> None:
+    scripts = {"db": "mkdir lock && exec sleep 1000"}
+    outcome = run(tmp_path, system("true", db="./db"), scripts, **fault("kill", 0.2, 0.3), time=1)
+    assert verdicts(outcome)["no-crash"] == "fail" and not needs_replay(outcome)
+    assert outcome.claims[-1].anomalies[0].message.startswith("db could not restart after kill-1")
 
 
 @needs_supervisor

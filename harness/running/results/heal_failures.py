@@ -45,12 +45,12 @@ def heal_failures(history: History, crashed: Collection[str] = ()) -> list[str]:
     starts = list(failed_starts(history, faults))
     reported = {one.event for one in starts} - {one.event for one in starts if one.node not in crashed}
     events = [op for op in events if op.index not in reported and str(op.value.get("node")) not in crashed]
-    found = list(dict.fromkeys([*_unhealed(events, faults), *_stayed_down(events, faults)]))
+    found = list(dict.fromkeys([*_unhealed(events, faults, crashed), *_stayed_down(events, faults)]))
     more = len(found) - SHOWN_MAX
     return found[:SHOWN_MAX] + ([f"{more} more failures to heal"] if more > 0 else [])
 
 
-def _unhealed(events: Sequence[Operation], faults: Sequence[FaultSpan]) -> Iterator[str]:
+def _unhealed(events: Sequence[Operation], faults: Sequence[FaultSpan], crashed: Collection[str]) -> Iterator[str]:
     """Describes heals that raised an exception, timed out, or could not be confirmed on some node."""
     stopped = {index: fault for fault in faults for index in fault.ops}
     unconfirmed: dict[tuple[str, str], str] = {}
@@ -63,7 +63,8 @@ def _unhealed(events: Sequence[Operation], faults: Sequence[FaultSpan]) -> Itera
         others = [other for other in faults if other is not fault or other.family == "corruption"]
         for node, evidence in _evidence(op).items():
             unconfirmed.pop((fault.id, node), None)
-            excused = fault.family in _NEEDS_THE_NODE and _is_disturbed(node, fault.end_ns, op.time, others)
+            is_down = node in crashed or _is_disturbed(node, fault.end_ns, op.time, others)
+            excused = fault.family in _NEEDS_THE_NODE and is_down
             if evidence.get("status") == Status.INDETERMINATE and not excused:
                 unconfirmed[fault.id, node] = evidence.get("why") or "no reason was recorded"
     for (id, node), why in unconfirmed.items():
