@@ -111,6 +111,17 @@ def test_only_claimed_faults_are_drawn_and_every_plan_can_run(faults: str, nodes
         admit(resolve(plan))
 
 
+def with_commands() -> Toy:
+    claim = Claim.of("exit-codes", "exit-codes", workload="commands", nemeses=("kill", "partition"))
+    return replace(raft(), workloads=("commands",), claims=[claim], trials=())
+
+
+def test_test_commands_keep_their_own_rate_and_are_not_waited_for() -> None:
+    drawn = plans(menu(PluginSpec(name=f"{__name__}:with_commands"), Bounds()))
+    assert any(map(STRONG["crash in a partition"], drawn))
+    assert all(plan.workload == PluginSpec(name="commands") and not plan.await_recovery for plan in drawn)
+
+
 def test_workloads_take_turns() -> None:
     drawn = [plan.workload.name for plan in plans(space())]
     assert Counter(drawn[:12]) == {"register": 4, "queue": 4, "lock": 4}
