@@ -10,10 +10,9 @@ import pytest
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, load
-from splitbrain.harness.running.run import attempt
-from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.harness.running.run import decide
 from tests.supervised import needs_supervisor
-from tests.targets.runs import applied, fault, run_plan
+from tests.targets.runs import applied, fault
 from tests.tiers import needs
 
 EXAMPLES = Path(__file__).parents[2] / "examples" / "systems"
@@ -42,11 +41,11 @@ def test_every_example_is_a_valid_target_file() -> None:
 @pytest.mark.parametrize("name", [pytest.param(name, marks=marks) for name, marks in MARKS.items()])
 def test_an_example_gives_a_verdict_and_replays(tmp_path: Path, name: str) -> None:
     workload = {"name": "register" if name == "patroni" else "read-write", "rate": 20, "keys": 3}
-    plan = {"time": 6, "settle": 2, "concurrency": 3, "workload": workload}
-    first = run_plan(tmp_path, target=file_of(name), **plan, **fault("kill", at=1, lasts=1, targets="one"))
+    plan = {"target": file_of(name), "seed": 1, "time": 6, "settle": 2, "concurrency": 3, "workload": workload}
+    first = decide(resolve(Plan.build(plan | fault("kill", at=1, lasts=1, targets="one"))), tmp_path)
     assert first.verdict in (Verdict.PASS, Verdict.FAIL), (first.problem, first.claims)
     assert applied(first) == {"kill"}
-    again = attempt(resolve(load(first.folder.plan)), RunFolder.create(tmp_path / "again", name, 1))
+    again = decide(resolve(load(first.folder.plan)), tmp_path / "again")
     hashes = {json.loads(one.folder.simulation.read_text())["hash"] for one in (first, again)}
     assert len(hashes) == 1
     assert first.folder.history.read_bytes() == again.folder.history.read_bytes()
