@@ -18,6 +18,10 @@ from splitbrain.targets.request_errors import Unanswered
 KEY = 999_999_999
 """The key of the operation that checks readiness. No workload uses this key."""
 
+SUCCESSES = 3
+"""The number of times in a row that the operation must succeed. A system that is starting may serve one request, and
+then none for many seconds."""
+
 ATTEMPT_S_MAX = 10.0
 RETRY_S = 0.25
 
@@ -51,15 +55,18 @@ async def run_command(cluster: RunsCommands, node: str, argv: tuple[str, ...]) -
 
 
 async def perform(client: Client, op: Operation) -> str | None:
-    """Performs an operation with an unopened client. The operation is not recorded in the history."""
+    """Performs an operation `SUCCESSES` times with an unopened client. Nothing is recorded in the history."""
     try:
         async with asyncio.timeout(ATTEMPT_S_MAX):
             await client.open()
             await client.invoke(op)
+            for _ in range(SUCCESSES - 1):
+                await asyncio.sleep(RETRY_S)
+                await client.invoke(op)
     except (Failed, Indeterminate) as problem:
         return str(problem.error)[:400]
     except (Unanswered, OSError) as problem:
-        return str(problem)
+        return str(problem)  # empty for a timeout
     finally:
         # Closing waits before it stops a shared client program, which the next attempt or the load can then reuse.
         _closing.add(task := asyncio.create_task(client.close()))
