@@ -40,6 +40,12 @@ SMOKE = [
     ),
     smoke("checkers", r"valid 10,000 # s # s # s # MB # MB \| # s # s # MB #x", marks=(needs("go"),)),
     smoke("compose", "1 1 MB empty # s # s # s # s # MB", "1 1 MB filled # s # s # s # s # MB"),
+    smoke(
+        "conformance",
+        "3 of 3 tests that pass natively pass simulated; 0 hang",
+        "1 of 1 suites repeat",
+        marks=(needs("go"), pytest.mark.process),
+    ),
     smoke("engines", "1 of 1 seeds: pass as objects, pass as processes"),
     smoke("faults process", *FAULTS, marks=(pytest.mark.process,)),
     smoke("faults docker", *FAULTS, "datagrams per second, 100 ms delay #", marks=(pytest.mark.docker,)),
