@@ -53,7 +53,8 @@ static long execute(void) {
     if (is("hold")) return held = file(0);
     if (is("fsync-held")) return fsync(held);
     if (is("fsync-in-child")) return fork() ?: (fsync(file(0)), pause());
-    if (is("sync-range")) return sync_file_range(file(0), at, length, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+    if (is("sync-range"))
+        return sync_file_range(file(0), at, length, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
     if (is("syncfs")) return syncfs(open(".", O_RDONLY));
     if (is("rename")) return rename(path, second);
     if (is("rename-new")) return renameat2(AT_FDCWD, path, AT_FDCWD, second, RENAME_NOREPLACE);

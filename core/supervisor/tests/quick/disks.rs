@@ -47,13 +47,23 @@ fn what_was_not_synced_can_be_lost() {
             ("write f 0 3 a; syncfs; protect-store f 0 3 b", "f=a3"),
             ("write s 0 3 b; hold f; hold g; syncfs; sendfile f s; copy g s", "f= g= s=b3"),
             ("write f 0 8192 a; syncfs; write f 0 1 b; dsync f 8191 1 c", "f=a8191,c1"),
-            ("write f 0 9000 a; syncfs; punch f 0 4096; truncate f 5000; replace f 0 1 b; fallocate f 0 20000", "f=a9000"),
+            (
+                "write f 0 9000 a; syncfs; punch f 0 4096; truncate f 5000; replace f 0 1 b; fallocate f 0 20000",
+                "f=a9000",
+            ),
             ("mkdir d; hold d/old; syncfs; rename d/old d/new; write other 0 1 a; fsync other", "d/ d/old= other=a1"),
             ("write f 0 3 a; syncfs; rename f g; write g 0 3 b; fdatasync g", "f=b3"),
             ("write f 0 3 a; fsync .", "f="),
             ("mkdir d; write d/f 0 1 a; syncfs; write d/f 0 1 b; rename d e; mkdir d; link e/f d/g", "d/ d/f=a1"),
-            ("mkdir d; write d/f 0 1 a; symlink f d/l; link d/f g; syncfs; remove d/f; remove d/l; remove d; remove g", "d/ d/f=a1 d/l->f g=a1"),
-            ("write a 0 1 a; write b 0 1 b; write c 0 1 c; syncfs; exchange a b; write c 0 1 x; rename a c", "a=a1 b=b1 c=c1"),
+            (
+                "mkdir d; write d/f 0 1 a; symlink f d/l; link d/f g; syncfs; \
+                 remove d/f; remove d/l; remove d; remove g",
+                "d/ d/f=a1 d/l->f g=a1",
+            ),
+            (
+                "write a 0 1 a; write b 0 1 b; write c 0 1 c; syncfs; exchange a b; write c 0 1 x; rename a c",
+                "a=a1 b=b1 c=c1",
+            ),
         ],
     );
 }
@@ -138,6 +148,24 @@ before-rename {'n1': 'g'} paused f=a3 | f=a3
 after-rename {'n1': 'g'} paused g=a3 | f=a3
 {'n1': 'snapshot'}";
     check("aimed", script, expected);
+}
+
+#[test]
+fn a_send_is_an_event_only_while_data_are_unsynced() {
+    let script = r#"
+sender = """
+import os, socket
+f, s = os.open("f", os.O_CREAT | os.O_WRONLY), socket.socket(type=socket.SOCK_DGRAM)
+for step in "a sync 10.0.0.2 10.0.0.4 b 10.0.0.1 c 10.0.0.2 d 10.0.0.4 e".split():
+    os.fsync(f) if step == "sync" else s.sendto(b"x", (step, 9)) if "." in step else os.write(f, step.encode())
+"""
+for moment in ("unsynced-send", "unsynced-reply"):
+    do("aim", fault="f", node="n1", at=moment)
+    do("start", name="sender", node="n1", directory=DISK, argv=[sys.executable, "-Sc", sender]); time.sleep(1)
+    print(do("disarm", fault="f"), Path(DISK, "f").read_text())
+    do("power", node="n1", loses="all")
+"#;
+    check("sends", script, "{'n1': 'f'} abc\n{'n1': 'f'} abcd");
 }
 
 #[test]

@@ -105,7 +105,8 @@ impl Engine {
     /// Reports that node `from` has sent data over the network to node `to`.
     pub(crate) fn sent_between(&mut self, from: usize, to: usize) {
         let Some(disk) = self.disks.get(&from).filter(|disk| disk.aiming.waiting().is_some()) else { return };
-        let Some(file) = disk.files.values().max_by_key(|file| file.last_stamp).filter(|_| from != to) else { return };
+        let written = disk.files.values().filter(|file| !file.pages.is_empty());
+        let Some(file) = written.max_by_key(|file| file.last_stamp).filter(|_| from != to) else { return };
         let moment = if self.is_outside(to) { Moment::UnsyncedReply } else { Moment::UnsyncedSend };
         self.reach(from, moment, &file.path.clone());
     }

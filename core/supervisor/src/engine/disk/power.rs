@@ -105,7 +105,9 @@ fn damage(file: &File, dirty: &DirtyFile, mut chooser: Chooser) -> Result<FileLo
     let before = file.metadata()?.len();
     let size = chooser.size(&dirty.sizes, before);
     let sizes = [dirty.sizes.first().map_or(before, |(_, size)| *size), before, size];
-    let mut loss = FileLoss { lost: before.saturating_sub(size), sizes, ..FileLoss::default() };
+    // Space that was only allocated holds no data to lose.
+    let cut_off = |page: &u64| before.min((page + 1) * PAGE).saturating_sub(size.max(page * PAGE));
+    let mut loss = FileLoss { lost: dirty.pages.keys().map(cut_off).sum(), sizes, ..FileLoss::default() };
     file.set_len(size)?;
     for (page, changes) in dirty.pages.range(..size.div_ceil(PAGE)) {
         let (count, is_torn) = chooser.page(changes);
