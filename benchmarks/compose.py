@@ -14,7 +14,6 @@ import subprocess
 import time
 from contextlib import suppress
 from pathlib import Path
-from resource import RUSAGE_CHILDREN, getrusage
 from tempfile import TemporaryDirectory
 
 from benchmarks.common import MB, SPLITBRAIN, Parser, positive
@@ -69,8 +68,8 @@ def has_started(role: str) -> bool:
 def measure(folder: Path, role: str) -> str:
     """Runs the compose file, and returns the columns of the result."""
     argv = [*SPLITBRAIN, "run", "compose.yaml", "--time", "1s", "--settle", "0s", "--seed", "1"]
-    began, before = time.perf_counter(), getrusage(RUSAGE_CHILDREN)
-    first, peak, polls = None, 0, 0
+    began = time.perf_counter()
+    first, cpu_s, peak, polls = None, 0.0, 0, 0
     env = {**os.environ, "XDG_CACHE_HOME": str(folder / "cache")}
     with subprocess.Popen(argv, cwd=folder, env=env, stdout=subprocess.DEVNULL) as run:
         while run.poll() is None:
@@ -78,11 +77,11 @@ def measure(folder: Path, role: str) -> str:
             polls += 1
             if first is None and has_started(role):
                 first = time.perf_counter() - began, cpu_time_s(run.pid)
-            peak = peak if polls % SAMPLE_EVERY else max(peak, memory_bytes(run.pid))
-    wall_s, after = time.perf_counter() - began, getrusage(RUSAGE_CHILDREN)
+            if not polls % SAMPLE_EVERY:  # sampled, because `getrusage` would miss the simulated processes
+                cpu_s, peak = max(cpu_s, cpu_time_s(run.pid)), max(peak, memory_bytes(run.pid))
+    wall_s = time.perf_counter() - began
     if run.returncode:
         raise SystemExit(f"the run exited with {run.returncode}")
-    cpu_s = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
     first_s, first_cpu_s = first or (wall_s, cpu_s)
     return f"{first_s:11.2f} s {first_cpu_s:7.2f} s {wall_s:8.2f} s {cpu_s:7.2f} s {peak / MB:5.0f} MB"
 
