@@ -45,7 +45,7 @@ class ExitCodes:
         if anomalies:
             why = f"{total[FAILED]:,} of {count(total.total(), 'command')} failed"
             return Result(Verdict.FAIL, EXIT_CODES, list(anomalies.values())[:ANOMALIES_MAX], stats, why)
-        planned = next((op.value for op in markers(history, COMMANDS)), {})
+        planned: Mapping[str, Any] = next((op.value for op in markers(history, COMMANDS)), {})
         if why := _unproven(planned, {name for name, counts in outcomes.items() if counts[OK]}, set(outcomes)):
             return Result(Verdict.INCONCLUSIVE, EXIT_CODES, (), stats, why)
         why = f"{count(total[OK], 'command')} exited with 0"
