@@ -170,6 +170,8 @@ def test_gdb_shows_the_stacks_of_all_threads(recorded: Recorded, splitbrain: Spl
     )
     assert int(generated) in (invoked - 1, invoked) and invoked > 1
     assert "??" not in done.stdout
+    links = [path for path in (splitbrain.folder / core["sysroot"]).rglob("*") if path.is_symlink()]
+    assert all(link.is_file() for link in links), "a tool that follows links must not copy whole directories"
 
 
 def test_core_files_need_a_time_and_programs(splitbrain: Splitbrain, refused: Callable[..., str]) -> None:

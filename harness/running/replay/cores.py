@@ -5,13 +5,15 @@ from __future__ import annotations
 import json
 import os
 import shlex
-from collections.abc import Sequence
+from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.images import cache
 from splitbrain.harness.running.planning.inputs import Inputs
+from splitbrain.harness.running.supervised.node_files import interpreters, on_host
 
 DIRECTORY = "cores"
 _INDEX = "cores.jsonl"
@@ -41,30 +43,36 @@ class Core:
         }
 
 
-def add_sysroots(directory: Path, inputs: Inputs, nodes: Sequence[str]) -> None:
-    """Creates a directory of links for each node, through which a debugger finds that node's files."""
-    links = {path: str(path) for path in Path("/").iterdir()}
-    for mount in inputs.layout.mounts if inputs.layout else ():
-        at = Path(mount["at"])
-        if "link" in mount:
-            links[at] = os.path.relpath(at.parent / mount["link"], at.parent)
-        elif mount.get("from", str(at)) != str(at):
-            links[at] = mount["from"]
-    parents = {parent for path in links for parent in path.parents}
-    for node in nodes:
-        if node in inputs.images:
-            (directory / node).symlink_to(cache.root(inputs.images[node]))
-            continue
-        for path in links.keys() - parents:
-            link = directory / node / path.relative_to("/")
-            link.parent.mkdir(parents=True, exist_ok=True)
-            link.symlink_to(links[path])
+def add_sysroots(directory: Path, inputs: Inputs) -> None:
+    """Creates a directory for each dumped node, with links to its programs and libraries at the paths that it saw."""
+    for entry in _entries(directory):
+        image = inputs.images.get(entry["node"])
+        mounts = inputs.layout.mounts if inputs.layout else []
+        node = {"image": {"layers": [cache.root(image)]}} if image else {"mounts": mounts}
+        program = _file(node, entry["executable"])
+        for path in (*entry["paths"], *(interpreters(program) if program else ())):
+            if file := _file(node, path):
+                root = directory / entry["node"]
+                # A path with `..` needs each directory that it passes through.
+                link, *parents = (Path(f"{root}{os.path.normpath(one)}") for one in (path, *Path(path).parents))
+                for parent in parents:
+                    parent.mkdir(parents=True, exist_ok=True)
+                with suppress(FileExistsError):
+                    link.symlink_to(file)
+
+
+def _file(node: Mapping[str, Any], path: str) -> str | None:
+    host, _ = on_host(node, path)
+    return host if host and os.path.isfile(host) else None  # noqa: PTH113 - never raises
+
+
+def _entries(directory: Path) -> list[Any]:
+    index = directory / _INDEX
+    return list(map(json.loads, index.read_text(encoding="utf-8").splitlines())) if index.exists() else []
 
 
 def listed(directory: Path) -> list[Core]:
     """Returns the core files in a directory."""
-    index = directory / _INDEX
-    entries = map(json.loads, index.read_text(encoding="utf-8").splitlines() if index.exists() else ())
     return [
         Core(
             one["node"],
@@ -72,5 +80,5 @@ def listed(directory: Path) -> list[Core]:
             Path(f"{directory / one['node']}{one['executable']}"),
             directory / one["node"],
         )
-        for one in entries
+        for one in _entries(directory)
     ]

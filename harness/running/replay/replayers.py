@@ -198,7 +198,7 @@ def repeat_with_copies(
         if repeated is None or again.epoch() != epoch:
             return False
         hear(repeated, tap, history, at_ns, experiment.plan.workload.name)
-        cores.add_sysroots(dumps, Inputs.read(again) or Inputs(), core_nodes)
+        cores.add_sysroots(dumps, Inputs.read(again) or Inputs())
     experiment.confidential.hide_in_files(folder / LOGS)
     return True
 

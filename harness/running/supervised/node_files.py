@@ -57,7 +57,7 @@ class NodeFiles:
         return self._inputs.model_copy(update=found)
 
     def _add(self, node: Mapping[str, Any], path: str, usage: str) -> None:
-        host, is_in_image = _on_host(node, path)
+        host, is_in_image = on_host(node, path)
         if host is None or not path.isprintable() or is_below(host, self._ignored) or not Path(host).exists():
             return
         real = host if is_in_image else self._resolve(host)
@@ -69,7 +69,7 @@ class NodeFiles:
             self._keep(
                 real, file_records.describe(real, self._inputs.folders, is_read=usage != "examined"), is_in_image
             )
-        for interpreter in _interpreters(real) if usage == "executed" else ():
+        for interpreter in interpreters(real) if usage == "executed" else ():
             self._add(node, interpreter, usage)
 
     def _keep(self, path: str, file: File | None, is_in_image: bool) -> None:
@@ -97,7 +97,7 @@ class NodeFiles:
         return self._resolved[path]
 
 
-def _on_host(node: Mapping[str, Any], path: str) -> tuple[str | None, bool]:
+def on_host(node: Mapping[str, Any], path: str) -> tuple[str | None, bool]:
     """Returns the host path of a node's path, or None if it is in memory, and whether it is in the node's image."""
     for _ in range(LINKS_MAX):
         mount = next((mount for mount in reversed(node.get("mounts", ())) if is_below(path, [mount["at"]])), None)
@@ -110,7 +110,7 @@ def _on_host(node: Mapping[str, Any], path: str) -> tuple[str | None, bool]:
     return None, False
 
 
-def _interpreters(program: str) -> Iterator[str]:
+def interpreters(program: str) -> Iterator[str]:
     """Yields a program's interpreter or dynamic loader. The kernel opens these, so no system call names them."""
     with Path(program).open("rb") as file:
         head = file.read(_HEAD_BYTES)

@@ -58,6 +58,11 @@ impl Engine {
         }
     }
 
+    /// Returns the paths by which a node has looked for shared libraries.
+    pub(super) fn library_paths(&self, node: usize) -> impl Iterator<Item = String> + '_ {
+        self.inputs.paths.get(&node).into_iter().flat_map(BTreeMap::keys).filter(|path| is_library(path)).cloned()
+    }
+
     fn patch_libraries(&mut self, tid: i32) {
         // This fails only if the process has just been killed.
         let _ = mappings::of(tid).and_then(|mappings| self.inputs.sites.patch(tid, &mappings));

@@ -6,6 +6,7 @@ mod elf;
 
 use super::clock::{code, PAGE, START};
 use super::kernel::memory;
+use super::tracer::mappings;
 use super::tracer::registers::{self, Registers};
 use super::{Ending, Engine};
 use serde_json::json;
@@ -57,7 +58,10 @@ impl Engine {
         elf::write(&directory.join(&name), tid, process.inner_id, &ids.zip(states).collect::<Vec<_>>())?;
         let executable = fs::read_link(format!("/proc/{tid}/exe"))?;
         let node = &self.world.nodes[process.node].name;
-        let entry = json!({"node": node, "file": name, "executable": executable.to_string_lossy()});
+        // A debugger opens code by its real path, and also by the path that the loader used.
+        let code = mappings::of(tid)?.into_iter().filter(|mapping| mapping.is_executable && mapping.inode != 0);
+        let paths: Vec<String> = code.map(|mapping| mapping.name).chain(self.library_paths(process.node)).collect();
+        let entry = json!({"node": node, "file": name, "executable": executable.to_string_lossy(), "paths": paths});
         writeln!(fs::File::options().create(true).append(true).open(directory.join(INDEX))?, "{entry}")
     }
 }
