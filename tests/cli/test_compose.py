@@ -34,12 +34,14 @@ services:
     healthcheck: {test: 'test -e /tmp/up', interval: 100ms, retries: 1000}
     depends_on: {init: {condition: service_completed_successfully}}
     ports: ["8080:80"]
+    networks: {default: {ipv4_address: 198.19.253.7, aliases: [alias]}}
   tester:
     image: *image
     command: sleep 1000
     depends_on: {app: {condition: service_healthy}}
     volumes: [./host:/host:ro, shared:/shared, ./check.sh:/check.sh:ro]
 volumes: {shared: }
+networks: {default: {ipam: {config: [{subnet: 198.19.253.0/24}]}}}
 """
 
 SETTINGS = """\
@@ -53,7 +55,7 @@ x-splitbrain:
 CHECK = """set -ex
 test "$(cat /shared/word /host/word)" = "original
 changed"
-case $(cat /etc/hosts) in *front*) ;; *) exit 1 ;; esac
+case $(cat /etc/hosts) in *198.19.253.7*front*alias*) ;; *) exit 1 ;; esac
 test ! -e /tmp/starts
 sleep 0.3
 """
