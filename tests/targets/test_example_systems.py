@@ -42,7 +42,8 @@ def test_every_example_is_a_valid_target_file() -> None:
 def test_an_example_gives_a_verdict_and_replays(tmp_path: Path, name: str) -> None:
     workload = {"name": "register" if name == "patroni" else "read-write", "rate": 20, "keys": 3}
     plan = {"target": file_of(name), "seed": 1, "time": 6, "settle": 2, "concurrency": 3, "workload": workload}
-    first = decide(resolve(Plan.build(plan | fault("kill", at=1, lasts=1, targets="one"))), tmp_path)
+    targets = ["etcd1"] if name == "patroni" else "one"  # a failover of PostgreSQL would outlast the load
+    first = decide(resolve(Plan.build(plan | fault("kill", at=1, lasts=1, targets=targets))), tmp_path)
     assert first.verdict in (Verdict.PASS, Verdict.FAIL), (first.problem, first.claims)
     assert applied(first) == {"kill"}
     again = decide(resolve(load(first.folder.plan)), tmp_path / "again")
