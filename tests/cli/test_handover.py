@@ -113,6 +113,7 @@ def test_a_differing_replay_names_the_event_and_the_library(recorded: Recorded, 
 
 
 @needs_supervisor
+@pytest.mark.system
 def test_a_run_moves_with_its_project(recorded: Recorded, splitbrain: Splitbrain) -> None:
     run = recorded.run.relative_to(recorded.home)
     shutil.move(recorded.home / "project", splitbrain.folder)
@@ -263,6 +264,7 @@ def test_a_compose_run_travels_with_its_files_and_image_ids(splitbrain: Splitbra
 
 
 @needs_supervisor
+@pytest.mark.system
 def test_a_run_of_the_earlier_simulator_opens_and_its_replay_says_why_it_differs(splitbrain: Splitbrain) -> None:
     shutil.copytree(STORED / "earlier-simulator", splitbrain.folder / "old")
     assert splitbrain.json("check", "old")["verdict"] == "pass"
