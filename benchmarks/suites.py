@@ -73,8 +73,11 @@ class Suite:
                 shutil.copytree(next(work.glob("debian/**/test/test_socket.py")).parent, tests, dirs_exist_ok=True)
             _output(python, "-m", "compileall", "-q", tests / "support", cwd=work)
         _output(python, "-m", "compileall", "-q", tests / f"{self._module.replace('.', '/')}.py", cwd=work)
-        (work / "run_tests.py").write_text(UNITTEST)
-        return [python, str(work / "run_tests.py"), self._module]
+        # Python lists the directory of its script, so that directory must not change between executions.
+        script = tests.with_name("run_tests.py")
+        if not script.exists():
+            script.write_text(UNITTEST)
+        return [python, str(script), self._module]
 
     def _prepare_go(self) -> list[str]:
         """Builds the package's tests, and copies the sources and the test data that they read."""
