@@ -22,6 +22,12 @@ openssl openssl
 dockerd docker.io
 iptables iptables
 mmdebstrap mmdebstrap
+gdb gdb
+skopeo skopeo
+docker-registry docker-registry
+zstd zstd
+busybox busybox-static
+dqlite-demo go-dqlite
 etcd etcd-server
 redis-server redis-server
 redis-sentinel redis-sentinel
@@ -39,7 +45,11 @@ javac default-jdk-headless
 /usr/lib/python3/dist-packages/pysyncobj python3-pysyncobj
 /usr/lib/postgresql/*/bin/initdb postgresql
 '
-MONGODB=mongodb=4.2.10
+# A program on PATH, and the conda-forge package that contains it. Debian lacks these, or has too old a version.
+CONDA_PACKAGES='
+mongod mongodb=4.2.10
+docker-compose docker-compose
+'
 
 missing_packages() {
     echo "$PACKAGES" | while read -r wanted package; do
@@ -51,6 +61,17 @@ missing_packages() {
     done
 }
 
+is_current() {
+    command -v "$1" >/dev/null || return 1
+    [ "$1" != docker-compose ] || ! docker-compose version --short | grep -q '^1[.]'
+}
+
+missing_conda_packages() {
+    echo "$CONDA_PACKAGES" | while read -r program package; do
+        [ -z "$program" ] || is_current "$program" || echo "$program $package"
+    done
+}
+
 engine_answers() { docker version >/dev/null 2>&1; }
 
 # The tests start their own servers. RUNLEVEL=1 stops the packages from starting theirs.
@@ -58,20 +79,22 @@ install_packages() {
     apt-get update -qq
     RUNLEVEL=1 DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $packages >/dev/null
     case " $packages" in *" postgresql "*) service postgresql stop ;; esac # some versions ignore RUNLEVEL
+    case " $packages" in *" docker-registry "*) service docker-registry stop || true ;; esac
 }
 
-# Debian does not package MongoDB.
-install_mongodb() {
-    micromamba create --quiet --yes --prefix /opt/mongodb --channel conda-forge "$MONGODB"
-    ln -sf /opt/mongodb/bin/mongod /usr/local/bin/mongod
+install_conda_packages() {
+    echo "$conda" | while read -r program package; do
+        micromamba create --quiet --yes --prefix "/opt/${package%=*}" --channel conda-forge "$package" </dev/null
+        ln -sf "/opt/${package%=*}/bin/$program" "/usr/local/bin/$program"
+    done
 }
 
 packages=$(missing_packages)
-mongodb=$(command -v mongod >/dev/null || echo missing)
+conda=$(missing_conda_packages)
 
 echo "The system tests need these changes to this machine:"
 [ -z "$packages" ] || echo "  - apt-get install $packages"
-[ -z "$mongodb" ] || echo "  - $MONGODB from conda-forge in /opt/mongodb, if micromamba is installed"
+[ -z "$conda" ] || echo "$conda" | sed 's|.* \(.*\)|  - \1 from conda-forge in /opt, if micromamba is installed|'
 engine_answers || echo "  - a running Docker engine"
 echo "  - a route that rejects packets to 198.18.0.0/15, the addresses of test nodes, outside their namespaces"
 echo "  - cached by the tests on first use: Docker images, Kafka from Maven, Go modules"
@@ -83,6 +106,6 @@ elif [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
     exit 0
 fi
 [ -z "$packages" ] || install_packages
-[ -z "$mongodb" ] || ! command -v micromamba >/dev/null || install_mongodb
+[ -z "$conda" ] || ! command -v micromamba >/dev/null || install_conda_packages
 "$here/keep-inside.sh"
 engine_answers || "$here/start-docker.sh"
