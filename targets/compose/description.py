@@ -45,7 +45,9 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         raise project.document.error(f"more than {NODES_MAX} services are not supported", ("services",))
     folder = file.parent.resolve()
     # Only the client runs on this machine. The paths in all other commands are paths in an image.
-    given = {key: [] if key == "test" and one is None else one for key, one in document.value.items()}
+    given: dict[str, Any] = dict(document.value)
+    if "test" in given:
+        given["test"] = given["test"] or []
     chosen = settings.validated(Settings, {key: one for key, one in given.items() if key != "client"}, document)
     on_host = {key: one for key, one in given.items() if key == "client"}
     client = settings.validated(TestFields, on_host, document, folder=folder)

@@ -38,6 +38,10 @@ class PlannedHealth(_Strict):
     retries: int
     start_period: float = 0.0
 
+    def check(self) -> HealthCheck:
+        """Returns the check as a node has it."""
+        return HealthCheck(Command(self.argv, timeout_s=self.timeout), self.interval, self.retries, self.start_period)
+
     @property
     def longest_s(self) -> float:
         """The time after which a service that never becomes healthy has used up its retries."""
@@ -92,12 +96,6 @@ class PlannedService(_Strict):
         Compose does not mark services that are meant to finish. A service with neither ports nor a health check may
         therefore exit with 0.
         """
-        health = self.health and HealthCheck(
-            Command(self.health.argv, timeout_s=self.health.timeout),
-            self.health.interval,
-            self.health.retries,
-            self.health.start_period,
-        )
         mounts = {mount.at: mount for mount in self.mounts}
         if self.has_sdk_stub:
             mounts[voidstar.PATH] = Mount(voidstar.PATH, voidstar.PATH, str(voidstar.library()), read_only=True)
@@ -118,7 +116,7 @@ class PlannedService(_Strict):
             address=self.address,
             container=container,
             after=self.after,
-            health=health,
+            health=self.health.check() if self.health else None,
             restart=Restart(self.restart, self.restarts_max),
             one_shot=self.one_shot,
             may_finish=not self.ports and not self.health,

@@ -212,11 +212,11 @@ class DockerCluster(AgentCluster):
             settings = mounts.prepare(client, self._system, self._record)
             for node in self._system.nodes:
                 self._members[node.name] = DockerNode(
-                    client,
-                    node.name,
-                    by_node[node.name],
-                    programs(service, node.name, by_node, data=DATA, python="python3") if service else [],
-                    isinstance(service, NodeService),
+                    client=client,
+                    name=node.name,
+                    address=by_node[node.name],
+                    daemons=programs(service, node.name, by_node, data=DATA, python="python3") if service else [],
+                    speaks=isinstance(service, NodeService),
                     described=node,
                     logs=scratch / mounts.LOGS / node.name,
                     settings=settings[node.name],

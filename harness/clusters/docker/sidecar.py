@@ -198,10 +198,10 @@ async def assemble(order: Mapping[str, Any]) -> beside.Assembled:
     `node`, `addresses` (of all nodes), `daemons`, `speaks`, `container`, `start_timeout_s` and `probe`."""
     name, by_name = order["node"], order["addresses"]
     node = NeighbourNode(
-        name,
-        by_name[name],
-        [Daemon(**raw) for raw in order["daemons"]],
-        order["speaks"],
+        name=name,
+        address=by_name[name],
+        daemons=[Daemon(**raw) for raw in order["daemons"]],
+        speaks=order["speaks"],
         container=order["container"] and Container(**order["container"]),
         start_timeout_s=order["start_timeout_s"],
     )
