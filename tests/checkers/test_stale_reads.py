@@ -80,7 +80,7 @@ def test_nothing_read_proves_nothing_and_what_is_no_register_is_refused() -> Non
     assert judged(write(0, 1)).verdict is Verdict.INCONCLUSIVE
     with pytest.raises(HistoryError, match="unknown operation 'order'"):
         judged(Did(0, 5, "order", 3, {"id": 1}))
-    with pytest.raises(HistoryError, match=r"a cas needs the value \[from, to\]"):
+    with pytest.raises(HistoryError, match=r"a cas operation must be a pair \[from, to\]"):
         judged(Did(0, 5, "cas", 3, 7, 7))
 
 

@@ -142,5 +142,5 @@ def test_what_is_no_history_of_watches_is_refused(wrong: Did) -> None:
 
 def test_a_watch_ends_with_a_poll_that_was_not_answered() -> None:
     failed = did(2, 1, "poll", None, None, Type.FAIL)
-    with pytest.raises(HistoryError, match="no watch"):
+    with pytest.raises(HistoryError, match="without starting a watch"):
         judge([WRITE, WATCH, failed, did(3, 1, "poll", None, [])])

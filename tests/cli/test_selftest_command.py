@@ -104,7 +104,7 @@ def test_what_a_plugin_raises_is_told_with_its_traceback(selftest: Selftest) -> 
     [
         (["hornest"], "no target is called 'hornest': did you mean honest?"),
         (["honest", "--bug", "none"], "no bug is called 'none': available: does-nothing, loses-writes"),
-        (["etcd"], "etcd has no trials in the simulator"),
+        (["etcd"], "etcd has no self-test trials"),
         (["--seeds", "1001"], "1001 is not in the range 1<=x<=1000"),
     ],
 )

@@ -80,7 +80,7 @@ def test_both_kinds_and_all_amounts_are_drawn_and_told_what_they_take() -> None:
     ("options", "why"),
     [
         ({"cpus": 0}, "cpus must be a number from 0.01"),
-        ({"cpus": []}, "cpus must be one or more amounts"),
+        ({"cpus": []}, "cpus must be a number or a list"),
         ({"memory": "much"}, "limits: memory"),
         ({"memory": "1kB"}, "at least 1,048,576 bytes"),
         ({"kinds": "disk"}, "one or more of memory, cpu"),

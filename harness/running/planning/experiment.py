@@ -101,7 +101,8 @@ def resolve(plan: Plan) -> Experiment:
     """
     with _about("target"):
         target: Target = make("targets", plan.target)
-    plan = plan.model_copy(update={"names": list(optional(target, "node_names") or ())})
+    if (names := list(optional(target, "node_names") or ())) != list(plan.names):
+        plan = plan.model_copy(update={"names": names})
     with _about("cluster"):
         found: Any = cluster_class(plan.cluster, target)
         if isinstance(found, ChecksOptions):

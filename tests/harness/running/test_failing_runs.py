@@ -56,7 +56,7 @@ VIOLATED = {
 
 WITHOUT_A_BUNDLED_STORE = {"echo", "exclusive-inserts", "fenced-lock", "watch"}
 
-WITH_REQUESTS = [name for name in plugins.names("workloads") if name != "idle"]
+WITH_REQUESTS = [name for name in plugins.names("workloads") if name not in ("idle", "commands")]
 
 
 def cases(names: Any, quick: set[str]) -> list[Any]:

@@ -135,7 +135,7 @@ def test_what_earlier_releases_stored_keeps_its_meaning():
 def test_two_spellings_of_a_key_are_refused(tmp_path):
     with pytest.raises(PlanError, match=r"f:3: '0x10' is given twice"):
         documents.parse("a:\n  16: x\n  0x10: y", "f")
-    with pytest.raises(PlanError, match="'keys' is given twice"):
+    with pytest.raises(PlanError, match="'keys' is set both"):
         plan_of(tmp_path, "target: raft\nworkload: {name: register, keys: 1, options: {keys: 2}}")
     assert documents.parse("a: &a {1: x, b: y}\nc: {<<: *a, 1: z}", "f").value["c"] == {1: "z", "b": "y"}
     assert conform({"a": "1"}, dict[str, int]) == {"a": 1}
