@@ -10,7 +10,7 @@ import pytest
 
 from splitbrain.harness.contracts import faults
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.simulated_disks import EVENTS
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -18,6 +18,7 @@ from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.nemeses.kill import Kill
 from splitbrain.nemeses.power import Power
+from splitbrain.nemeses.stopping import Hits
 from tests.supervised import needs_supervisor
 
 
@@ -52,10 +53,8 @@ def test_faults_strike_at_their_events(tmp_path: Path) -> None:
             "nemeses": [
                 {"name": "pause", "targets": ["n1"], "aim": "after-sync"},
                 {"name": "power", "targets": "all", "aim": "during-sync", "loses": "all"},
-                {"name": "kill", "targets": ["n2"], "aim": "unsynced-reply", "interval": "10ms"},
             ],
             "fault_times": {
-                "kill-1": {"at": "0s", "lasts": "10ms"},
                 "pause-1": {"at": "1s", "lasts": "100ms"},
                 "power-1": {"at": "2s", "lasts": "100ms"},
             },
@@ -68,9 +67,17 @@ def test_faults_strike_at_their_events(tmp_path: Path) -> None:
     spans = {span.family: span for span in faults.spans(outcome.history)}
     assert {span.status for span in spans.values()} == {Status.APPLIED}
 
-    assert spans["kill"].resolved["aimed"] == "after waiting in vain for unsynced-reply"
     assert spans["pause"].resolved["aimed"].startswith("just after n1 synced ")
     assert spans["pause"].nodes["n1"].measured["event"] == "after-sync"
-    met = [one.measured for one in spans["power"].nodes.values() if one.measured.get("event") == "during-sync"]
-    assert met and all(one["lost_bytes"] > 0 and "kept_bytes" not in one for one in met)
-    assert all(one["event_file"] in [file["file"] for file in one["files"]] for one in met)
+    cut = spans["power"].nodes
+    met = [node for node, one in cut.items() if one.measured.get("event") == "during-sync"]
+    words = [f"while {node} was syncing {cut[node].measured['event_file']}" for node in met]
+    assert met and spans["power"].resolved["aimed"] == " and ".join(words)
+    assert all(one.measured["state"] == "stopped" and "kept_bytes" not in one.measured for one in cut.values())
+
+
+def test_a_fault_whose_event_never_came_says_so() -> None:
+    evidence = {"n1": Evidence(Status.APPLIED, {"state": "stopped"})}
+    injection = Hits("before-rename").injection(["n1"], evidence)
+    assert injection.resolved["aimed"] == "after waiting in vain for before-rename"
+    assert injection.nodes == evidence
