@@ -27,7 +27,7 @@ DETAILS_CHARS_SHOWN = 300
 
 
 class Assertions:
-    """Assertions in the system's own code: no `always` assertion is false, and no `unreachable` one is reached.
+    """Assertions in the system's own code: no invariant is false, and no code that is marked unreachable runs.
 
     Args:
         require_hits: whether a gate is inconclusive if none of its runs hits some `always`, `sometimes` or `reachable`

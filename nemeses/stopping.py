@@ -85,9 +85,10 @@ class Stopping(Targeted):
         event = fault.draw.get("aim")
         if event is None:
             return Hits()
-        assert isinstance(cluster.disks, SimulatedDisks), "a run is refused before it starts on any other cluster"
+        disks: object = cluster.disks
+        assert isinstance(disks, SimulatedDisks), "a run is refused before it starts on any other cluster"
         random = _random.Random(f"aim/{fault.draw['seed']}")
         patience_s = min(self.interval_s, PATIENCE_S_MAX)
         delays_s = {node: random.choice(SYNC_DELAYS_S) for node in nodes}
         aim = Aim(event, patience_s, random.random() * patience_s / 2, random.choice(GRACES_S), delays_s)
-        return Hits(event, await cluster.disks.pause_at(fault.id, nodes, aim))
+        return Hits(event, await disks.pause_at(fault.id, nodes, aim))

@@ -292,7 +292,7 @@ async def done(change: Awaitable[None]) -> bool:
     try:
         await change
     except Failed as refused:
-        assert refused.error["text"] in ("etcdserver: unhealthy cluster", "no node says that it leads")
+        assert refused.error["text"] in ("etcdserver: unhealthy cluster", "no node reports being the leader")
         return False
     return True
 

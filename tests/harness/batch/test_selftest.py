@@ -84,7 +84,7 @@ def test_hunts_come_first_and_repeated_hunts_have_seeds_of_their_own() -> None:
 def test_a_bug_or_a_store_that_nobody_has_is_refused() -> None:
     with pytest.raises(UnknownName, match="no bug is called 'lose-writes': did you mean loses-writes"):
         selftest.tasks(["honest"], seeds_max=1, clean_seeds=0, repeats=1, only_bugs=["lose-writes"])
-    with pytest.raises(UsageError, match="etcd has no trials in the simulator"):
+    with pytest.raises(UsageError, match="etcd has no self-test trials"):
         selftest.tasks(["etcd"], seeds_max=1, clean_seeds=0, repeats=1)
 
 

@@ -96,7 +96,9 @@ def test_a_process_that_ends_is_told_with_its_task_and_replaced(task: Task, why:
 
 @pytest.mark.slow
 def test_processes_that_keep_ending_are_no_accident() -> None:
-    with pytest.raises(HarnessError, match=r"6 worker processes died, the last in left: .* exited with code 3"):
+    with pytest.raises(
+        HarnessError, match=r"6 worker processes died, most recently while running left: .* exited with code 3"
+    ):
         list(perform([Task("left", leaves, (3,))] * 20, 2))
 
 

@@ -110,7 +110,10 @@ def test_a_version_names_a_package(target: Any) -> None:
         ({"target": "raft@1"}, "version"),
         ({"target": "etcd@3.5.1", "cluster": "docker"}, "use --cluster sim or process"),
         ({"target": "etcd", "packages": [{"pypi": "--index-url", "version": "1"}]}, "pypi"),
-        ({"target": "etcd", "packages": [{"conda": "etcd", "version": "1", "sha256": "0" * 64}]}, "consists of several"),
+        (
+            {"target": "etcd", "packages": [{"conda": "etcd", "version": "1", "sha256": "0" * 64}]},
+            "consists of several",
+        ),
     ],
 )
 def test_what_cannot_be_downloaded_is_refused(fields: dict[str, Any], why: str) -> None:

@@ -316,7 +316,7 @@ def test_values_survive_the_way(value: Any) -> None:
 
 
 def test_what_is_no_value_is_refused() -> None:
-    with pytest.raises(TypeError, match="object cannot be sent"):
+    with pytest.raises(TypeError, match="object cannot be encoded"):
         pack(object())
     with pytest.raises(ValueError, match="unknown class in an agent's message: 'Popen'"):
         unpack({"!": "Popen", "args": ["true"]})

@@ -197,7 +197,7 @@ def test_an_image_without_room_or_functions_is_refused() -> None:
         plan(image.rstrip(b"\0"))
     with pytest.raises(CannotPatch, match="cannot be read"):
         plan(b"\x7fELF" + bytes(4096))
-    with pytest.raises(CannotPatch, match="no function __vdso_time"):
+    with pytest.raises(CannotPatch, match="function __vdso_time is missing"):
         plan(image.replace(b"__vdso_time\0", b"__vdso_emit\0"))
 
 
