@@ -1,0 +1,9 @@
+# A checkpoint passes a page that was written during an fdatasync, and the server does not recover from a power loss.
+target: mariadb
+workload: {name: set, rate: 200}
+nemeses: [{name: power, loses: all}]
+fault_times: {power-1: {at: 400ms, lasts: 200ms}}
+nodes: 1
+time: 1s
+settle: 2s
+seed: 1
