@@ -85,7 +85,7 @@ async def _leader(cluster: Cluster) -> str:
     """
     found = leaders(await statuses(cluster))
     if not found:
-        raise Failed({"type": "no-leader", "text": "no node says that it leads"})
+        raise Failed({"type": "no-leader", "text": "no node reports being the leader"})
     return found[0]
 
 
