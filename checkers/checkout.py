@@ -191,7 +191,7 @@ class _Books:
         return self._sold
 
     def proof(self, orders: list[Request]) -> list[Request]:
-        """Returns the operations that prove `orders` were sold: the orders, plus a read of each indeterminate order."""
+        """Returns the operations that prove the sales: each order, and a read that shows each indeterminate one."""
         return orders + [self._seen[order.asked["id"]] for order in orders if not order.ok]
 
 

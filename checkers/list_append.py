@@ -1,4 +1,4 @@
-"""Transactions that append to and read lists satisfy an isolation level.
+"""List-append transactions satisfy an isolation level.
 
 A read of a list reveals the order of its appends, and therefore the dependencies between transactions. For snapshot
 isolation, the checker also searches for an order of the appends that no read returned. The algorithms are in
@@ -33,7 +33,7 @@ _LISTS = Kind(
 
 
 class ListAppend:
-    """Transactions that append to and read lists satisfy an isolation level.
+    """List-append transactions satisfy an isolation level.
 
     An operation's value is a list of `["append", key, element]` and `["r", key, list or null]`. No element may be
     appended to a key twice.

@@ -86,7 +86,7 @@ class Property:
         return self.kind in MUST_BE_HIT and not self.hit
 
     def merged(self, other: Property) -> Property:
-        """Returns the combination with another observation of the same property."""
+        """Merges this observation with another one of the same property."""
         location = self.location or other.location
         return replace(self, location=location, hit=self.hit or other.hit, violated=self.violated or other.violated)
 

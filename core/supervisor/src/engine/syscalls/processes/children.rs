@@ -47,7 +47,7 @@ impl Engine {
     pub(super) fn thread_with_id(&self, node: usize, id: i32) -> Option<&Thread> {
         self.threads.values().find(|thread| thread.inner_id == id && self.processes[thread.process].node == node)
     }
-    /// Translates the ID of a process group into the supervisor's. An `id` of 0 means the caller's group.
+    /// Returns the host's ID of a node's process group. An `id` of 0 means the caller's group.
     pub(super) fn group_with_id(&self, c: Caller, id: i32) -> Option<i32> {
         match id {
             0 => Some(sys::process_group(self.processes[c.process].pid)),
