@@ -20,6 +20,7 @@ int main(int count, char **words) {
         LOAD(0),
         UNLESS(BPF_JGT, LAST_KNOWN_CALL, 1), FAIL(ENOSYS),
         REFUSE(SYS_clone3, ENOSYS), REFUSE(SYS_pidfd_getfd, EPERM), REFUSE(SYS_kcmp, EPERM),
+        REFUSE(SYS_process_vm_readv, EPERM), REFUSE(SYS_process_vm_writev, EPERM),
         REFUSE(SYS_unshare, EPERM), REFUSE(SYS_setns, EPERM), REFUSE(SYS_mount, EPERM),
         REFUSE_FLAGS(SYS_clone, NAMESPACES), REFUSE_FLAGS(SYS_personality, NO_RANDOMIZE),
         ALLOW,

@@ -11,25 +11,38 @@ fn piece(address: u64, length: usize) -> iovec {
     iovec { iov_base: address as *mut c_void, iov_len: length }
 }
 
+/// Returns whether the latest call was refused, as the default profile of Docker before version 23 refuses
+/// `process_vm_readv` and `process_vm_writev`. The slower `/proc/TID/mem` still works there.
+fn was_refused() -> bool {
+    matches!(std::io::Error::last_os_error().raw_os_error(), Some(libc::EPERM | libc::ENOSYS))
+}
+
+/// Fills `bytes` from `address` as far as memory is mapped, and returns the number of bytes read.
+fn read_into(tid: i32, address: u64, bytes: &mut [u8]) -> usize {
+    let (here, there) = (piece(bytes.as_mut_ptr() as u64, bytes.len()), piece(address, bytes.len()));
+    // SAFETY: the kernel writes only to `bytes`, which `here` describes. It validates `there` itself.
+    match unsafe { process_vm_readv(tid, &here, 1, &there, 1, 0) } {
+        ..0 if was_refused() => {
+            File::open(format!("/proc/{tid}/mem")).and_then(|file| file.read_at(bytes, address)).unwrap_or(0)
+        }
+        count => count.max(0) as usize,
+    }
+}
+
 /// Reads up to `length` bytes at `address`. The result is shorter if the mapped memory ends earlier.
 pub fn read(tid: i32, address: u64, length: usize) -> Vec<u8> {
     let mut bytes = vec![0u8; length.min(TRANSFER_MAX)];
-    if bytes.is_empty() {
-        return bytes;
+    if !bytes.is_empty() {
+        let count = read_into(tid, address, &mut bytes);
+        bytes.truncate(count);
     }
-    let (here, there) = (piece(bytes.as_mut_ptr() as u64, bytes.len()), piece(address, bytes.len()));
-    // SAFETY: the kernel writes only to `bytes`, which `here` describes. It validates `there` itself.
-    let got = unsafe { process_vm_readv(tid, &here, 1, &there, 1, 0) };
-    bytes.truncate(got.max(0) as usize);
     bytes
 }
 
 /// Reads exactly `N` bytes at `address`, or returns `None`.
 pub fn read_array<const N: usize>(tid: i32, address: u64) -> Option<[u8; N]> {
     let mut bytes = [0u8; N];
-    let (here, there) = (piece(bytes.as_mut_ptr() as u64, N), piece(address, N));
-    // SAFETY: the kernel writes only to `bytes`, which `here` describes. It validates `there` itself.
-    (unsafe { process_vm_readv(tid, &here, 1, &there, 1, 0) } == N as isize).then_some(bytes)
+    (read_into(tid, address, &mut bytes) == N).then_some(bytes)
 }
 pub fn read_u32(tid: i32, address: u64) -> Option<u32> {
     read_array(tid, address).map(u32::from_le_bytes)
@@ -56,9 +69,15 @@ pub fn read_text(tid: i32, mut address: u64) -> String {
 
 /// Writes `bytes` at `address`. Returns `false` if the memory is unmapped or read-only.
 pub fn write(tid: i32, address: u64, bytes: &[u8]) -> bool {
+    if bytes.is_empty() {
+        return true;
+    }
     let (here, there) = (piece(bytes.as_ptr() as u64, bytes.len()), piece(address, bytes.len()));
     // SAFETY: the kernel only reads `bytes`, which `here` describes. It validates `there`, which is in another process.
-    bytes.is_empty() || unsafe { process_vm_writev(tid, &here, 1, &there, 1, 0) == bytes.len() as isize }
+    match unsafe { process_vm_writev(tid, &here, 1, &there, 1, 0) } {
+        ..0 if was_refused() => write_text_pages(tid, address, bytes).is_ok(),
+        count => count == bytes.len() as isize,
+    }
 }
 
 /// Writes `bytes` at `address` regardless of page protection, as a debugger does. Unlike `write`, this function can
