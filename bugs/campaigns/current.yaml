@@ -38,7 +38,8 @@
   finding: >-
     No run with a power loss passed. In both errors, and in another run that was examined, a server fails to restart
     (`No snapshot found, but there are log entries`), because ZooKeeper does not sync its first snapshot. On a real
-    machine, the power would have to fail before the operating system writes the file back. Not yet reported upstream.
+    machine, the power would have to fail before the operating system writes the file back, within about 30 s.
+    `bugs/findings/zookeeper-unsynced-snapshot.yaml` shows it with seed 1. Not yet reported upstream.
 - system: hashicorp/raft
   version: 1.7.3
   arguments: hashicorp-raft

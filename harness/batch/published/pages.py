@@ -33,11 +33,11 @@ The table counts the results of `splitbrain campaign ARGUMENTS --seeds RUNS` in 
 """  # noqa: E501
 
 
-_OTHER_FINDINGS = """Campaigns against two more systems found the following problems.
+_OTHER_FINDINGS = """Campaigns against two more systems found the following problems. `splitbrain run --plan FILE` runs the plans.
 
-**MariaDB 10.11.19.** After a power loss, the server can fail to restart, because InnoDB finds corrupted pages or fails an assertion. One thread writes a page while another is in `fdatasync` on the same file. `fil_space_t::flush_low` then marks the file as synced, and the next checkpoint discards the redo log for a page that is not on disk. The simulator runs InnoDB without native AIO, and the problem was not tested on real hardware. Not yet reported upstream.
+**MariaDB 10.11.19.** After a power loss, the server can fail to restart, because InnoDB finds a corrupted page. One thread writes a page while another is in `fdatasync` on the same file. `fil_space_t::flush_low` then marks the file as synced, and the next checkpoint discards the redo log for a page that is not on disk. `bugs/findings/mariadb-unsynced-page.yaml` shows it with seeds 1 and 3 of the first three. The target turns off InnoDB's native AIO, and the problem was not tested on real hardware. Not yet reported upstream.
 
-**MariaDB with Galera 10.11.19.** Two runs lost acknowledged writes. In the first, two nodes commit a write while the third is partitioned, and then lose power. The cluster forms again with the state of the third node, and the node that has the write aborts (`Reversing history`) and receives that older state. Jepsen also reports lost writes under crashes and partitions (<https://jepsen.io/blog/2026-03-16-mariadb-galera-cluster-12.1.2>). In the second run, a node that lost power rolls back committed transactions and diverges from its peers. As with MariaDB alone, a checkpoint had advanced past pages that were not synced.
+**MariaDB with Galera 10.11.19.** Two nodes commit writes while the third is partitioned, and then lose power. The cluster forms again with the state of the third node, and a node that has the writes aborts (`Reversing history`). The power loss had reverted the unsynced rename of `gvwstate.dat`, which records the members. On ext4 and XFS, a later sync that commits the journal would save that rename. `bugs/findings/galera-reversed-history.yaml` loses 38 acknowledged writes with seed 1. Jepsen also reports lost writes under crashes and partitions (<https://jepsen.io/blog/2026-03-16-mariadb-galera-cluster-12.1.2>).
 """  # noqa: E501
 
 
