@@ -77,6 +77,8 @@ class RigMachine:
     address: str
     place: Path
     process: subprocess.Popen[bytes]
+    inherited: Sequence[str] = ()
+    """The mounts of parallel tests that the machine's namespace copied. They vanish when those tests end."""
 
     @property
     def init(self) -> int:
@@ -110,8 +112,11 @@ class RigMachine:
             else self.run("find", "/var/lib", "-maxdepth", "2", "-path", "*splitbrain*"),
             "groups": self.run("find", "/sys/fs/cgroup", "-maxdepth", "3", "-name", "splitbrain_*"),
             "programs": [line for line in self.run("ps", "-eo", "args").splitlines() if "python3" in line],
-            "mounts": [line for line in self.run("cat", "/proc/mounts").splitlines() if "splitbrain" in line],
+            "mounts": [line for line in self.mounts() if line not in self.inherited],
         }
+
+    def mounts(self) -> list[str]:
+        return [line for line in self.run("cat", "/proc/mounts").splitlines() if "splitbrain" in line]
 
     def close(self) -> None:
         with self.process:
@@ -200,6 +205,7 @@ def _rig(directory: Path, count: int) -> Iterator[Rig]:
             _connect_machine(switch, made[name])
         for machine in made.values():
             _wait(machine)
+            machine.inherited = machine.mounts()
         known_hosts = directory / "known_hosts"
         keys = [(machine.address, (machine.place / "host_key.pub").read_text().split()) for machine in made.values()]
         known_hosts.write_text("".join(f"{address} {words[0]} {words[1]}\n" for address, words in keys))

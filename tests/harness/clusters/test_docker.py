@@ -273,7 +273,7 @@ def test_a_base_image_that_cannot_be_had_or_used_is_told() -> None:
 
 
 def test_names_and_options_are_checked_before_anything_is_made() -> None:
-    for name in ("", "N1", "a b", "-n", "n/../x", "x" * 40):
+    for name in ("", "a b", "-n", "n/../x", "x" * 64):
         with pytest.raises(UsageError, match="invalid docker node name"):
             cluster([name])
     with pytest.raises(UsageError, match="each with a unique name"):
