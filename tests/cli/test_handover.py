@@ -244,7 +244,7 @@ x-splitbrain:
 
 @needs_supervisor
 @needs_namespaces
-@pytest.mark.system
+@pytest.mark.slow
 def test_a_compose_run_travels_with_its_files_and_image_ids(splitbrain: Splitbrain, tmp_path: Path) -> None:
     sender = Splitbrain(tmp_path / "sender")
     (sender.folder / "checks").mkdir(parents=True)
