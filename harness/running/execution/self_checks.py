@@ -1,4 +1,4 @@
-"""Connects a run to the checks that a system brings along: its exits, its assertions and its test commands."""
+"""Connects a run to a system's own checks: its exits, its assertions and its test commands."""
 
 from __future__ import annotations
 

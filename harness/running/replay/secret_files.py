@@ -50,7 +50,7 @@ def _has_literal_secret(path: Path, file: File) -> bool:
         return False
     with path.open("rb") as opened:
         text = opened.read(SCANNED_BYTES).decode("utf-8", "replace")
-    if "\0" in text:  # an archive or a database, in which the patterns would match by chance
+    if "\0" in text:  # an archive or a database, in which the patterns would give false matches
         return "PRIVATE KEY-----" in text
     if file.kind == "data" or path.suffix == ".sh" or re.match(r"#!.*sh\b", text):
         return bool(withheld(text, [path]) != text) or "PRIVATE KEY-----" in text
