@@ -7,6 +7,7 @@ import json
 import os
 import socket
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 
 TOTAL = 1000
 
@@ -15,7 +16,7 @@ def always(condition, message, details):
     """Reports an assertion without a library. The Antithesis SDKs have a function of this name that does the same."""
     if directory := os.environ.get("ANTITHESIS_OUTPUT_DIR"):
         assertion = {"assert_type": "always", "message": message, "condition": condition, "details": details}
-        with open(f"{directory}/sdk.jsonl", "a") as output:  # noqa: PTH123
+        with Path(directory, "sdk.jsonl").open("a") as output:
             output.write(json.dumps({"antithesis_assert": {**assertion, "location": {"file": "server.py"}}}) + "\n")
 
 

@@ -57,7 +57,7 @@ class NodeCommands:
 
 
 async def _run(node: TrackedNode, command: Command, output: Path) -> Finished:
-    while await to_its_end(node.is_paused):  # noqa: ASYNC110
+    while await to_its_end(node.is_paused):  # noqa: ASYNC110 - only polling shows that a node has resumed
         await asyncio.sleep(POLL_S)
     kills = node.kills
     if not await to_its_end(node.program_pids):

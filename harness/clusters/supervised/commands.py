@@ -54,7 +54,7 @@ class Commands:
 
     async def _run(self, node: str, description: dict[str, Any]) -> Finished:
         # A launch on a paused node would block all other launches.
-        while (state := self._processes.states()[node]) == PAUSED:  # noqa: ASYNC110
+        while (state := self._processes.states()[node]) == PAUSED:  # noqa: ASYNC110 - the supervisor has no event
             await asyncio.sleep(POLL_S_MAX)
         if state == STOPPED:
             raise NodeError(f"{node} is not running")

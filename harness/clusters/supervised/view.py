@@ -93,10 +93,14 @@ class View:
         return path
 
 
+def _exists(path: str | Path) -> bool:
+    return os.path.exists(path)  # noqa: PTH110 - `Path.exists` raises for text that is too long, or not accessible
+
+
 def _named_paths(text: str) -> list[Path]:
     """Returns what may be absolute paths in `text`. A path with spaces is found if it ends the text or a list item."""
     items = (item.rpartition("=")[2] for item in text.split(":") if " " in item)
-    spaced = [item for item in items if item.startswith("/") and os.path.exists(item)]  # noqa: PTH110
+    spaced = [item for item in items if item.startswith("/") and _exists(item)]
     for item in spaced:
         text = text.replace(item, "")
     return [Path(os.path.normpath(f"/{path.lstrip('/')}")) for path in (*spaced, *_PATH.findall(text))]
@@ -111,14 +115,14 @@ def _keep_visible(paths: Sequence[Path]) -> list[dict[str, str]]:
         for temporary in TEMPORARY
         if Path(temporary) in path.parents
     }
-    return [{"at": top, "from": top} for top in sorted(tops) if os.path.exists(top)]  # noqa: PTH110
+    return [{"at": top, "from": top} for top in sorted(tops) if _exists(top)]
 
 
 def _roots(paths: Sequence[Path]) -> dict[Path, list[Path]]:
     """Groups the paths that differ between installations by the directory to relocate, in order of appearance."""
     roots: dict[Path, list[Path]] = {}
     for path in paths:
-        if not os.path.exists(path) or any(map(path.is_relative_to, _SYSTEM)):  # noqa: PTH110
+        if not _exists(path) or any(map(path.is_relative_to, _SYSTEM)):
             continue
         root = path if path.is_dir() else path.parent
         root = root.parent if root.name in ("bin", "sbin") else root

@@ -129,7 +129,9 @@ def test_no_layers_change_or_link_to_anything_outside(layers: list[list[tuple[st
             }[kind]
 
         def state() -> object:
-            around = [sorted(set(os.listdir(one)) - {"root"}) for one in (outside, *outside.parents[:4])]  # noqa: PTH208
+            around = [
+                sorted({each.name for each in one.iterdir()} - {"root"}) for one in (outside, *outside.parents[:4])
+            ]
             return around, [one.stat().st_ctime_ns for one in (outside, outside / "file")]
 
         before = state()
