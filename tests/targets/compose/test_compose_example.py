@@ -27,8 +27,9 @@ pytestmark = [needs("redis-server", "redis-cli", PYTHON), needs_supervisor]
 
 def standard_library() -> bytes:
     """Returns a layer with the modules that the example imports."""
-    script = (
-        "import encodings.idna, http.server, json, random, sys, urllib.request\n"
+    lines = [line for file in sorted(EXAMPLE.parent.glob("bank/*.py")) for line in file.read_text().splitlines()]
+    script = "".join(f"{line}\n" for line in lines if line.startswith(("import ", "from "))) + (
+        "import encodings.idna, json, sys\n"
         "files = (getattr(m, name, None) for m in sys.modules.values() for name in ('__file__', '__cached__'))\n"
         "print(json.dumps(list(filter(None, files))))"
     )
