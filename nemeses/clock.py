@@ -5,9 +5,9 @@
 - `drift`: each clock runs fast or slow at its own rate, starting from its current offset, until the fault is healed.
 - `reset`: each clock jumps and is corrected immediately, as a time daemon would do.
 
-To choose an offset, the nemesis halves the option `max` up to ten times. It derives a rate from the option `drift` in
-the same way. Small errors, which pass plausibility checks, are therefore as common as large errors. Halving also gives
-exactly the same result on every machine. Healing restores the true time.
+An offset is the option `max`, halved a random number of times (at most ten). A rate is derived from the option `drift`
+in the same way. Small errors, which pass plausibility checks, are therefore as common as large errors. Halving also
+gives exactly the same result on every machine. Healing restores the true time.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ class Clock(Targeted):
         return {"kind": kind} | most | self.victims.draw(random)
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        """Returns no impact, because a node with a wrong clock still serves requests."""
+        """Counts no node as down, because a node with a wrong clock still serves requests."""
         return FaultImpact()
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
@@ -157,7 +157,7 @@ def _part(random: _random.Random, most: float) -> float:
 
 
 def _both(off: Evidence, back: Evidence) -> Evidence:
-    """Combines the evidence of a clock jump (`off`) with the evidence of the correction (`back`).
+    """Combines the measurements of a clock jump (`off`) and of its correction (`back`) into one `Evidence`.
 
     The combined status is `applied` only if both steps were applied.
     """

@@ -106,11 +106,11 @@ class Corruption(Targeted):
         return await down.release(cluster, fault.id)
 
     async def teardown(self, cluster: Cluster) -> None:
-        """Restarts the nodes that are still down, if they can start."""
+        """Tries to restart the nodes that are still down."""
         await down.release_all(cluster, self.family)
 
     def _victim(self, draw: Mapping[str, Any], nodes: Sequence[str]) -> str:
-        """Returns the node to damage, chosen from the nodes that the run's first corruption fault selected."""
+        """Returns the node whose files to damage. All faults of a run choose from the same set of nodes."""
         ever, seed = self._ever or resolve(draw, nodes), int(draw["seed"])
         return ever[seed % len(ever)]
 

@@ -17,7 +17,7 @@ _wanted: WeakKeyDictionary[Cluster, dict[str, list[str]]] = WeakKeyDictionary()
 
 
 def _record(cluster: Cluster) -> dict[str, list[str]]:
-    """Returns the nodes that each fault keeps down. Nemeses that see different parts of a cluster share one record."""
+    """Returns a map from each fault's ID to the nodes that it keeps down. All views of a cluster share one map."""
     return _wanted.setdefault(getattr(cluster, "whole", cluster), {})
 
 
@@ -30,14 +30,14 @@ def want(cluster: Cluster, fault: str, nodes: Sequence[str]) -> None:
 
 
 def settle(cluster: Cluster, fault: str, evidence: Mapping[str, Evidence]) -> None:
-    """Removes from a fault's record the nodes that the injection skipped."""
+    """Records that `fault` does not keep down the nodes whose `evidence` has the status `skipped`."""
     wanted = _record(cluster)
     nodes = wanted.get(fault, [])
     wanted[fault] = [node for node in nodes if node not in evidence or evidence[node].status is not Status.SKIPPED]
 
 
 def held(cluster: Cluster, *, but: str = "") -> set[str]:
-    """Returns the nodes that are kept down by any fault other than `but`."""
+    """Returns the nodes that faults are keeping down, ignoring the fault whose ID is `but`."""
     return {node for fault, nodes in _record(cluster).items() if fault != but for node in nodes}
 
 
@@ -55,7 +55,7 @@ async def release(cluster: Cluster, fault: str) -> dict[str, Evidence]:
 
 
 async def release_all(cluster: Cluster, family: str) -> None:
-    """Forgets all faults of one family, such as `kill`, and restarts every node that no other fault keeps down."""
+    """Ends all faults of one family, such as `kill`, and restarts the nodes unless another fault keeps them down."""
     wanted = _record(cluster)
     for fault in [fault for fault in wanted if family_of(fault) == family]:
         del wanted[fault]
@@ -63,7 +63,7 @@ async def release_all(cluster: Cluster, family: str) -> None:
 
 
 async def start_unheld(cluster: Cluster, nodes: Collection[str]) -> Mapping[str, Evidence]:
-    """Starts every node in `nodes` that no fault keeps down."""
+    """Starts the given nodes, except those that an active fault keeps down."""
     others = held(cluster)
     return await processes(cluster).start([node for node in nodes if node not in others])
 

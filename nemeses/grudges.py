@@ -85,7 +85,7 @@ def any_direction(nodes: Sequence[str], random: random.Random) -> Grudge:
 
 
 NAMES = ("one", "halves", "majority", "ring", "bridge", "one_way", "primaries", "random")
-"""The names of all grudges."""
+"""The names of all partition shapes."""
 
 _DRAWS: Mapping[str, Draw] = {
     "one": one,
@@ -98,13 +98,13 @@ _DRAWS: Mapping[str, Draw] = {
 }
 
 NODES_MIN: Mapping[str, int] = dict.fromkeys(NAMES, 2) | {"majority": 3, "ring": 3, "bridge": 3}
-"""The minimum number of nodes for each grudge."""
+"""The minimum number of nodes for each partition shape."""
 
 
 def draw(name: str, nodes: Sequence[str], random: random.Random, primaries: Collection[str] = ()) -> Grudge:
-    """Generates the named grudge for these nodes. Raises `UsageError` for an unknown name or too few nodes.
+    """Generates a partition of the shape `name`. Raises `UsageError` for an unknown name or too few nodes.
 
-    The grudge `primaries` disconnects the nodes in `primaries` from the other nodes. If the argument is empty, one
+    The grudge `primaries` disconnects the nodes in `primaries` from the other nodes. If `primaries` is empty, one
     random node is isolated instead. If all nodes are primaries, no link is cut.
     """
     if name not in NODES_MIN:
@@ -117,13 +117,13 @@ def draw(name: str, nodes: Sequence[str], random: random.Random, primaries: Coll
 
 
 def split(nodes: Sequence[str], groups: Sequence[Collection[str]]) -> Grudge:
-    """Returns a grudge that disconnects the groups from each other. Nodes in no group form an additional group."""
+    """Returns a partition that disconnects the groups from each other. All remaining nodes form one more group."""
     side = {node: place for place, group in enumerate(groups) for node in group}
     return _plain(nodes, {node: [other for other in nodes if side.get(other) != side.get(node)] for node in nodes})
 
 
 def _plain(nodes: Sequence[str], drops: Mapping[str, Collection[str]]) -> Grudge:
-    """Returns `drops` as a grudge, sorted in the order of `nodes` and without empty lists."""
+    """Returns a copy of the map `drops` in the order of `nodes`, omitting the nodes that drop no messages."""
     return {node: [other for other in nodes if other in drops[node]] for node in nodes if drops.get(node)}
 
 

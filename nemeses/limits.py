@@ -28,8 +28,8 @@ MEMORY_MIN = 1 << 20
 class Limit(Targeted):
     """Resource limits: the service on some nodes gets little memory or CPU time.
 
-    Suitable limits depend on the service and its load. A limit that was never reached counts as `indeterminate`, in
-    which case choose a lower one. With much less than 0.05 CPUs, real stores do not start in time.
+    Suitable limits depend on the service and its load. If the service never reaches the limit, the fault is reported as
+    `indeterminate`; choose a lower limit. With much less than 0.05 CPUs, real stores do not start in time.
 
     Args:
         kinds: `memory`, `cpu` or both; both by default.
@@ -85,14 +85,14 @@ class Limit(Targeted):
         return evidence
 
     async def teardown(self, cluster: Cluster) -> None:
-        """Does nothing. `heal` lifts each limit, and the cluster removes any limits that remain."""
+        """Does nothing, because the cluster removes any remaining limits when it shuts down."""
 
 
 _AMOUNT = {"memory": "memory_bytes", "cpu": "cpus"}
 
 
 def _with_start(lifted: Evidence, started: Evidence) -> Evidence:
-    """Combines the evidence of lifting a memory limit with the evidence of restarting the killed service.
+    """Merges the outcomes of two healing steps: lifting a memory limit, and restarting the killed service.
 
     Returns `lifted` unchanged if the restart was skipped, which happens when part of the service survived.
     """

@@ -38,8 +38,9 @@ class Members(Targeted):
     """Membership changes: one node at a time leaves the target's cluster, and rejoins when the fault is healed.
 
     Args:
-        targets: the nodes from which the leaving node is chosen: `one`, `minority`, `minority_third`, `majority`,
-            `all`, `primaries`, `followers`, a list of node names, or a list of these, from which each fault picks one.
+        targets: the candidates for removal: `one`, `minority`, `minority_third`, `majority`,
+            `all`, `primaries`, `followers`, a list of node names, or a list of several of these, from which each fault
+            picks one.
         patience: time to wait for an unconfirmed change, and to keep retrying a rejoin, such as `20s`; from 0.1 s to
             100 s.
     """
@@ -110,7 +111,7 @@ class Members(Targeted):
             if evidence.status is Status.APPLIED:
                 return evidence
             if asyncio.get_running_loop().time() >= deadline:
-                # Not skipped, which would mean that there was nothing to heal.
+                # The status `skipped` would wrongly mean that there was nothing to heal.
                 return Evidence(Status.INDETERMINATE, evidence.measured, evidence.why)
             await asyncio.sleep(LOOK_S)
 
@@ -119,15 +120,15 @@ class Members(Targeted):
     ) -> Evidence:
         """Requests one membership change by calling `act`, and polls the member list until the change appears.
 
-        `belongs` is whether `node` should be a member afterwards. Polling ends when the `patience` timeout expires.
+        `belongs` is true if `node` should be a member afterwards. Polling ends when the `patience` timeout expires.
         """
         pending = ""
         try:
             await act(cluster, node)
         except Failed as refused:
             return Evidence(Status.SKIPPED, why=f"the target refused: {refused.error}")
-        except Indeterminate as doubt:
-            pending = f"the target did not answer: {doubt.error}"
+        except Indeterminate as problem:
+            pending = f"the target did not answer: {problem.error}"
         deadline = asyncio.get_running_loop().time() + self.patience_s
         while True:
             try:

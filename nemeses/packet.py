@@ -80,7 +80,7 @@ class Packet(Targeted):
         return {"shape": {name: value for name, value in shape.items() if value}} | self.victims.draw(random)
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        """Returns no impact, because the affected links still deliver messages."""
+        """Counts no node as down, because the affected links still deliver messages."""
         return FaultImpact()
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
@@ -92,7 +92,7 @@ class Packet(Targeted):
         return await _network(cluster).mend(fault.id)
 
     async def teardown(self, cluster: Cluster) -> None:
-        """Does nothing. `heal` ends each packet fault, and the cluster removes any faults that remain."""
+        """Does nothing, because the cluster removes any remaining packet faults when it shuts down."""
 
 
 def _rate_kbit(raw: Any) -> float:

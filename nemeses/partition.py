@@ -1,4 +1,4 @@
-"""Partitions: some nodes stop receiving messages from others. A grudge (`nemeses.grudges`) defines the cut links."""
+"""Partitions: some nodes stop receiving messages from others. `nemeses.grudges` chooses which links to cut."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ election ("Omni-Paxos: Breaking the Barriers of Partial Connectivity", EuroSys 2
 """
 
 MANNERS = {"drop": "partition", "reject": "reject"}
-"""A map from each way of blocking messages to the capability that the cluster needs for it."""
+"""The cluster capability that each value of the option `manner` (`drop` or `reject`) requires."""
 
 
 class Partition:
@@ -34,7 +34,7 @@ class Partition:
     If both `grudges` and `targets` are given, each fault picks one entry from the two lists combined.
 
     Args:
-        interval: mean time between two events, such as `10s`; a partition lasts about as long as the pause after it.
+        interval: mean duration of a partition, and of the pause before the next one, such as `10s`.
         grudges: the partition shapes to choose from, one or more of `one`, `halves`, `majority`, `ring`, `bridge`,
             `one_way`, `primaries` and `random`, or maps such as `{n1: [n2, n3]}` from a node to the nodes whose
             messages it drops. The default is all except `random`, unless `targets` is given.
@@ -69,8 +69,11 @@ class Partition:
         self._others: Sequence[str] = ()
 
     def isolate_from(self, others: Sequence[str]) -> None:
-        """See `harness.contracts.nemesis.CutsLinks`. A partition shape would cut only links within the roles that are
-        aimed at, so the default is then to isolate nodes."""
+        """Records the nodes of other roles, from which a partition also isolates its targets.
+
+        If there are such nodes, the default changes from partition shapes to isolating nodes, because a shape cuts
+        only the links within the targeted roles.
+        """
         self._others = others
         if others and self._by_default and self.victims is None:
             self.victims, self.grudges = Victims.of(self.family, None, Targeted.usual_targets), ()
@@ -126,7 +129,7 @@ class Partition:
         return await _network(cluster).mend(fault.id)
 
     async def teardown(self, cluster: Cluster) -> None:
-        """Does nothing. `heal` ends each partition, and the cluster removes any partitions that remain."""
+        """Does nothing, because the cluster removes any remaining partitions when it shuts down."""
 
 
 def _network(cluster: Cluster) -> Network:
@@ -140,7 +143,7 @@ def _grudges(raw: Any) -> tuple[Any, ...]:
         return tuple(items)
     raise UsageError(
         f"partition: grudges must be one or more of {', '.join(grudges.NAMES)}, "
-        f"or maps such as {{n1: [n2, n3]}} from a node to the senders that it drops, not {raw!r}"
+        f"or maps such as {{n1: [n2, n3]}} from a node to the nodes whose messages it drops, not {raw!r}"
     )
 
 

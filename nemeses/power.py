@@ -25,8 +25,9 @@ class Power(Stopping):
     """Power losses: some nodes stop at once and lose data that were not synced to disk.
 
     Args:
-        loses: `some` keeps a seeded part of the unsynced pages, sizes and names, as a real disk may, and `all` keeps
-            none. Only real programs in the simulator have this choice; on real nodes, the file system decides.
+        loses: how much unsynced data is lost: `all`, or `some` for a random subset of the pages, file sizes and names,
+            as on a real disk. Applies only to real programs in the simulator; on real nodes, the loss depends on the
+            file system.
     """
 
     family: ClassVar[str] = "power"

@@ -1,7 +1,7 @@
-"""The base class of the nemeses that stop a node, with the options `when` and `aim`.
+"""The base class of the nemeses that stop a node. It implements the options `when` and `aim`.
 
-At a random moment a node is almost always idle. A fault with an `aim` instead waits until one of its nodes syncs,
-renames a file, or sends something while it has unsynced data.
+A fault at a random moment almost always finds the node idle. With the option `aim`, the fault instead waits until one
+of its nodes syncs, renames a file, or sends something while it has unsynced data.
 """
 
 from __future__ import annotations
@@ -21,24 +21,27 @@ from splitbrain.nemeses.targeted import Targeted
 ANY = "any"
 
 PATIENCE_S_MAX = 5.0
-"""The longest wait for an event. A nemesis with a shorter interval waits for one interval."""
+"""The maximum time that a fault waits for its trigger event. The option `interval` also limits the wait."""
 
 GRACES_S = (0.0, 0.01, 0.05)
-"""The times for which the other nodes of a fault go on, so that what the first node has sent can have an effect."""
+"""The possible grace periods for which the other affected nodes keep running after one node triggers a fault.
+
+A grace period lets the other nodes process the first node's last messages.
+"""
 
 SYNC_DELAYS_S = (0.0, 0.005, 0.03)
-"""The times by which a node's syncs are slowed down during the wait, which leaves its data unsynced for longer."""
+"""The possible delays added to each sync while a fault awaits its trigger, so that data stay unsynced for longer."""
 
 
 @dataclass(frozen=True, slots=True)
 class Hits:
-    """The file at which each node met the event of a fault. `event` is None if the fault has no aim."""
+    """The event that triggered a fault, and the file involved on each node. `event` is None without `aim`."""
 
     event: str | None = None
     files: Mapping[str, str] = field(default_factory=dict)
 
     def injection(self, nodes: Sequence[str], evidence: Mapping[str, Evidence]) -> Injection:
-        """Returns the result of a fault, with a description of the events."""
+        """Returns the `Injection` record of a fault, including the event and the files that triggered the fault."""
         if self.event is None:
             return Injection({"nodes": nodes}, evidence)
         met = {
@@ -57,10 +60,10 @@ class Stopping(Targeted):
 
     Args:
         when: `scheduled`, or `election` to wait for the next leader election, for at most two intervals.
-        aim: the event at which a fault strikes: `before-sync`, `during-sync`, `after-sync`, `before-rename`,
+        aim: the event that triggers a fault: `before-sync`, `during-sync`, `after-sync`, `before-rename`,
             `after-rename`, `unsynced-send` (to another node), `unsynced-reply` (to a client), `any`, or a list from
-            which each fault picks one. A fault waits for at most one interval or 5 s, and then strikes anyway. Only
-            for real programs in the simulator.
+            which each fault picks one. If the event does not occur within one interval or 5 s, the fault is injected
+            anyway. Only for real programs in the simulator.
     """
 
     needs: frozenset[str]
@@ -76,12 +79,12 @@ class Stopping(Targeted):
             self.needs = self.needs | {AIMED_FAULTS}
 
     def draw(self, random: _random.Random) -> Mapping[str, Any]:
-        """Returns the random parameters of one fault: `targets` and `seed`, plus `when` and `aim` if it waits."""
+        """Returns the random parameters of one fault: `targets` and `seed`, plus `when` and `aim` if configured."""
         draw = {**self.victims.draw(random), **self.when}
         return {**draw, "aim": random.choice(self.events)} if self.events else draw
 
     async def await_event(self, cluster: Cluster, fault: Fault, nodes: Sequence[str]) -> Hits:
-        """Waits for the event at which the fault is aimed, if any. The nodes that met it are then paused."""
+        """Waits for the fault's trigger event, if it has one, and pauses the nodes on which the event occurred."""
         event = fault.draw.get("aim")
         if event is None:
             return Hits()

@@ -16,7 +16,7 @@ class Targeted:
     """A nemesis whose faults affect selected nodes. Subclasses implement injection and healing.
 
     Args:
-        interval: mean time between two events, such as `10s`; a fault lasts about as long as the pause after it.
+        interval: mean duration of a fault, and of the pause before the next one, such as `10s`.
         targets: the nodes that a fault affects: `one`, `minority`, `minority_third`, `majority`, `all`, `primaries`,
             `followers`, a list of node names, or a list of several of these, from which each fault picks one.
     """
@@ -26,7 +26,7 @@ class Targeted:
     usual_targets: ClassVar[Sequence[str]] = ("one", "minority", "primaries")
     """The default value of the option `targets`.
 
-    These choices leave a majority running, so that a run with a single fault still has responses to check.
+    These choices leave a majority running, so the store can still respond during a single fault.
     """
 
     def __init__(self, *, interval: float | str = 10, targets: Any = None) -> None:

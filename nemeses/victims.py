@@ -66,7 +66,7 @@ class Victims:
         raise UsageError(f"{owner}: targets must be one or more of {', '.join(SPECS)}, or a list of nodes, not {raw!r}")
 
     def draw(self, random: _random.Random) -> dict[str, Any]:
-        """Returns a random node specification as `targets`, and a `seed` from which `resolve` selects the nodes."""
+        """Returns random fault parameters: `targets`, such as `minority`, and the `seed` that selects the nodes."""
         spec = self.specs[random.randrange(len(self.specs))]
         return {"targets": spec if isinstance(spec, str) else list(spec), "seed": random.getrandbits(SEED_BITS)}
 
@@ -87,7 +87,7 @@ def require_nodes(family: str, least: int, nodes: Sequence[str], error: type[Too
 
 
 def resolve(draw: Mapping[str, Any], nodes: Sequence[str]) -> list[str]:
-    """Returns the nodes that a fault affects, given the `targets` and `seed` in `draw`, in the order of `nodes`."""
+    """Returns the nodes that a fault affects, in cluster order. `draw` holds the fault's `targets` and `seed`."""
     spec = draw["targets"]
     if spec in LED:
         led = draw.get("primaries") or resolve({**draw, "targets": "one"}, nodes)
@@ -101,8 +101,10 @@ def resolve(draw: Mapping[str, Any], nodes: Sequence[str]) -> list[str]:
 
 
 def _sample(spec: str, nodes: Sequence[str], roles: Sequence[Sequence[str]], random: _random.Random) -> list[str]:
-    """Returns random nodes. If there are roles, a minority or majority is one of a single role, which is chosen in
-    proportion to its size."""
+    """Returns a random set of nodes whose size is given by `spec`, such as `minority`.
+
+    If the nodes have roles, a minority or majority is taken from one random role. Larger roles are more likely.
+    """
     counted = nodes
     if roles and spec not in ("one", "all"):
         member = random.choice(nodes)

@@ -41,14 +41,16 @@ class Append(Transactions):
         return Load(self.keys, self.length, reads, 1)
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
-        """Returns the data model as an option for the isolation level checkers."""
+        """Returns the checker option `model`, which selects the list model for the isolation checkers."""
         return {"model": self.model} if expectation in NAMED else {}
 
 
 @node
 class Load(Generator):
-    """A generator of list-append transactions. `reads` is the fraction of read steps, and `fresh` the next unused
-    element."""
+    """A generator of list-append transactions.
+
+    `reads` is the fraction of read steps, and `fresh` is the next unused element.
+    """
 
     keys: int
     length: int

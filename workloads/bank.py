@@ -67,7 +67,7 @@ class Bank(BaseWorkload):
         return Operation("read", None, list(range(self.accounts)))
 
     def reads(self) -> Iterable[Operation]:
-        """Returns one audit of all accounts."""
+        """Returns one operation that reads all accounts."""
         return [self._read()]
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:

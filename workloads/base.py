@@ -60,7 +60,7 @@ class BaseWorkload:
         return Drawn(self.draw)
 
     def draw(self, random: Random, fresh: int) -> Operation:
-        """Returns a random operation. `fresh` is a number unique to this operation."""
+        """Returns a random operation. `fresh` is a number that no other operation uses."""
         raise NotImplementedError(f"workload {self.name} must override draw() or operations()")
 
     def pick(self, random: Random) -> str:
@@ -70,7 +70,7 @@ class BaseWorkload:
         return next((f for f, end in ends if at < end), list(self.mix)[-1])
 
     def final(self) -> Generator:
-        """Returns a generator in which every client executes each operation of `reads`."""
+        """Returns the generator of the final phase, in which every client executes all final reads."""
         return final_reads(self.reads())
 
     def reads(self) -> Iterable[Operation]:
@@ -78,6 +78,6 @@ class BaseWorkload:
         return (Operation("read", key) for key in range(self.keys))
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
-        """Returns the data model as an option for the `linearizable` checker."""
+        """Returns the checker options. The `linearizable` checker gets the name of the workload's data model."""
         judged = expectation == "linearizable" and expectation in self.expectations
         return {"model": self.model} if judged else {}

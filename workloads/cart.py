@@ -18,7 +18,7 @@ from splitbrain.workloads.connected import Connected
 FUNCTIONS = ("add", "remove", "read")
 
 RECENT = 100
-"""A removal chooses its item from this many of the most recent operations."""
+"""The number of recent operations whose items a `remove` may pick."""
 
 
 class Cart(BaseWorkload):

@@ -15,7 +15,7 @@ from splitbrain.workloads.feed import Feeds
 class Chat(Feeds):
     """Chats: clients send messages to conversations, and read whole conversations.
 
-    Operations are `send` of a message's id to a conversation, and `read` of the list of its messages in order.
+    `send` adds a message ID to a conversation. `read` returns the conversation's messages in order.
 
     Args:
         keys: number of conversations.

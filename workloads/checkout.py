@@ -36,13 +36,13 @@ ON_SALE = 5
 """Number of items on sale at a time."""
 
 PER_ITEM = 20
-"""Number of operations after which the next item goes on sale. This value makes demand 1.5 times the stock."""
+"""Number of operations after which the next item goes on sale, chosen so that demand is 1.5 times the stock."""
 
 
 class Checkout(BaseWorkload):
     """Shop checkout: customers order from a stock that runs out.
 
-    Operations are `order` of `{"id", "units"}` of an item, and `read` of its `{"left", "orders"}`.
+    `order` takes `{"id", "units"}` and buys units of one item. `read` returns an item's `{"left", "orders"}`.
 
     Args:
         items: number of items, at least 5; there are 40 units of each.

@@ -18,7 +18,7 @@ class Commands(Idle):
     clients. Each execution is an operation `command`, whose key is the command's name.
 
     Args:
-        rate: starts of repeated commands per second, on average; from 0.001 to 1,000.
+        rate: mean number of repeated commands started per second; from 0.001 to 1,000.
         concurrency: number of commands that may run in parallel, which the plan sets.
     """
 

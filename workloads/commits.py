@@ -12,7 +12,7 @@ from splitbrain.harness.contracts.generators.table import Table
 from splitbrain.harness.contracts.operation import Operation, Type
 
 LISTING_SHARE = 0.05
-"""The fraction of sends and polls that are replaced by an operation that lists the committed offsets."""
+"""The probability that a client lists the committed offsets instead of sending or polling."""
 
 
 def committing(load: Generator, keys: int, concurrency: int) -> Generator:
@@ -30,7 +30,7 @@ def list_committed(keys: int) -> Operation:
 
 @node
 class Committing(Generator):
-    """A generator that adds commits to `load`. `due` holds the commit that each thread executes next, if any."""
+    """A generator that inserts offset commits into the generator `load`. `due` holds each thread's pending commit."""
 
     load: Generator
     listing: Operation

@@ -11,7 +11,7 @@ from splitbrain.harness.running.execution.rpc import call
 
 
 class Connected:
-    """A `harness.contracts.client.Client` that leaves `invoke` to subclasses."""
+    """A client with one connection to a node of a bundled store. Subclasses implement `invoke`."""
 
     def __init__(self, connect: Callable[[], Awaitable[Connection]]) -> None:
         self._connect = connect

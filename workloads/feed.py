@@ -21,7 +21,7 @@ class Feeds(BaseWorkload):
 
     Args:
         keys: number of feeds.
-        mix: relative frequency of adding and reading, by the names of the operations; equal by default.
+        mix: relative frequency of additions and reads, keyed by operation name; equal by default.
     """
 
     add: ClassVar[str]

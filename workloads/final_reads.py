@@ -32,7 +32,7 @@ def tried(operation: Operation) -> Generator:
 
 @node
 class Unless(Generator):
-    """A generator for one thread that runs `child` until no operation has succeeded for `SILENCE_S_MAX` seconds.
+    """A single-thread generator that runs `child`, and stops after `SILENCE_S_MAX` seconds without a success.
 
     `heard` is the time of the last success, or of the first call to `op` if nothing has succeeded yet. Before that
     call, `heard` is -1.

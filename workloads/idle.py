@@ -13,7 +13,8 @@ FOREVER_S = 1e9
 class Idle:
     """No requests at all: the nodes only communicate with each other.
 
-    This is `splitbrain maelstrom test --rate 0`, for reading the nodes' logs. Such a run can fail, but never passes.
+    `splitbrain maelstrom test --rate 0` uses this workload, so that you can inspect the logs of idle nodes. Such a run
+    can fail, but never passes.
 
     Args:
         concurrency: number of clients, which the plan sets.

@@ -56,7 +56,7 @@ class Lock(BaseWorkload):
 
 @node
 class Load(Generator):
-    """A generator of lock operations. `fresh` is the next unused token, and `held` the lock that each thread must
+    """A generator of lock operations. `fresh` is the next unused token, and `held` is the lock that each thread must
     release."""
 
     keys: int

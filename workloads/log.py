@@ -33,7 +33,7 @@ class Log(BaseWorkload):
 
     Operations are `send` of `[["send", key, message]]`, completed as `[["send", key, [offset, message]]]`; `poll` of
     `[["poll"]]`, completed as `[["poll", {key: [[offset, message], ...]}]]`; and `assign` of the list of keys.
-    On a target that stores committed offsets, consumers also `commit` what they polled, and list what is `committed`.
+    If the target stores consumer offsets, `commit` saves the polled offsets and `committed` lists them.
 
     Args:
         keys: number of logs, up to 500.
@@ -45,7 +45,7 @@ class Log(BaseWorkload):
     expectations: ClassVar[Sequence[str]] = ("log", "availability", "recovers", "replicas-agree")
 
     commits = False
-    """Whether consumers commit their offsets (see `workloads.commits`). A target that supports commits sets this."""
+    """Whether consumers commit their offsets (see `workloads.commits`). Set by targets that support commits."""
 
     def __init__(
         self, *, keys: int = 5, rate: float = 50, mix: Mapping[str, int] | None = None, concurrency: int = 10

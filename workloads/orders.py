@@ -19,7 +19,7 @@ from splitbrain.workloads.feed import Feeds
 class Orders(Feeds):
     """Food delivery: branches in several cities take orders, which a head office counts later.
 
-    Operations are `order` of an id in a city, and `read` of the head office's list of ids for a city.
+    `order` places an order ID in a city. `read` returns the IDs that the head office has received from a city.
 
     Args:
         keys: number of cities.

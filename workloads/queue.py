@@ -44,8 +44,10 @@ class Queue(BaseWorkload):
         "replicas-agree",
     )
     revealing: ClassVar[Sequence[Mapping[str, Any]]] = ({"mix": {"enqueue": 1, "dequeue": 0}},)
-    """Options for campaigns. Each indeterminate dequeue excuses one lost element, and faults cause dozens of them. If
-    the queues are drained only after the faults, nothing excuses a loss."""
+    """The workload options that campaigns try in order to expose lost elements: no dequeues before the final drain.
+
+    Faults cause dozens of indeterminate dequeues, and the checker must tolerate one missing element for each.
+    """
 
     def __init__(
         self, *, keys: int = 10, rate: float = 100, mix: Mapping[str, int] | None = None, concurrency: int = 10

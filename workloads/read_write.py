@@ -2,7 +2,7 @@
 
 This workload suits stores without compare-and-set, such as quorum stores.
 
-Everything else is as in `workloads.register`: every written value is new, and each worker reads every key in the end.
+As in `workloads.register`, every written value is unique, and each worker reads every key at the end.
 """
 
 from __future__ import annotations

@@ -31,7 +31,7 @@ from splitbrain.workloads.connected import Connected, part
 FUNCTIONS = ("read", "write", "cas", "delete")
 
 Seen = Table[Table[int | None]]
-"""The last value that each thread saw for each key, or None if it has seen none."""
+"""The last known value of each key, per thread. None means that the thread has not seen a value yet."""
 
 
 class Register(BaseWorkload):

@@ -20,7 +20,7 @@ class Newest:
 
 @node
 class RenewedKeys(Generator):
-    """A generator that periodically moves the transactions of `load` to a new range of keys.
+    """A generator that wraps the transaction generator `load`, and periodically switches to a new range of keys.
 
     `load` uses `count` keys, and this generator adds the offset `first` to each key. `written` counts the writes to
     each key in the current range. The offset advances before any key would get more than `writes` writes. All keys are

@@ -55,7 +55,7 @@ class Set(BaseWorkload):
 
 @node
 class Load(Generator):
-    """A generator of set operations. `adds` is the fraction of additions, and `fresh` the next unused element."""
+    """A generator of set operations. `adds` is the fraction of additions, and `fresh` is the next unused element."""
 
     keys: int
     adds: float

@@ -77,7 +77,7 @@ class Shop:
         }
 
     def generator(self) -> Generator:
-        """Returns the endless generator of client operations, which runs both flows in parallel."""
+        """Returns an endless generator that runs the browse and checkout operations in parallel."""
         return any_of(*(InFlow(flow, part.generator()) for flow, part in self.parts.items()))
 
     def final(self) -> Generator:
@@ -90,15 +90,15 @@ class Shop:
         If exactly one flow (`browse` or `checkout`) supports the expectation, the options restrict the check to that
         flow and include that flow's own options. Otherwise the result is empty.
         """
-        asked = [flow for flow, part in self.parts.items() if expectation in part.expectations]
-        if len(asked) != 1:
+        supporting = [flow for flow, part in self.parts.items() if expectation in part.expectations]
+        if len(supporting) != 1:
             return {}
-        return {flows.OPTION: asked[0], **self.parts[asked[0]].checker_options(expectation)}
+        return {flows.OPTION: supporting[0], **self.parts[supporting[0]].checker_options(expectation)}
 
 
 @node
 class InFlow(Generator):
-    """A generator that prefixes each key from `child` with the name `flow`, such as `browse`.
+    """A generator that wraps the generator `child`, and prefixes every key with a flow name such as `browse`.
 
     `child` receives only the events whose keys have that prefix.
     """

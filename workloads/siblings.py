@@ -2,7 +2,7 @@
 
 Every write has a unique value. A write or removal carries the context that the worker's last read of the key returned.
 An occasional blind write carries no context. Each operation records the values that were read (`over`), so the history
-shows which values the operation should replace. `checkers.siblings` checks that all other values survive.
+shows which values the operation should replace. `checkers.siblings` checks that no other value is lost.
 
     read    -> {"values": [3, 7], "context": {...}}
     write      {"value": 9, "over": [3, 7], "context": {...}}

@@ -15,7 +15,7 @@ from splitbrain.workloads.feed import Feeds
 class Timeline(Feeds):
     """Timelines: clients post on users' timelines, and read whole timelines.
 
-    Operations are `post` of an id on a timeline, and `read` of the list of its posts, the oldest first.
+    `post` adds an ID to a timeline. `read` returns the timeline's posts, oldest first.
 
     Args:
         keys: number of timelines.

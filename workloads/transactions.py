@@ -25,7 +25,7 @@ class Transactions(BaseWorkload, ABC):
         keys: number of objects.
         rate: transactions per second, over all clients; from 0.001 to 1,000,000.
         length: maximum number of steps in a transaction, up to 64; lengths are uniformly distributed.
-        mix: relative frequency of the two kinds of steps, by their names; equal by default.
+        mix: relative frequency of read and write steps, keyed by step name; equal by default.
         writes_per_key: number of writes to any one key after which all keys are replaced; unlimited by default.
     """
 

@@ -37,7 +37,7 @@ class Txn(Transactions):
         return Load(self.keys, self.length, reads, 1)
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
-        """Returns the data model as an option for the isolation level checkers.
+        """Returns the checker option `model`, which selects the register model for the isolation checkers.
 
         For strict serializability, the result also sets `linearizable_keys`. That level implies that each register is
         linearizable, so the option adds no assumption. The option lets the checker order two versions even if no
@@ -51,7 +51,7 @@ class Txn(Transactions):
 
 @node
 class Load(Generator):
-    """A generator of register transactions. `reads` is the fraction of read steps, and `fresh` the next unused
+    """A generator of register transactions. `reads` is the fraction of read steps, and `fresh` is the next unused
     value."""
 
     keys: int

@@ -14,7 +14,7 @@ from splitbrain.workloads.connected import Connected
 class UniqueIds(BaseWorkload):
     """Unique identifiers: clients ask for identifiers, and no two of them may be equal.
 
-    The operation is `generate`, which returns an identifier, any value but null.
+    The operation is `generate`, which returns an identifier. Any value except null is valid.
     """
 
     name: ClassVar[str] = "unique-ids"

@@ -45,8 +45,8 @@ QUIET_POLLS = 3
 class Watch(BaseWorkload):
     """Watches: some clients write keys while the others watch all keys for changes.
 
-    Operations are `write` of an integer, completed as `[revision, number]`; `watch` from a revision, or from now on
-    (null), completed as the revision that it begins at; and `poll`, which returns `[[revision, key, number], ...]`.
+    `write` stores an integer and returns `[revision, number]`. `watch` starts at a given revision, or at the next
+    change if the value is null, and returns the starting revision. `poll` returns `[[revision, key, number], ...]`.
 
     Args:
         keys: number of keys.
@@ -69,15 +69,14 @@ class Watch(BaseWorkload):
         return Operation("write", random.randrange(self.keys), fresh)
 
     def final(self) -> Generator:
-        """Returns a generator in which every watcher polls once more, and then all workers watch from the first
-        revision."""
+        """Returns the final operations: each watcher polls once more, then every worker watches from revision 1."""
         rest = reserve((self.writers, None), default=each_thread(limit(1, repeat(Operation("poll")))))
         everything = concat(tried(Operation("watch", None, 1)), Rest(QUIET_POLLS, FINAL_TRIES, 0))
         return concat(rest, each_thread(everything))
 
 
 class Place(NamedTuple):
-    """The position of a watcher.
+    """The position of a watcher in the stream of changes.
 
     `next` is the revision of the next expected change. `process` is the process that opened the current watch, or None
     if no watch is open.
