@@ -177,10 +177,7 @@ def _stored_problem(folder: RunFolder) -> str | None:
 
 
 def _joined(problem: str | None, *more: str) -> str | None:
-    """Appends the messages in `more` to `problem`, and returns the result.
-
-    Messages already in `problem` are skipped.
-    """
+    """Appends to `problem` each message in `more` that it does not contain yet, and returns the combined text."""
     return "; ".join(filter(None, (problem, *(one for one in more if one not in (problem or ""))))) or None
 
 
@@ -194,7 +191,8 @@ def assess(
 ) -> Outcome:
     """Judges the recorded history of a run. Raises `HistoryError` if the history is invalid.
 
-    `unhealed` is the error of the last attempt to heal the faults. It is no problem of the harness if a node crashed.
+    `unhealed` is the error of the last attempt to heal the faults. That error is ignored if a claim reports a node
+    crash.
     """
     history = History.read(folder.history) if folder.history.exists() else None
     if history is None or len(history) == 0:
@@ -221,7 +219,7 @@ def assess(
 
 
 def _with_refusals(outcome: Outcome) -> Outcome:
-    """Adds a note on the features that the simulator refused to the programs, if the run did not go well."""
+    """If the run did not pass or a node crashed, adds a note that lists the features that the simulator refused."""
     is_clean = outcome.verdict is Verdict.PASS and not outcome.stats.get("crashes")
     simulated = None if is_clean or "does not support" in (outcome.problem or "") else outcome.folder.simulated()
     note = refusals.explain(simulated.refused) if simulated else ""

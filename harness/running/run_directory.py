@@ -46,8 +46,8 @@ class Simulated:
 
     `hash` covers all system calls that the supervisor handled, and is equal for identical runs. `unsupported` counts
     the system calls that the supervisor could not simulate. `chance` counts the sources of nondeterminism that may make
-    a replay diverge. `refused` lists the features that each program asked for in vain. `machine` lists the reasons why
-    another machine may give another history.
+    a replay diverge. `refused` lists the features that each program requested and the simulator refused. `machine`
+    lists the reasons why another machine may give another history.
     """
 
     hash: str
@@ -143,17 +143,17 @@ class RunFolder:
 
     @property
     def inputs(self) -> Path:
-        """The record of the simulator, the machine and the files that the run used."""
+        """The file that records the simulator version, the machine, and the files that the run used."""
         return self.path / "inputs.json"
 
     @property
     def files(self) -> Path:
-        """The copies of those files, in a run that was imported."""
+        """The directory in which an imported run keeps its copies of the files that the run used."""
         return self.path / "files"
 
     @property
     def trace(self) -> Path:
-        """The system calls of one execution, which `replay --trace` writes."""
+        """The system call trace that `replay --trace` writes."""
         return self.path / "trace.txt"
 
     @property

@@ -20,7 +20,7 @@ from splitbrain.harness.judging.partition_sides import Side, sides
 
 
 class InForce:
-    """The impacts of all faults that are or may be active, shared by all nemeses of a run.
+    """Tracks the nodes and links that each active fault may affect. All nemeses of a run share one instance.
 
     With `keep_quorum`, `enter` rejects a fault that would leave no quorum. If `roles` names the nodes of each role,
     every role must keep a quorum.
@@ -61,7 +61,7 @@ class InForce:
         return None
 
     def leave(self, fault: str) -> None:
-        """Removes a fault whose healing is confirmed. Ignores unknown ids."""
+        """Removes a fault once it is confirmed to be healed. Ignores unknown ids."""
         toll = self._impacts.pop(fault, None)
         if toll is not None:
             self.changes += 1

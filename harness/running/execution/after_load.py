@@ -11,7 +11,7 @@ from splitbrain.harness.running.execution.injector import FaultInjector
 
 @node
 class AfterLoad(Generator):
-    """Waits until the operations of the load are complete, then continues as `child`.
+    """A generator that waits for all operations of the load to complete, and then runs `child`.
 
     This generator does not wait for heals in progress or for the nemesis threads in `unless`. Those threads may be
     starting a node that cannot come up until another fault is healed.

@@ -1,4 +1,4 @@
-"""Tasks that run beside the interpreter for the duration of a run."""
+"""Background tasks that run concurrently with the interpreter for the duration of a run."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 Spawn = Callable[[Coroutine[Any, Any, None]], "asyncio.Task[None]"]
-"""A function that starts a background task, whose failure ends the run."""
+"""A function that starts a background task. If the task fails, the run ends."""
 
 CANCEL_S_MAX = 30.0
 

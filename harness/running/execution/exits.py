@@ -1,4 +1,4 @@
-"""Records the exits of the nodes' programs in the history, for the checker `no-crash`."""
+"""Adds an event to the history whenever a node's program exits. The `no-crash` checker reads these events."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.execution.log_excerpt import excerpt
 
 RECORDED_MAX = 1000
-"""The number of expected exits after which only unexpected ones are recorded. A node may restart in a loop."""
+"""The number of exits after which expected exits are no longer recorded, in case a node restarts in a loop."""
 
 _log = logging.getLogger("splitbrain")
 
 
 class ExitObserver:
-    """An observer of exits. `epoch_ns` is the time on the cluster's clock at which the history begins.
+    """Records process exits in the history. `epoch_ns` is the start of the history on the cluster's clock.
 
     If `awaits_setup` is true, the system counts as ready only after a call to `ready`. `early` describes the first
     unexpected exit before the system was ready.
@@ -43,7 +43,7 @@ class ExitObserver:
         self._ready_ns = self._journal.now()
 
     async def look(self) -> None:
-        """Records the exits since the last call."""
+        """Records the process exits that occurred since the last call."""
         if self._reporter is None:
             return
         since = self._seen
@@ -57,10 +57,10 @@ class ExitObserver:
             self._record(one)
 
     async def is_crash(self, node: str) -> bool:
-        """Returns whether a node that the watchdog found stopped has crashed.
+        """Returns whether a stopped node has crashed. The watchdog calls this method.
 
-        A node has not crashed if it has finished its work, or if its restart policy will start it again. If the
-        cluster does not report exits itself, this records one.
+        A node has not crashed if it has finished its work, or if its restart policy will start it again. If the cluster
+        does not report exits, this method records the node's exit.
         """
         if self._reporter is None:
             self._record(Exit(node, "", None, at_ns=self._cluster.now()))

@@ -1,4 +1,4 @@
-"""Extends the load of a run until it has the coverage that a pass requires (`harness.judging.coverage`)."""
+"""Extends the load phase until the run has enough coverage to pass (`harness.judging.coverage`)."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.judging.coverage import coverage
 
 CHECKS = 20
-"""The number of coverage checks during the longest extension. Each check reads the whole history."""
+"""The maximum number of coverage checks while the load phase is extended. Each check reads the whole history."""
 
 
 def has_coverage(history: History, families: Collection[str]) -> bool:
-    """Returns whether a history, which may be incomplete, has the coverage for a pass."""
+    """Returns whether the history recorded so far has enough coverage to pass."""
     return not coverage(client_answers(history), spans(history), families).missing()
 
 
@@ -32,7 +32,11 @@ def extended(load: Generator, time_s: float, extend_s: float, is_covered: Callab
 
 @node
 class _UntilCovered(Generator):
-    """Checks the coverage after `first_ns`, and then every `step_ns`. `due` is -1 before the first poll."""
+    """A generator that runs `load` until `is_covered` returns true.
+
+    Coverage is checked after `first_ns`, and then every `step_ns`. `due` is the time of the next check, or -1 before
+    the first poll.
+    """
 
     load: Generator
     is_covered: Callable[[], bool]

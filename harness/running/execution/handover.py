@@ -26,7 +26,7 @@ SERIES = 3
 """The number of faults in a series."""
 
 _Step = tuple[int, Operation | None]
-"""A delay in nanoseconds, and the operation to perform after it."""
+"""A step of a series: a delay in nanoseconds, and the operation to perform after the delay."""
 
 
 def hands_over(nemesis: Nemesis, streams: Streams) -> bool:
@@ -35,7 +35,7 @@ def hands_over(nemesis: Nemesis, streams: Streams) -> bool:
 
 
 def quiet_in_handovers(load: Generator) -> Generator:
-    """Returns a generator that pauses `load` while a handover series waits to target its third leader.
+    """Returns a generator that pauses `load` just before the third fault of each handover series.
 
     A client write would give the third leader an entry of its own term. That entry would let the leader commit the
     older entries safely, and the defect would stay hidden.

@@ -30,11 +30,10 @@ from splitbrain.harness.running.execution.election import election
 from splitbrain.harness.running.execution.schedule import ELECTION, FOLLOWERS, PRIMARIES
 
 PATIENCE_INTERVALS = 2.0
-"""The longest wait for an election, as a multiple of the fault interval. After the wait, the fault is injected anyway.
-"""
+"""The longest time to wait for a leader election before injecting a fault anyway, in fault intervals."""
 
 PATIENCE_S_MAX = 60.0
-"""The upper limit on the wait for an election. The limit must be below the two-minute timeout of nemesis operations."""
+"""The absolute limit on the wait for an election. Must be below the two-minute timeout of nemesis operations."""
 
 _NETWORK = frozenset({"partition", "reject", *PACKETS})
 

@@ -13,7 +13,7 @@ from splitbrain.harness.running.planning.experiment import Experiment, packages_
 
 @contextmanager
 def installed(experiment: Experiment) -> Iterator[Experiment]:
-    """Downloads the packages that the plan and the target require, and yields an updated experiment.
+    """Downloads the packages that a run needs, and yields an experiment that uses them.
 
     Processes started in the block find these packages first. Raises the errors of `fetching.fetch`.
     """

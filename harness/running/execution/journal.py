@@ -1,4 +1,4 @@
-"""Records events that the interpreter does not schedule: observations of the nodes, and test commands."""
+"""Records events that do not come from the generator: observations of the nodes, and test commands."""
 
 from __future__ import annotations
 

@@ -41,7 +41,7 @@ from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
 
 HARNESS = "harness"
-"""The name of the harness's own nemesis thread. This thread is process -1, and records the phase markers."""
+"""The name of the harness's own nemesis thread, process -1, which records the start of each phase in the history."""
 
 FLUSH_S = 0.5
 """The interval at which the history is flushed and the claims are checked during a run.
@@ -68,7 +68,7 @@ class Progress(Protocol):
         """Reports the start of a phase."""
 
     def watch(self, watch: Standings) -> None:
-        """Receives the object that reports the live status of the claims. Called before the run starts."""
+        """Called before the run starts, with the object that reports the live status of the claims."""
 
 
 def run_on_cluster(

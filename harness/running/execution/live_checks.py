@@ -52,7 +52,7 @@ class Stop:
     event: int
 
     def to_json(self) -> dict[str, Any]:
-        """Returns this early stop as an entry of the run's statistics."""
+        """Returns the JSON object that describes this early stop in the run's statistics."""
         return {"claim": self.claim, "key": self.anomaly.key, "message": self.anomaly.message, "event": self.event}
 
 
@@ -78,7 +78,7 @@ class Standing:
         return self.found is not None and not self.negated
 
     def summary(self) -> str:
-        """Returns a short status for a terminal. The status contains no text from the target."""
+        """Returns the claim's status as a short text for the terminal. The text never includes output of the target."""
         if self.later:
             return "checked at the end"
         if self.found is None:
@@ -88,7 +88,7 @@ class Standing:
 
 
 class Standings(Protocol):
-    """A source of the live status of claims. The source is a `Watch`, or a proxy for a `Watch` in another process."""
+    """Provides the current status of each claim during a run: a `Watch`, or a proxy for one in another process."""
 
     @property
     def standings(self) -> Sequence[Standing]: ...

@@ -1,4 +1,4 @@
-"""Reduces the output of a program that failed to the lines that are worth recording as evidence."""
+"""Extracts the relevant lines from the output of a failed program, to record them as evidence."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _CAUSE = re.compile(
     r'^panic: |^fatal error: |panicked at |^Exception in thread |^[\w.]+(?:Error|Exception)\b|\bFATAL\b|"level":"(?:fa'
     r'tal|panic)"|\b[Aa]ssertion\b.{0,200}\bfail'
 )
-"""Matches the line in which a common runtime or logger states why a program ends."""
+"""Matches a fatal error line, such as a panic or an uncaught exception, from a common runtime or logger."""
 
 
 def excerpt(output: str) -> tuple[list[str], str]:

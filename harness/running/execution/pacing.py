@@ -1,10 +1,10 @@
-"""Paces a fault schedule by the recovery that clients observe, instead of by a constant alone.
+"""Delays faults until clients see that the system has recovered, instead of using only a fixed interval.
 
 A system that is disrupted again before it has recovered serves nothing, so the run tests little. Yet some defects need
 exactly that, such as a crash during recovery. Faults therefore come in pairs:
 
-- The first fault of a pair starts its clock only when the system serves requests in spite of it, for example after a
-  failover. This does not apply to faults that restart nodes, which show their effect afterwards.
+- The duration of the first fault is counted from when the system serves requests again, for example after a failover.
+  This does not apply to faults that restart nodes, which show their effect afterwards.
 - The second fault follows on schedule, whether or not the system has recovered.
 - The pause before the next pair starts only when the system serves requests again.
 
@@ -21,18 +21,20 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.simulated_disks import AIMED_FAULTS
 
 SERVED = 3
-"""The number of successful operations that show that the system serves requests. Reads do not count, because replicas
-may serve them while nothing can be written."""
+"""The number of operations that must succeed before the system counts as recovered.
+
+Reads do not count, because replicas may serve them while nothing can be written.
+"""
 
 
 def paced(schedule: Generator, nemesis: Nemesis, patience_s: float) -> Generator:
-    """Returns the schedule of a nemesis with waits for recovery, each of at most `patience_s` seconds."""
+    """Wraps a fault schedule so that it waits for the system to recover, for at most `patience_s` each time."""
     return _Paced(schedule, nemesis, round(patience_s * 1e9), False)
 
 
 @node
 class _Paced(Generator):
-    """A schedule that is not waiting. `waits` is true if a wait follows the nemesis's operation in progress."""
+    """A fault schedule that is running. `waits` is true if it must wait for recovery after the current operation."""
 
     schedule: Generator
     nemesis: Nemesis
@@ -68,7 +70,7 @@ class _Paced(Generator):
 
 @node
 class _Awaiting(Generator):
-    """A wait that withholds `completion` from the schedule, which therefore does not start its next timer.
+    """A fault schedule that is waiting for recovery. Withholding `completion` keeps its next timer from starting.
 
     The wait ends at `deadline`, or after `needed` more successes. Only the processes in `asking` count, because they
     invoked their operations after the wait began.

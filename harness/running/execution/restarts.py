@@ -19,10 +19,11 @@ run for the maximum delay."""
 
 
 class Restarts:
-    """The handler of programs that exit by themselves.
+    """Applies a node's restart policy when one of the node's programs exits by itself.
 
-    If the node's policy asks for a restart, its other programs are killed, and all are started again. `restarted` holds
-    the nodes for which that has succeeded. Otherwise, the exit is added to `final`, and a container is stopped.
+    If the policy requires a restart, the node's other programs are killed, all are started again, and on success the
+    node is added to `restarted`. If the policy does not, the exit is added to `final`, and the node's container, if
+    any, is stopped.
     """
 
     def __init__(self, cluster: Cluster, system: System, in_force: InForce) -> None:
@@ -38,14 +39,14 @@ class Restarts:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def look(self) -> None:
-        """Handles the exits since the previous call."""
+        """Handles the process exits that occurred since the previous call."""
         exits = await self._cluster.exits(self._seen) if isinstance(self._cluster, ReportsExits) else ()
         self._seen += len(exits)
         for ended in exits:
             self._handle(ended)
 
     def watch(self) -> None:
-        """Keeps handling exits in the background until `stop`, if any node has a restart policy or a container."""
+        """Polls for process exits in the background until `stop`, if any node has a restart policy or a container."""
         if any(node.restart.when != "no" or node.container for node in self._system.nodes):
             self._keep(asyncio.create_task(self._watch()))
 

@@ -44,7 +44,7 @@ leader.
 """
 
 OPENING_DRAWS = 64
-"""The number of random candidates from which the first fault of a family is chosen.
+"""The number of random candidates that are generated to choose the first fault of a nemesis.
 
 Even if the family has a dozen kinds of fault, each kind is almost certain to be a candidate.
 """
@@ -118,12 +118,12 @@ class Schedule(Generator):
         return Schedule(self.nemesis, self.streams, self.only, self.number + 1, _PAUSE, -1)
 
     def _waiting(self, now: int) -> Schedule:
-        """Returns the state for the pause before the current fault, starting at `now`."""
+        """Returns the schedule's state during the pause that precedes the current fault and starts at `now`."""
         pause_ns, _, _ = self._fault()
         return self._at(_PAUSE, now + pause_ns)
 
     def _without(self) -> Schedule:
-        """Skips the current fault, and returns the state for the pause that follows its time slot."""
+        """Skips the current fault, and returns the schedule's state for the pause before the next fault."""
         _, hold_ns, _ = self._fault()
         return self._next()._waiting(self.due + hold_ns)
 

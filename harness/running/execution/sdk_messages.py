@@ -12,19 +12,19 @@ from splitbrain.harness.contracts.observations import ASSERTION, SDK, violates
 from splitbrain.harness.running.execution.journal import Journal
 
 IDLE_POLL_S, POLL_S = 0.5, 0.05
-"""The intervals between polls, before and after the first message. Most systems never send one."""
+"""The polling intervals before and after the first SDK message arrives. Most systems never send such a message."""
 
 RECORDED_MAX, VIOLATIONS_MAX = 50_000, 1000
-"""The limits on distinct messages, in case a program puts a changing value into the text of an assertion."""
+"""The maximum numbers of distinct messages to record, in case an assertion's text contains a changing value."""
 
 _BUILT_WITH_CGO = "Go application under test compiled with CGO enabled"
-"""An assertion that the Go SDK itself violates if it cannot load a native library, which splitbrain does not need."""
+"""The Go SDK fails this assertion if it cannot load its native library. splitbrain does not need that library."""
 
 _log = logging.getLogger("splitbrain")
 
 
 class SdkObserver:
-    """An observer of SDK messages. Each assertion is recorded once per node and outcome.
+    """Reads the nodes' Antithesis SDK messages, and records each assertion once per node and outcome.
 
     `is_set_up` is true once a program has reported that the setup is complete. `quiet_requests` lists the requests to
     suspend faults, each as the time of the request and the duration, in nanoseconds.
@@ -40,7 +40,7 @@ class SdkObserver:
         self.quiet_requests: list[tuple[int, int]] = []
 
     async def look(self, last: bool = False) -> None:
-        """Handles the messages since the last call. `last` marks the final call of the run."""
+        """Handles the SDK messages that arrived since the last call. `last` is true for the final call of the run."""
         try:
             reports = await self._cluster.reports(last)
         except (HarnessError, OSError) as problem:

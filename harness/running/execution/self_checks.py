@@ -1,4 +1,4 @@
-"""Connects a run to a system's own checks: its exits, its assertions and its test commands."""
+"""Integrates the checks that a system performs on itself into a run: process exits, assertions and test commands."""
 
 from __future__ import annotations
 
@@ -25,13 +25,15 @@ from splitbrain.harness.running.execution.watchdog import LOOK_S, WATCHDOG
 from splitbrain.harness.running.planning.experiment import Experiment
 
 FINAL_COMMANDS = "final-commands"
-"""The function of the harness's operation that starts the final commands."""
+"""The name (`f`) of the operation that starts the final test commands."""
 
 _FOREVER_S = 1e9
 
 
 class SelfChecks:
-    """The observers and test commands of one run. `epoch_ns` is the cluster's time at which the history begins.
+    """Watches process exits and assertions during one run, and runs the target's test commands.
+
+    `epoch_ns` is the start of the history on the cluster's clock.
 
     Raises `Unsupported` if the target has test commands that the cluster cannot run.
     """
@@ -66,7 +68,10 @@ class SelfChecks:
             )
 
     async def begin(self) -> None:
-        """Starts observing, waits for the setup and runs the first command. Raises `NodeError` if the setup fails."""
+        """Starts watching the nodes, waits for the system's setup to complete, and runs the `first` test command.
+
+        Raises `NodeError` if the setup fails.
+        """
         self._spawn(self._watch_exits())
         if self._sdk is not None:
             self._spawn(_watch_sdk(self._sdk))
@@ -83,7 +88,7 @@ class SelfChecks:
             raise NodeError(f"{awaited} within {self._suite.timeout_s:g} s") from None
 
     def load(self, load: Generator, injectors: Sequence[FaultInjector]) -> Generator:
-        """Returns the generator of the load phase, under the control of the test commands if they are the workload."""
+        """Returns the generator of the load phase. If test commands are the workload, they can pause or end `load`."""
         runner = self._runner
         if runner is None or not self._is_workload:
             return load

@@ -1,6 +1,6 @@
-"""Makes a system ready for the load, in the same way on every cluster.
+"""Starts a system's nodes and waits until the system is ready. The steps are the same on every cluster.
 
-1. Each node starts once the nodes in its `after` have reached their conditions.
+1. Each node starts once its dependencies (`after`) are started, healthy or completed, as required.
 2. Every node becomes healthy, and every one-shot node completes.
 3. The setup steps run, one after the other.
 4. The target's own `ready` returns.
@@ -42,7 +42,7 @@ OUTPUT_LINES = 10
 
 
 class Startup:
-    """The start of one system on a cluster whose nodes have been created."""
+    """Starts one system on a cluster whose nodes already exist."""
 
     def __init__(self, cluster: Cluster, system: System, in_force: InForce, restarts: Restarts) -> None:
         self._cluster = cluster
@@ -97,7 +97,7 @@ class Startup:
         self._event(node.name, "completed").set()
 
     async def _start(self, nodes: Sequence[str]) -> None:
-        """Starts nodes. If that fails, the cluster's error takes precedence over the exits that caused it."""
+        """Starts nodes. If they fail to start, the cluster's error is reported instead of their process exits."""
         if self._cluster.processes is not None:
             self._starting.update(nodes)
             await self._cluster.processes.start(nodes)
@@ -161,7 +161,7 @@ class Startup:
         return self._cluster
 
     async def _attempt(self, node: str, command: Command) -> Finished:
-        """Runs a command for no longer than the time that remains, but for at least a second."""
+        """Runs a command, limited to the remaining startup time or to one second, whichever is longer."""
         limit_s = min(command.timeout_s or float("inf"), max(self._left_s(), 1.0))
         try:
             return await self._commands().execute(node, replace(command, timeout_s=limit_s))

@@ -59,10 +59,7 @@ def faults_of(
 
 @node
 class _Waiting(Generator):
-    """A generator that waits to start the first of `faults`.
-
-    `began` is the start time of the load, or -1 if unknown.
-    """
+    """A generator that waits until `faults[0]` is due to start. `began` is the start of the load, or -1 if unknown."""
 
     family: str
     faults: tuple[_Timed, ...]
@@ -82,7 +79,7 @@ class _Waiting(Generator):
 
 @node
 class _Active(Generator):
-    """A generator that waits to stop the first of `faults`. `due` is the fault's end time, or -1 if unknown."""
+    """A generator that waits until `faults[0]` is due to end. `due` is that end time, or -1 if unknown."""
 
     family: str
     faults: tuple[_Timed, ...]

@@ -1,4 +1,4 @@
-"""Infers the leader from the traffic between nodes, for targets that cannot report it.
+"""Infers the leader from the traffic between nodes, for targets that cannot report their leader.
 
 A leader sends the most messages, because it sends to all other nodes while followers send only to the leader.
 """
@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.cluster import Cluster, Shape
 from splitbrain.harness.contracts.target import Target
 
 LEAD = 1.5
-"""The ratio by which a node must outnumber every other node in messages sent, to be considered the leader."""
+"""A node is considered the leader if it sends more than this many times as many messages as any other node."""
 
 SAMPLE_S = 0.2
 """The time for which `InferredLeaders` counts messages. A leader under load sends many messages in this time."""
@@ -44,15 +44,15 @@ async def busiest(cluster: Cluster, seconds: float, candidates: Sequence[str] = 
 
 
 def _messages(measured: Mapping[str, Any]) -> int:
-    """Returns the number of messages that a node sent, from the measurements of a network fault.
+    """Extracts the number of messages that a node sent from the measurements of a network fault.
 
-    The key of this number depends on the type of cluster.
+    Different clusters store this number under different keys.
     """
     return int(measured.get("shaped_packets", measured.get("sent_packets", 0)))
 
 
 class InferredLeaders:
-    """A source of the current leaders that uses the traffic until the target reports a leader for the first time.
+    """Finds the current leaders. Infers them from network traffic until the target first reports a leader itself.
 
     Only `candidates` can be inferred to lead, since a proxy or a load generator may send even more messages.
     """

@@ -1,4 +1,4 @@
-"""Detects and records services that crash without a fault, and restarts them if the plan enables the watchdog.
+"""Records service crashes that no fault caused, and restarts the services if the plan enables the watchdog.
 
 The watchdog polls every service a few times per second. A stopped service counts as crashed unless an active fault
 keeps the node down (`harness.running.execution.active_faults`). A poll is discarded if a fault started or ended during

@@ -32,7 +32,10 @@ OPTIONS = (ROLES, SPARE)
 
 
 def aimed(nemesis: Nemesis, system: System, options: Mapping[str, Any]) -> Nemesis:
-    """Returns the nemesis, restricted by its `options` and by the system. Raises `UsageError` for an unknown name."""
+    """Restricts a nemesis to the nodes that its `options` and the system allow it to affect.
+
+    Raises `UsageError` for an unknown role or node.
+    """
     family = nemesis.family
     spared = _named(system, family, SPARE, options.get(SPARE) or [])
     allowed = [node.name for node in system.nodes if not node.is_spared(family) and node.name not in spared]

@@ -26,12 +26,12 @@ REFERENCE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*)\}")
 _ANY_REFERENCE = re.compile(rf"\$\{{([A-Za-z_][A-Za-z0-9_]*|{REFERENCE_NAME})\}}")
 
 _KEY_LINE = re.compile(r"^[ \t]*([A-Za-z0-9+/=]{16,})\r?$", re.MULTILINE)
-"""Matches one line of an encoded key. A log may show such lines separately, or with escaped line breaks."""
+"""Matches one line of an encoded private key. A log may print these lines separately, or with escaped newlines."""
 
 
 @dataclass(frozen=True, slots=True)
 class Confidential:
-    """Secret values, keyed by their references. Created by `Confidential.of`."""
+    """The secrets of a plan, keyed by references such as `${NAME}`. Created by `Confidential.of`."""
 
     values: Mapping[str, str] = field(default_factory=dict)
     _hidden: list[tuple[str, str]] = field(init=False, repr=False, compare=False)
@@ -46,7 +46,7 @@ class Confidential:
 
     @classmethod
     def of(cls, texts: Any, environment: Mapping[str, str] | None = None) -> Confidential:
-        """Resolves the references in a JSON value.
+        """Looks up the secrets that a JSON value refers to.
 
         Unresolvable references are left unchanged, so that a stored run can be judged on another machine (see
         `missing`). Raises `UsageError` if a value is too short to be redacted.
@@ -70,7 +70,7 @@ class Confidential:
         return {name.removeprefix("${").removesuffix("}"): value for name, value in self.values.items()}
 
     def missing(self, texts: Any) -> list[str]:
-        """Returns the references in a JSON value that could not be resolved."""
+        """Returns the secret references in a JSON value that could not be resolved."""
         return sorted({f"${{{name}}}" for name in _names(texts)} - set(self.values))
 
     def reveal(self, value: Any) -> Any:

@@ -82,7 +82,7 @@ class Document:
 
 
 def read(path: Path, expected: Any = Any) -> Document:
-    """Reads and parses a YAML file of an `expected` type. Raises `PlanError` with file and line."""
+    """Reads a YAML file and parses it as the type `expected`. Raises `PlanError` with file and line."""
     return parse(read_text(path), str(path), expected)
 
 
@@ -98,7 +98,7 @@ def read_text(path: Path) -> str:
 
 
 def parse(text: bytes | str, file: str, expected: Any = Any) -> Document:
-    """Parses YAML text of an `expected` type; `file` is used in messages. Raises `PlanError`."""
+    """Parses YAML text as the type `expected`. `file` is used in messages. Raises `PlanError`."""
     text = _FENCE.sub("", text if isinstance(text, str) else _decoded(text, file))
     lines: dict[Location, int] = {}
     value = _compose(text, file, lines)
@@ -166,7 +166,7 @@ def _index(node: yaml.Node, location: Location, lines: dict[Location, int], file
     lines[location] = line
     if len(lines) > NODES_MAX or len(location) > DEPTH_MAX:
         limits = f"more than {NODES_MAX} values or {DEPTH_MAX} levels after expanding aliases"
-        raise PlanError(f"has {limits}", file=file, line=line)
+        raise PlanError(f"the document has {limits}", file=file, line=line)
     if isinstance(node, yaml.SequenceNode):
         for position, item in enumerate(node.value):
             _index(item, (*location, position), lines, file)

@@ -193,7 +193,7 @@ def clusters_of(target: Target) -> list[str]:
 
 @contextmanager
 def _about(*fields: str) -> Iterator[None]:
-    """Records the given plan fields in any `UsageError` raised in the block."""
+    """Marks any `UsageError` raised in the block as being about the given plan fields."""
     try:
         yield
     except UsageError as problem:
@@ -244,7 +244,7 @@ def call(factory: Callable[..., Any], part: PluginSpec, **given: Any) -> Any:
             raise
         raise UsageError(confidential.hide(str(problem))) from None
     except TypeError as problem:  # an option has a type that the plugin did not expect or validate
-        raise UsageError(f"{part.name}: {problem}: its options were {part.options}") from problem
+        raise UsageError(f"invalid options {part.options} for {part.name}: {problem}") from problem
 
 
 def _with_interval_in_seconds(part: PluginSpec) -> PluginSpec:
@@ -274,7 +274,7 @@ def claims_of(plan: Plan, target: Target) -> list[Claim]:
 
 
 def _spelled(claim: Claim) -> Claim:
-    """Returns the claim with the checker name changed to the spelling of the installed checker.
+    """Returns the claim with its checker name normalized to the name of the installed checker.
 
     Hyphens and underscores are interchangeable, as in `lost-writes` and `lost_writes`.
     """
@@ -282,7 +282,7 @@ def _spelled(claim: Claim) -> Claim:
 
 
 def _claim_ids(expect: Sequence[Any]) -> list[str]:
-    """Returns an id for each expectation. The id is the expectation's name. A repeated name gets a numeric suffix."""
+    """Returns an id for each expectation: its name, with a numeric suffix if the name occurs more than once."""
     names = [_claim_id(raw) for raw in expect]
     before = [names[:place].count(name) for place, name in enumerate(names)]
     return [f"{name}-{count + 1}" if count else name for name, count in zip(names, before, strict=True)]
@@ -332,8 +332,8 @@ def admit(experiment: Experiment) -> None:
     """
     if missing := experiment.confidential.missing(_options(experiment.plan)):
         raise UsageError(
-            f"the plan refers to {', '.join(missing)}: not set in the environment, or no longer in the file that it "
-            "names"
+            f"cannot resolve {', '.join(missing)} in the plan: the variable is not set in the environment, or the file "
+            "no longer contains the secret"
         )
     check_nodes(experiment)
     if isinstance(experiment.target, HasCommandSuite):

@@ -17,19 +17,22 @@ from splitbrain.harness.contracts.files import cache
 from splitbrain.harness.running.planning.inputs import File
 
 CACHED_BYTES_MIN = 1 << 18
-"""The size from which looking up a hash is faster than computing it."""
+"""The minimum size of a file whose hash is cached. For a smaller file, hashing is faster than a cache lookup."""
 
 _BINARY = (b"\x7fELF", b"PK\x03\x04")
 _SCRIPTS = (".py", ".pyc", ".js", ".mjs", ".cjs", ".ts", ".rb", ".pl", ".pm", ".lua", ".sh", ".class", ".beam", ".clj")
 
 
 def describe(path: str, folders: Iterable[str], *, is_read: bool = True) -> File | None:
-    """Returns the record of a regular file, or None for anything else. `folders` are the target's directories."""
+    """Returns the metadata and hash of `path`, or None unless it is a regular file.
+
+    `folders` are the target's directories.
+    """
     with suppress(OSError):
         status = Path(path).stat()
         if stat.S_ISREG(status.st_mode):
             is_own = is_of_target(path, folders)
-            # Python only examines a source file that it has a compiled copy of.
+            # If a module has a .pyc file, Python calls stat on the source file but does not read it.
             is_read = (is_read or (is_own and path.endswith(".py"))) and os.access(path, os.R_OK)
             return File(
                 kind=_kind(path) if is_read else "examined",
@@ -54,7 +57,7 @@ def is_below(path: str, directories: Iterable[str]) -> bool:
 
 
 def is_of_target(path: str, folders: Iterable[str]) -> bool:
-    """Returns whether a file is in one of the target's directories, and is not software that is installed there."""
+    """Returns whether a file is in one of the target's directories, excluding any software installed in them."""
     if not is_below(path, folders) or "/site-packages/" in path:
         return False
     # A prefix such as /usr may itself contain the target's directory.
@@ -63,7 +66,7 @@ def is_of_target(path: str, folders: Iterable[str]) -> bool:
 
 @functools.cache
 def _installations(downloads: Path) -> list[str]:
-    """Returns the real directories of Python, splitbrain and its downloads."""
+    """Returns the resolved installation directories of Python and splitbrain, and the download cache."""
     package = Path(splitbrain.__file__).parent
     links = (part for part in package.iterdir() if part.is_symlink())
     return [os.path.realpath(place) for place in (Path(sys.prefix), Path(sys.base_prefix), downloads, package, *links)]

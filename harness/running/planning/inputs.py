@@ -1,4 +1,4 @@
-"""The record of what a run depends on besides its plan: the simulator, the machine and the files that it loaded."""
+"""The inputs of a run other than its plan: the simulator version, the machine, and the files that were loaded."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.run_directory import RunFolder
 
 REVISION = 2
-"""The revision of the simulators' behaviour. Increase it with every change that gives a seed another history."""
+"""The version of the simulators' behaviour. Increase it whenever a change alters the history of a given seed."""
 
 DEPTH_MAX = 200
 
@@ -25,20 +25,20 @@ _FIELD = re.compile(r"^(\w+):.*\n(?:[ -].*\n|\n)*", re.MULTILINE)
 
 
 def is_recordable(path: str) -> bool:
-    """Returns whether a path is absolute, normalized and printable. No other path is recorded."""
+    """Returns whether a path is absolute, normalized and printable. Only such paths are recorded in inputs.json."""
     first, *parts = path.split("/")
     return not first and 0 < len(parts) < DEPTH_MAX and path.isprintable() and {"", ".", ".."}.isdisjoint(parts)
 
 
 def _canonical(path: str) -> str:
     if not is_recordable(path):
-        raise ValueError(f"expected an absolute path without `..`, read {path!r}")
+        raise ValueError(f"expected an absolute path without `..`, got {path!r}")
     return path
 
 
 def _mount(mount: dict[str, Any]) -> dict[str, Any]:
     if not all(isinstance(mount.get(name, ""), str) for name in ("at", "from", "link")):
-        raise ValueError("expected paths as strings")
+        raise ValueError("the paths of a mount must be strings")
     for path in (mount.get("at", ""), mount.get("from", "/any")):
         _canonical(path)
     return mount
@@ -68,7 +68,7 @@ class File(_Record):
 
 
 class Layout(_Record):
-    """The files of the host as simulated nodes saw them. See `harness.clusters.supervised.view.View`.
+    """The layout of the host's files inside the simulated nodes. See `harness.clusters.supervised.view.View`.
 
     `variables` holds the host's search paths, before their translation with `paths`.
     """
@@ -82,10 +82,11 @@ class Inputs(_Record):
     """The contents of inputs.json. All paths are those of the machine that recorded the run.
 
     - `plan`: a hash of each field of plan.yaml.
-    - `machine`: a description of the machine. `limitations` lists what it could not keep from the programs.
+    - `machine`: a description of the machine. `limitations` lists the reasons why the history may depend on this
+      machine.
     - `run`, `folders`: the run directory, and the directories or single files that belong to the target.
     - `named`: the files in those directories that the plan needs. `modules` lists their entries in `sys.path`.
-    - `files`, `links`, `directories`: what the run used. Each link has its absolute target.
+    - `files`, `links`, `directories`: the paths that the run used. Each link has its absolute target.
     - `images`: the ID of each node's image.
     """
 
@@ -106,7 +107,7 @@ class Inputs(_Record):
 
     @classmethod
     def read(cls, run: RunFolder) -> Inputs | None:
-        """Returns the inputs of a run, or None if it has no record of them. Raises `UsageError`."""
+        """Reads a run's inputs.json. Returns None if the file does not exist. Raises `UsageError`."""
         try:
             return cls.model_validate_json(run.inputs.read_bytes())
         except FileNotFoundError:
@@ -128,7 +129,7 @@ def field_hashes(plan: str) -> dict[str, str]:
 
 
 def describe_machine() -> dict[str, str]:
-    """Returns the properties of this machine that a history should not depend on, but that help to explain one."""
+    """Returns the Python version, kernel and CPU model, which may help to explain why a replay diverges."""
     found = {"Python": platform.python_version(), "kernel": f"{platform.system()} {platform.release()}"}
     if os.access("/proc/cpuinfo", os.R_OK):
         with Path("/proc/cpuinfo").open(encoding="utf-8", errors="replace") as file:

@@ -52,15 +52,14 @@ Exactly one group takes part in each match. That group captures the secret.
 _NOT_LITERAL = re.compile(
     r"\$\{|\{\w+(?: *\| *\w+)?\}|\A(?:\$[A-Z_(]|\.{0,2}/[\w./-]*\Z|(?i:disabled|enabled|required|optional)\Z)"
 )
-"""Matches a reference, a placeholder, a shell variable, a path or an on/off keyword."""
+"""Matches a value that is not a secret: a reference, a placeholder, a shell variable, a path or an on/off keyword."""
 
 _Replace = Callable[[str, str], str]
 """A function that takes a secret and its dotted location, and returns the text that replaces the secret."""
 
 
 def withheld(value: Any, files: Iterable[Path], variables: Mapping[str, str] | None = None) -> Any:
-    """Returns a JSON value in which each secret that comes from `files`, or from one of the environment `variables`, is
-    replaced by a reference."""
+    """Replaces the secrets in a JSON value by references, if they come from `files` or the environment `variables`."""
     if _replaced(value, "", lambda _secret, _location: "") == value:  # avoids reading the files again
         return value
     references = {

@@ -29,10 +29,10 @@ LIN_KV_LATENCIES = 10
 """The timeout of a `lin-kv` operation, as a multiple of the network latency."""
 
 SLOW_MS = 100.0
-"""The network latency of every `lin-kv` run after the first. The latency is high enough to make elections overlap."""
+"""The network latency of `lin-kv` tests from the second run on. It is high enough to make elections overlap."""
 
 LEADERLESS = ("all", "primaries")
-"""The values of the partition option `targets` that isolate every node or the leader.
+"""The partition shapes (option `targets`) that isolate either every node or the leader.
 
 After such a partition, several nodes start elections at once. Simultaneous elections expose nodes that vote twice.
 """
@@ -45,7 +45,7 @@ clients are free to send requests while others wait for responses.
 """
 
 NONE = "none"
-"""The nemesis name that disables all faults. Without this name, partitions are added to every run after the first."""
+"""The nemesis name that disables all faults. By default, every run except the first injects partitions."""
 
 RATE, BUSY_RATE = 5.0, 100.0
 """The default request rate per second, and a rate high enough to make transactions overlap."""
@@ -58,15 +58,15 @@ ONE_EACH = "1n"
 """The default number of clients."""
 
 SLOW_RATE = 20.0
-"""The highest request rate that is chosen for a slow network."""
+"""The maximum request rate that is chosen automatically when the network is slow."""
 
 KEPT_SHARE = 0.7
-"""The probability that a run after the first injects one particular family of the requested faults."""
+"""The probability of injecting each requested fault family, in every run except the first."""
 
 
 @dataclass(frozen=True, slots=True)
 class Strain:
-    """A latency with a load that a correct node can bear at that latency."""
+    """A network latency, paired with a client load that a correct node can sustain at that latency."""
 
     latency_ms: float
     distribution: str
@@ -79,7 +79,7 @@ STRAINS = (
     Strain(10, "exponential", SLOW_RATE, "2n"),
     Strain(SLOW_MS, "uniform", RATE, ONE_EACH),
 )
-"""The strains of the runs after the first, which take turns. Races need either load or latency."""
+"""The latency and load settings that runs cycle through after the first run. Races need high load or high latency."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -206,9 +206,10 @@ def plans_of(options: Options, cluster: str, seed: int | None, count: int) -> li
 
 
 def _strained(options: Options, strain: Strain) -> Options:
-    """Returns the options with the latency and load of `strain`, where they have their defaults.
+    """Applies the latency and load of `strain` to the options that the user left at their defaults.
 
-    A requested availability is promised only for the requested latency and load.
+    Changes nothing if `--availability` is given, because that requirement holds only for the requested latency and
+    load.
     """
     if options.availability is not None:
         return options
@@ -222,7 +223,7 @@ def _strained(options: Options, strain: Strain) -> Options:
 
 
 def _swarmed(plan: Plan, options: Options, seed: int) -> Plan:
-    """Returns the plan with its seed, its simulated conditions and a random subset of its faults."""
+    """Returns a copy of the plan with the given seed, random simulator settings and a random subset of its faults."""
     random = Streams(seed).stream("swarm")
     is_simulated = plan.cluster.name == "sim"
     conditions = swarm.cluster_options(SimulatedLines, random, slow=False) if is_simulated else {}

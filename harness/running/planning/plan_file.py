@@ -11,7 +11,7 @@ from splitbrain.harness.running.run_directory import RunFolder
 
 
 def write(folder: RunFolder, plan: Plan) -> None:
-    """Writes the complete plan, including defaults, and what is known of its inputs. Raises `RecordingError`."""
+    """Writes plan.yaml with all defaults, and inputs.json with the inputs known so far. Raises `RecordingError`."""
     text = plan.to_yaml()
     folder.write(folder.plan, text)
     stored = {"plan": field_hashes(text), "run": os.fsencode(folder.path.resolve()).decode(errors="replace")}

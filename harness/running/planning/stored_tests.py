@@ -36,7 +36,7 @@ WORKLOADS: Mapping[str, str] = {
 
 @dataclass(frozen=True, slots=True)
 class StoredTest:
-    """A test of Maelstrom or etcd: its workload, and the isolation levels of its transactions."""
+    """The description of a Maelstrom or etcd test: its workload, and the isolation levels of its transactions."""
 
     workload: str
     levels: tuple[str, ...]

@@ -17,9 +17,9 @@ Options = Mapping[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """The values of one condition, as options of a cluster.
+    """The cluster options to choose from for one simulator setting, such as network latency.
 
-    Every system must cope with the `ordinary` values. The `slow` values may break a promise about time.
+    Every system must cope with the `ordinary` values. The `slow` values may violate a system's timing assumptions.
     """
 
     ordinary: Sequence[Options]
@@ -39,7 +39,7 @@ CONDITIONS = (LATENCY, SYNC, STALLS)
 
 
 def cluster_options(cluster: type, random: Random, *, slow: bool, prefers: Sequence[Condition] = ()) -> dict[str, Any]:
-    """Returns random options for a cluster class. Leaves out the conditions that the class cannot control.
+    """Returns random latency, sync and stall options for a cluster class, omitting any that it does not accept.
 
     Slow values are used only if `slow` is true. The conditions in `prefers` are then always slow.
     """

@@ -32,10 +32,10 @@ from splitbrain.harness.running.planning.documents import Document, Location
 from splitbrain.harness.running.planning.literal_secrets import withheld
 
 PROGRAM = "program"
-"""The target option that contains an inline description of a program."""
+"""The name of the target option that holds an inline description of a program."""
 
 COMPOSE = "compose"
-"""The target option that contains a system that was read from a compose file."""
+"""The name of the target option that holds the services read from a compose file."""
 
 SUFFIXES = (".yaml", ".yml")
 
@@ -173,14 +173,14 @@ def _checked(fields: Mapping[str, Any], folder: Path, document: Document | None)
 
 
 def _copied(fields: Mapping[str, Any]) -> Iterator[str]:
-    """Yields the names of the files whose text the fields include with `{from: NAME}`, also in roles and overrides."""
+    """Yields the name of each file that is included with `{from: NAME}`, including in roles and overrides."""
     yield from (str(file["from"]) for file in fields.get("files", {}).values() if isinstance(file, Mapping))
     for inner in (*fields.get("roles", {}).values(), *fields.get("overrides", {}).values()):
         yield from _copied(inner)
 
 
 def _with_numerals(dumped: Any, given: Any) -> Any:
-    """Restores the original spelling of the numbers in `dumped`, using `given`. Pydantic discards the spelling."""
+    """Restores the numbers in `dumped` to how they were written in `given`, such as 1.10. Pydantic discards that."""
     if isinstance(dumped, dict) and isinstance(given, Mapping):
         return {name: _with_numerals(inner, given.get(name)) for name, inner in dumped.items()}
     if isinstance(dumped, list) and isinstance(given, list) and len(dumped) == len(given):

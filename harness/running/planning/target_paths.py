@@ -1,8 +1,8 @@
-"""The host paths in a plan, and their adjustment when a stored run is no longer where it was recorded.
+"""Finds the host paths in a plan, and updates them when a stored run has been moved.
 
-A plan names the target's files by absolute paths, so that it works from any directory. inputs.json says which
-directories those are, and where the run was. A run that was moved together with them, or that was imported with copies
-of them, finds them at their new place.
+A plan names the target's files by absolute paths, so that it works from any directory. inputs.json records the target's
+directories and the original location of the run. If the run is moved together with those directories, or imported with
+copies of them, the paths are changed to the new location.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from splitbrain.harness.running.planning.inputs import Inputs, describe_machine,
 from splitbrain.harness.running.run_directory import RunFolder
 
 FILES_MAX = 20_000
-"""The most files that are recorded for a directory that a container mounts."""
+"""The maximum number of files to record for a directory that is mounted into a container."""
 
 _SYSTEM = ("/bin", "/dev", "/etc", "/lib", "/lib64", "/nix", "/proc", "/run", "/sbin", "/snap", "/sys", "/usr")
 _HOST_FIELDS = ("folder", "files", "source")
@@ -39,7 +39,7 @@ _OBJECT = re.compile(r"([A-Za-z_]\w*)[\w.]*:[\w.]+")
 
 
 def inputs_of(fields: Mapping[str, Any]) -> Inputs:
-    """Returns the inputs that are known before the run of a plan with these fields. Its plugins must be loaded."""
+    """Returns the inputs that can be determined from a plan's `fields` before the run. The plugins must be loaded."""
     folders: list[str] = []
     named: list[str] = []
     mounted: list[str] = []
@@ -72,14 +72,14 @@ def inputs_of(fields: Mapping[str, Any]) -> Inputs:
 
 
 def _paths(text: str) -> list[str]:
-    """Returns what may be absolute paths in `text`."""
+    """Returns the substrings of `text` that look like absolute paths."""
     whole = (text, text.rpartition(":")[0], text.partition("=")[2])  # these may contain spaces
     found = (*whole, *_PATH.findall(text), *map(unquote, _SECRET.findall(text)))
     return [os.path.normpath(f"/{path.lstrip('/')}") for path in found if path.startswith("/")]
 
 
 def _modules(fields: Mapping[str, Any]) -> dict[str, list[str]]:
-    """Returns the source files of the plan's target and its `module:name` references, by their entry in `sys.path`."""
+    """Returns the Python source files of the target and of `module:name` references, grouped by `sys.path` entry."""
     names = {found[1] for word in re.findall(r"'([\w.:]+)'", repr(fields)) if (found := _OBJECT.fullmatch(word))}
     if _name(fields["target"]) in plugins.names("targets"):
         names.add(str(plugins.load("targets", _name(fields["target"])).__module__).partition(".")[0])
@@ -110,7 +110,7 @@ def _pruned(children: list[str], names: list[str]) -> list[str]:
 
 
 def relocated(document: Document) -> Document:
-    """Returns a plan with the paths at which the target's files are now. Changes only the plans of stored runs.
+    """Updates a stored run's plan to the current location of the target's files. Other plans are returned unchanged.
 
     Also makes the run's Python modules importable. Raises `UsageError` if the run's record is invalid.
     """
@@ -143,7 +143,7 @@ def _substitute(text: str, places: Mapping[str, str]) -> str:
 
 
 def _map_host_texts(value: Any, change: Callable[[str, str], str], field: str = "", in_compose: bool = False) -> Any:
-    """Applies `change` to each text of a target that may contain host paths, and to the name of its field."""
+    """Replaces each string of a target that may contain host paths by `change(string, field name)`."""
     if isinstance(value, Mapping):
         return {
             name: _map_host_texts(inner, change, name, in_compose or name == "compose") for name, inner in value.items()

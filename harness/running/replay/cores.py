@@ -21,7 +21,7 @@ _INDEX = "cores.jsonl"
 
 @dataclass(frozen=True, slots=True)
 class Core:
-    """The core file of a process. `sysroot` shows the programs and libraries at the paths that the node saw."""
+    """The core file of a process. `sysroot` is a directory that mirrors the node's programs and libraries for gdb."""
 
     node: str
     file: Path
@@ -34,7 +34,7 @@ class Core:
         return ["gdb", "-iex", f"set sysroot {self.sysroot}", str(self.executable), str(self.file)]
 
     def to_json(self) -> dict[str, Any]:
-        """Returns an item of the field `cores` of `replay --until --json`."""
+        """Returns this core file's entry in the `cores` list of `replay --until --json`."""
         paths = {"file": self.file, "executable": self.executable, "sysroot": self.sysroot}
         return {
             "node": self.node,
@@ -44,7 +44,7 @@ class Core:
 
 
 def add_sysroots(directory: Path, inputs: Inputs) -> None:
-    """Creates a directory for each dumped node, with links to its programs and libraries at the paths that it saw."""
+    """Creates a gdb sysroot for each node that has a core file, with links to the node's programs and libraries."""
     for entry in _entries(directory):
         image = inputs.images.get(entry["node"])
         mounts = inputs.layout.mounts if inputs.layout else []

@@ -21,10 +21,10 @@ _KINDS = ("binary", "script", "data")
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """The first event in which a replay differs, and the inputs that differ.
+    """The first event at which a replay diverges from the recorded run, and the possible causes.
 
-    `recorded` and `replayed` are the event in JSON Lines format, or None if that history has ended. `causes` are the
-    inputs that can change a history. `circumstances` are given only if there are none.
+    `recorded` and `replayed` are the event in JSON Lines format, or None if that history has ended. `causes` lists the
+    changed inputs that can affect a history. If there are no such inputs, `circumstances` lists other hints.
     """
 
     event: int
@@ -67,7 +67,7 @@ def _events(run: RunFolder) -> Iterator[str]:
 
 
 def causes(run: RunFolder, replay: RunFolder) -> list[str]:
-    """Describes each input of a replay that is not the recorded one, most significant first."""
+    """Describes each input that differs between the recorded run and the replay, most significant first."""
     then, now = Inputs.read(run), Inputs.read(replay) or Inputs()
     if then is None:
         return ["the simulator has changed since an earlier version of splitbrain recorded this run; use that version"]
@@ -96,7 +96,7 @@ def _changes(then: Mapping[str, str], now: Mapping[str, str]) -> list[tuple[str,
 
 
 def _variables(inputs: Inputs) -> dict[str, str]:
-    """Returns the search paths as the nodes saw them."""
+    """Returns the search paths, such as `PATH`, as they appeared inside the nodes."""
     assert inputs.layout
     view, names = View(True, {}, inputs.layout.paths), ("PATH", "LD_LIBRARY_PATH")
     return {name: view.inside(value) for name, value in inputs.layout.variables.items() if name in names}

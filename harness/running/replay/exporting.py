@@ -1,7 +1,7 @@
-"""Writes a run to one file, from which `importing` restores it on another machine.
+"""Exports a run to a single file, which the `importing` module can restore on another machine.
 
 The file is a ZIP archive. It holds `export.json`, the run directory below `run/`, and the contents of the included
-files below `files/`, named by their hashes. `run/inputs.json` says where those files belong.
+files below `files/`, named by their hashes. `run/inputs.json` records where those files belong.
 """
 
 from __future__ import annotations
@@ -35,15 +35,21 @@ RUN_FILES = (
     "messages.jsonl",
     "trace.txt",
 )
-"""The exported files of a run, besides its logs. Snapshots are left out, because they are not redacted."""
+"""The files of a run directory that are exported in addition to the logs.
+
+Snapshots are left out, because secrets are not redacted from them.
+"""
 
 SMALL_BYTES_MAX = 16 << 20
-"""The size up to which a script or data file of the target is included in every export."""
+"""The maximum size of a target's script or data file that is exported by default."""
 
 
 @dataclass(frozen=True, slots=True)
 class Export:
-    """A written export. `included` and `programs_left_out` count files; `withheld` says why files may hold secrets."""
+    """A summary of an export. `withheld` maps each file that was left out as a possible secret to the reason.
+
+    `included` and `programs_left_out` are numbers of files.
+    """
 
     file: Path
     size: int
@@ -59,16 +65,16 @@ class Export:
 
 
 def export(run: RunFolder, file: Path, *, programs: bool, public: Collection[Path] = ()) -> Export:
-    """Writes a run to `file`, with the target's own scripts and data, and with all other files if `programs` is true.
+    """Exports a run and the target's scripts and data to `file`. If `programs` is true, adds all other files it used.
 
-    The files in `public` are included even if they seem to hold secrets. Raises `UsageError` if a file to include is no
-    longer the recorded one, and `RecordingError` if writing fails.
+    The files in `public` are included even if they seem to hold secrets. Raises `UsageError` if a file to include has
+    changed since the run, and `RecordingError` if writing fails.
     """
     if not run.history.is_file():
         raise UsageError(f"{run.path} cannot be exported: it has no history")
     plan, inputs = plan_file.read(run), Inputs.read(run)
     if inputs is None and programs:
-        raise UsageError(f"{run.path} does not record its programs, because an earlier version of splitbrain made it")
+        raise UsageError(f"{run.path} does not record its programs: an earlier version of splitbrain created the run")
     confidential = Confidential.of(plan.model_dump())
     readable = {
         path: one for path, one in (inputs.files if inputs else {}).items() if one.sha256 and one.origin != "image"
@@ -86,7 +92,7 @@ def export(run: RunFolder, file: Path, *, programs: bool, public: Collection[Pat
         more = f" and {len(changed) - 1} more files have" if changed[1:] else " has"
         raise UsageError(f"{changed[0]}{more} changed or vanished since the run: replay the run, and export the replay")
     contents = {f"{FILES}/{readable[path].sha256}": str(sources[path]) for path in wanted}
-    # The hash of a file with a weak password would allow guessing it.
+    # A weak password could be guessed from the hash of the file that contains it.
     private = {path for path in readable if path in withheld or (not sources[path] and readable[path].kind == "data")}
     shown = {path: why for path, why in withheld.items() if programs or _is_small(readable[path])}
     manifest = {"format": FORMAT, "target": plan.target.name, "seed": plan.seed, "withheld": sorted(shown)}
@@ -109,7 +115,7 @@ def _is_small(file: File) -> bool:
 
 
 def _source(path: str, file: File, inputs: Inputs, run: RunFolder) -> str | None:
-    """Returns where the recorded contents of a file are now, or None."""
+    """Returns the path of a file that still has the recorded contents of `path`, or None if there is none."""
     moved = os.path.normpath(run.path.resolve() / os.path.relpath(path, inputs.run or "/"))
     for place in (path, f"{run.files}{path}", moved):
         with suppress(OSError):

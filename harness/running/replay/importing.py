@@ -1,4 +1,4 @@
-"""Unpacks a file that `exporting` wrote into a new run directory.
+"""Unpacks an exported run into a new run directory.
 
 The file is untrusted. Everything is written below the new directory: names are validated, files are created
 exclusively, and links are created last and point only into that directory.
@@ -38,7 +38,10 @@ TEXT_BYTES_MAX = 64 << 20
 
 IMPORTED = "imported"
 _REPLACED = "replaced.json"
-"""The file that lists the top-level paths that the copies replace. It exists only if the copies are complete."""
+"""The name of the file that lists the top-level host paths to replace with imported copies.
+
+The file is written only if the import has every program that the run used.
+"""
 
 _NEVER_REPLACED = ("/proc", "/sys", "/dev", TOP, *TEMPORARY)
 _DAMAGED = (zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, KeyError, RuntimeError, ValueError)
@@ -55,7 +58,10 @@ class _Manifest(BaseModel):
 
 @dataclass(frozen=True, slots=True)
 class Imported:
-    """An unpacked run. `missing` lists the target's files, and the withheld ones, that this machine lacks as well."""
+    """An imported run.
+
+    `missing` lists the target's files and withheld files that are neither in the export nor local.
+    """
 
     run: RunFolder
     missing: Collection[str]
@@ -72,13 +78,14 @@ def is_export(path: Path) -> bool:
 def unpack(file: Path, runs_root: Path) -> Imported:
     """Unpacks an export into a new directory below `runs_root`. Raises `UsageError` or `RecordingError`.
 
-    A file of the target that the export lacks is taken from the current directory, or else from its recorded path.
+    If the export lacks one of the target's files, that file is taken from the current directory, or else from its
+    recorded path.
     """
     with _explaining(file), zipfile.ZipFile(file) as archive:
         _check(archive)
         manifest = _Manifest.model_validate_json(archive.read(MANIFEST))
         if manifest.format != FORMAT:
-            raise ValueError(f"it has format {manifest.format}, but this version of splitbrain reads format {FORMAT}")
+            raise ValueError(f"the archive has format {manifest.format}, but this version reads format {FORMAT}")
         run = RunFolder.create(runs_root, IMPORTED, manifest.seed)
         try:
             _require_space(sum(member.file_size for member in archive.infolist()), run)
@@ -96,7 +103,7 @@ def unpack(file: Path, runs_root: Path) -> Imported:
 
 
 def as_recorded(run: RunFolder) -> AbstractContextManager[None]:
-    """Returns a context in which simulated nodes see the copies that were imported with `run`, if there are any."""
+    """Returns a context manager in which simulated nodes see the files imported with `run`, if there are any."""
     inputs, marker = Inputs.read(run), run.path / _REPLACED
     if not inputs or not inputs.layout or not marker.is_file():
         return nullcontext()
@@ -106,15 +113,15 @@ def as_recorded(run: RunFolder) -> AbstractContextManager[None]:
 
 @contextmanager
 def _explaining(file: Path) -> Iterator[None]:
-    start = f"{file} is neither a run directory nor a valid file of `splitbrain export`"
+    start = f"{file} is neither a run directory nor a valid archive from `splitbrain export`"
     try:
         yield
     except ValidationError:
-        raise UsageError(f"{start}: its {MANIFEST} is invalid") from None
+        raise UsageError(f"{start}: {MANIFEST} is invalid") from None
     except _DAMAGED as problem:
-        raise UsageError(f"{start}: {problem.args[0] if problem.args else 'it is truncated'}") from None
+        raise UsageError(f"{start}: {problem.args[0] if problem.args else 'the archive is truncated'}") from None
     except _CONFLICTS:
-        raise UsageError(f"{start}: it has two entries for one path") from None
+        raise UsageError(f"{start}: the archive has two entries for one path") from None
     except OSError as problem:
         raise RecordingError(f"cannot unpack {file}: {problem.strerror or problem}") from None
 
@@ -122,24 +129,24 @@ def _explaining(file: Path) -> Iterator[None]:
 def _check(archive: zipfile.ZipFile) -> None:
     """Raises `ValueError` unless all members are regular files with expected names and sizes."""
     if len(archive.infolist()) > FILES_MAX:
-        raise ValueError(f"it has more than {FILES_MAX:,} entries")
+        raise ValueError(f"the archive has more than {FILES_MAX:,} entries")
     for member in archive.infolist():
         name = member.filename
         top, *parts = name.split("/")
         is_of_run = top == RUN and ("/".join(parts) in RUN_FILES or (len(parts) > 1 and parts[0] == LOGS))
         if not (name == MANIFEST or is_of_run or top == FILES) or not {"", ".", ".."}.isdisjoint(parts):
-            raise ValueError(f"it has the unexpected entry {name!r}")
+            raise ValueError(f"the archive has the unexpected entry {name!r}")
         if stat.S_IFMT(member.external_attr >> 16) not in (0, stat.S_IFREG):
-            raise ValueError(f"its entry {name!r} is not a regular file")
+            raise ValueError(f"the archive entry {name!r} is not a regular file")
         if name in (MANIFEST, f"{RUN}/plan.yaml", f"{RUN}/inputs.json") and member.file_size > TEXT_BYTES_MAX:
-            raise ValueError(f"its entry {name!r} is larger than {TEXT_BYTES_MAX >> 20} MiB")
+            raise ValueError(f"the archive entry {name!r} is larger than {TEXT_BYTES_MAX >> 20} MiB")
     for name in ("plan.yaml", "history.arrow"):
         archive.getinfo(f"{RUN}/{name}")
 
 
 def _require_space(size: int, run: RunFolder) -> None:
     if size > BYTES_MAX:
-        raise ValueError(f"it unpacks to more than {BYTES_MAX >> 30} GiB")
+        raise ValueError(f"the archive unpacks to more than {BYTES_MAX >> 30} GiB")
     if size > shutil.disk_usage(run.path).free:
         raise RecordingError(f"the export unpacks to {size >> 20:,} MiB, more than is free in {run.path.parent}")
 
@@ -152,7 +159,7 @@ def _create(path: Path, content: IO[bytes] | None) -> None:
 
 
 class _Tree:
-    """The copies of a run's files, each at its recorded path below `run.files`."""
+    """Builds the directory `run.files`, which holds a copy of each file that the run used, under its recorded path."""
 
     def __init__(self, archive: zipfile.ZipFile, inputs: Inputs, run: RunFolder) -> None:
         self._archive, self._inputs, self._run = archive, inputs, run
@@ -161,17 +168,17 @@ class _Tree:
         self._included = {path for path, file in self._files.items() if f"{FILES}/{file.sha256}" in names}
 
     def build(self) -> list[str]:
-        """Creates the copies, and returns the recorded files that neither the export nor this machine has."""
+        """Creates the copies. Returns the recorded files that are neither in the export nor on this machine."""
         inputs = self._inputs
         if len(inputs.files) + len(inputs.links) + len(inputs.directories) > FILES_MAX:
-            raise ValueError(f"it lists more than {FILES_MAX:,} files")
+            raise ValueError(f"the archive lists more than {FILES_MAX:,} files")
         mounted = [mount["from"] for mount in inputs.layout.mounts if "from" in mount] if inputs.layout else []
         replaced = self._differing_top_levels() if inputs.layout else []
         places = [*inputs.folders, *mounted, *replaced]
         files = {path: file for path, file in self._files.items() if is_below(path, places)}
         sources = {path: self._on_this_machine(path) for path in files if path not in self._included}
         missing = [path for path, source in sources.items() if source is None and files[path].kind != "examined"]
-        # The recorded layout is of no use with other programs: they would look for other files.
+        # The recorded layout works only with the recorded programs. Other versions would load other files.
         is_complete = all(
             source and _has_contents(source, files[path])
             for path, source in sources.items()
@@ -194,16 +201,18 @@ class _Tree:
         return missing
 
     def _copy_of(self, path: str) -> Path:
-        """Returns the place for one of the paths that `Inputs` has validated."""
+        """Returns the location of the copy of `path`. `Inputs` must have validated `path`."""
         return Path(f"{self._run.files}{path}")
 
     def _differing_top_levels(self) -> list[str]:
-        """Returns the top-level paths below which the export can supply something that this machine lacks."""
+        """Returns the top-level directories in which this machine's files differ from those in the export."""
         differing = [path for path in self._included if not _has_contents(path, self._files[path])]
         if not any(self._files[path].origin == "installed" for path in self._included):
             return sorted(_top_levels(differing))
-        differing += [path for path, file in self._files.items() if file.kind == "examined" and not _looks(path, file)]
-        differing += [path for path, target in self._inputs.links.items() if not _leads(path, target)]
+        differing += [
+            path for path, file in self._files.items() if file.kind == "examined" and not _has_metadata(path, file)
+        ]
+        differing += [path for path, target in self._inputs.links.items() if not _links_to(path, target)]
         tops = _top_levels(differing)
         # Both ends of a link are replaced together, so that it leads to the same file inside and outside the nodes.
         pairs = {frozenset(_top_levels(ends)) for ends in self._inputs.links.items()}
@@ -222,12 +231,12 @@ class _Tree:
         if path in self._included:
             member = self._archive.getinfo(f"{FILES}/{file.sha256}")
             if member.file_size != file.size:
-                raise ValueError(f"its copy of {path} does not have the recorded size")
+                raise ValueError(f"the archived copy of {path} does not have the recorded size")
             with self._archive.open(member) as content:
                 _create(copy, content)
             with copy.open("rb") as written:
                 if hashlib.file_digest(written, "sha256").hexdigest() != file.sha256:
-                    raise ValueError(f"its copy of {path} does not have the recorded hash")
+                    raise ValueError(f"the archived copy of {path} does not have the recorded hash")
         elif source and file.kind != "examined":
             with Path(source).open("rb") as content:
                 _create(copy, content)
@@ -259,12 +268,12 @@ def _has_contents(path: str, file: File) -> bool:
     return False
 
 
-def _looks(path: str, file: File) -> bool:
-    """Returns whether a program that examines `path` learns what the recorded one did."""
+def _has_metadata(path: str, file: File) -> bool:
+    """Returns whether the file at `path` has the recorded size and modification time."""
     with suppress(OSError):
         return (Path(path).stat().st_size, Path(path).stat().st_mtime_ns) == (file.size, file.mtime_ns)
     return False
 
 
-def _leads(link: str, target: str) -> bool:
+def _links_to(link: str, target: str) -> bool:
     return os.path.islink(link) and os.path.realpath(link) == os.path.realpath(target)  # noqa: PTH114 - never raises

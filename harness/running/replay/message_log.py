@@ -1,4 +1,4 @@
-"""Reads the supervisor's log of the messages in a replayed run of real programs."""
+"""Reads the supervisor's message log after a simulated run of real programs has been replayed."""
 
 from __future__ import annotations
 
@@ -109,7 +109,7 @@ class _Calls:
 
 @dataclass(frozen=True, slots=True)
 class _Cuts:
-    """The partitions of a history."""
+    """The network partitions that a history records."""
 
     spans: Sequence[Any]
 
@@ -148,8 +148,5 @@ def _until(history: History, end_ns: int) -> Iterable[Operation]:
 
 
 def with_qualified_keys(topic: Topic, workload: str) -> Topic:
-    """Returns the topic with a second spelling of each key, such as `register/7`.
-
-    Database clients use that spelling.
-    """
+    """Adds to the topic the spelling of each key that database clients use, such as `register/7`."""
     return replace(topic, keys=topic.keys | {f"{workload}/{key}" for key in topic.keys})

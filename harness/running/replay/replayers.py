@@ -36,7 +36,7 @@ from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised.launcher import simulate
 
 AFTER_NS = 2_000_000_000
-"""The extra virtual time that real programs run after the end of a replay, so that their records are flushed."""
+"""The virtual time for which real programs keep running after the end of a replay, so that logs are flushed."""
 
 LOGS = "logs"
 
@@ -94,7 +94,7 @@ class _Until:
 
 
 class Listener(_Until, Generic[Recorder]):
-    """A replayer for runs whose nodes are Python objects. Reports the messages up to `end_ns` to `tap`."""
+    """Replays a run whose nodes are Python objects, and passes its messages to `tap` until `end_ns`."""
 
     def __init__(
         self, tap: Recorder, end_ns: int, experiment: Experiment, limit_s: float, progress: Progress | None = None
@@ -142,7 +142,7 @@ class Listener(_Until, Generic[Recorder]):
 
 
 class Overhearing:
-    """A replayer for runs of real programs. Reports the messages up to the end of the last scene to `tap`.
+    """Replays a run of real programs, and passes its messages to `tap` until the last violation's scene ends.
 
     A scene is the part of a run that surrounds one violation.
     """

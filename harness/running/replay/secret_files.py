@@ -20,13 +20,13 @@ _CREDENTIALS = re.compile(
     r"|.*/\.(ssh|gnupg|aws|kube|docker)/.*"
 )
 _LITERAL = re.compile(r"""-----BEGIN (?s:.+?)-----END [A-Z0-9 ]+-----|^.*["'].*$""", re.MULTILINE)
-"""Matches the parts of source code that can hold a literal: a PEM block, or a line with a string."""
+"""Matches the parts of source code that may contain a secret: a PEM block, or a line with a string literal."""
 
 _QUOTED_REFERENCE = re.compile(r"""["'](?:[^"'\n]*:)?\$\{secret:[^}]*\}["'@]|^\$\{secret:""")
 
 
 def reason(path: str, file: File, confidential: Confidential) -> str | None:
-    """Returns why a file may hold a secret, or None. Raises `OSError`.
+    """Returns the reason to suspect that a file contains a secret, or None. Raises `OSError`.
 
     Every file is searched for the secrets that the plan refers to. Installed software is otherwise considered public.
     """

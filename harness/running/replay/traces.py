@@ -26,7 +26,7 @@ from splitbrain.harness.running.supervised.launcher import simulate
 
 SECOND = "trace-again.txt"
 CONTEXT = 5
-"""The number of equal calls that are reported before a difference."""
+"""The number of matching system calls to show before the first difference."""
 
 _OF_HARNESS = re.compile(rf"\d+ {HARNESS}\.\d+ ")
 _ARGUMENTS = re.compile(r"\([0-9a-f, ]*\) = ")
@@ -34,7 +34,7 @@ _ARGUMENTS = re.compile(r"\([0-9a-f, ]*\) = ")
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """A call in a trace, with its path or data. `line` is the number of its last line."""
+    """A system call in a trace, with its path or data. `line` is the line number at which the entry ends."""
 
     line: int
     text: str
@@ -42,7 +42,7 @@ class Call:
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """The result of comparing the nodes' calls in two trace files.
+    """The result of comparing the nodes' system calls in two trace files.
 
     `equal` counts the calls before the first difference, and `before` holds the last of them. `differing` is the first
     pair that differs in time, thread, name, result or data; a trace that has ended contributes None. Arguments are not
@@ -72,10 +72,10 @@ class Comparison:
 
 
 def compare_executions(experiment: Experiment, run: RunFolder, progress: Progress | None = None) -> Comparison:
-    """Executes a run with tracing, and compares the trace with the run's own.
+    """Replays a run with system call tracing, and compares the new trace with the stored one.
 
-    If the run has no trace yet, it is executed twice and keeps the first trace. Raises `Unsupported` unless the run is
-    a simulation of real programs, and the errors of `simulate`.
+    If the run has no trace yet, it is replayed twice and the first trace is stored. Raises `Unsupported` unless the run
+    is a simulation of real programs, and the errors of `simulate`.
     """
     if not issubclass(experiment.cluster_class, SupervisedCluster):
         raise Unsupported("only real programs in the simulator have a trace of system calls")
@@ -95,7 +95,7 @@ def _trace(experiment: Experiment, file: Path, progress: Progress | None) -> Non
 
 
 def compare(one: str | os.PathLike[str], other: str | os.PathLike[str]) -> Comparison:
-    """Compares two trace files. Ignores the harness's own calls, which depend on its installation."""
+    """Compares two trace files. Ignores the harness's system calls, which depend on how splitbrain is installed."""
     files = (str(one), str(other))
     before: deque[str] = deque(maxlen=CONTEXT)
     equal = 0

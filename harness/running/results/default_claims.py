@@ -1,8 +1,8 @@
 """Judges the claims that every target has by default: `no-crash`, `assertions` and `exit-codes`.
 
-A default claim gets a verdict only if the run recorded something that it is about, such as an exit. A passing run of
-an earlier release has no such record, so it still passes. A target drops a default claim by naming it in
-`dropped_claims`, or replaces it by making its own claim with the same checker.
+A default claim gets a verdict only if the run recorded a relevant event, such as a process exit. A passing run of an
+earlier release has no such record, so it still passes. A target drops a default claim by naming it in `dropped_claims`,
+or replaces it by making its own claim with the same checker.
 
 A plan that lists its own expectations is judged only on those. A violated default claim then becomes a note.
 """
@@ -36,11 +36,11 @@ from splitbrain.harness.judging.start_errors import failed_starts
 from splitbrain.harness.running.planning.experiment import Experiment
 
 _SUBJECTS = {EXIT: NO_CRASH, ASSERTION: ASSERTIONS, SDK: ASSERTIONS, COMMANDS: EXIT_CODES}
-"""The default claim that each kind of marker is about."""
+"""Maps each kind of history marker to the default claim that checks it."""
 
 
 def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[ClaimVerdict], list[str]]:
-    """Returns the verdicts on the experiment's claims and on the default claims, and notes to show with them."""
+    """Returns the verdicts on the experiment's claims and the default claims, and the accompanying notes."""
     defaults = _defaults(experiment, history)
     verdicts = replace(experiment, claims=[*experiment.claims, *defaults]).judge(history, logs)
     if not experiment.plan.expect:
@@ -55,7 +55,7 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
 
 
 def crashed_nodes(verdicts: Sequence[ClaimVerdict]) -> set[str]:
-    """Returns the nodes whose failure is a finding, and so need not be reported as a failure of the harness too."""
+    """Returns the nodes whose crash a claim already reports. These crashes are not also reported as harness errors."""
     anomalies = (one for verdict in verdicts for one in verdict.anomalies if one.type in (CRASH, FAILED_RESTART))
     return {one.details["node"] for one in anomalies if "node" in one.details}
 
@@ -87,5 +87,5 @@ def _expectation(name: str, experiment: Experiment) -> Any:
 
 
 def _tolerated(target: Target) -> set[str]:
-    """Returns the fault families under which the target guarantees something."""
+    """Returns the fault families that at least one of the target's claims promises to tolerate."""
     return {family for claim in target.claims if not claim.expect.negated for family in claim.nemeses}

@@ -28,7 +28,7 @@ SHOWN_MAX = 3
 _STARTS_NODES = RESTARTS | {"disk"}
 _DISTURBS_NODES = _STARTS_NODES | {"pause", "limits"}
 _NEEDS_THE_NODE = _STARTS_NODES | {"pause", "limits", "clock"}
-"""The fault families that are healed by acting on a node's processes.
+"""The fault families whose heal acts on a node's processes, for example by restarting them.
 
 Such a heal cannot be confirmed while another fault affects the node.
 """

@@ -18,10 +18,7 @@ _TRACEBACK = re.compile(r"Traceback \(most recent call last\):\n(?:[ \t].*\n)*([
 
 
 def explained(claims: Sequence[ClaimVerdict], logs: Path) -> list[ClaimVerdict]:
-    """Returns the verdicts, with the last exception from the node logs appended to some of the reasons.
-
-    The exception is appended only to verdicts that are inconclusive because of incomplete coverage.
-    """
+    """Appends the last exception in the node logs to each verdict that is inconclusive for lack of coverage."""
     lacking = [claim.verdict is Verdict.INCONCLUSIVE and not claim.coverage.get("complete", True) for claim in claims]
     found = last_error(logs) if any(lacking) else ""
     return [

@@ -1,4 +1,4 @@
-"""Progress reports from the harness inside a simulation to the controller outside, as JSON lines in a file.
+"""Passes progress reports out of a simulation: the harness inside writes JSON lines that the controller reads.
 
 A file is used instead of a pipe because a write to a file takes the same time with or without a reader. Every event is
 written even if no progress is displayed, so that the display cannot affect the run.

@@ -15,7 +15,7 @@ from splitbrain.harness.running.supervised import events
 
 PLAN = Path("plan.yaml")
 RUN = Path("run")
-"""The plan and the run directory, relative to the simulation directory in which this program starts."""
+"""The paths of the plan and the run directory, relative to this program's working directory."""
 
 
 def main() -> None:

@@ -110,7 +110,7 @@ def _images(experiment: Experiment) -> dict[str, str]:
 
 
 def _prerequisites(experiment: Experiment) -> list[str]:
-    """Returns the files that splitbrain looks for before it starts the nodes, although they may never use them."""
+    """Returns the files whose existence splitbrain checks before starting the nodes, even if no node uses them."""
     programs = filter(None, map(shutil.which, getattr(getattr(experiment.target, "service", None), "programs", ())))
     entries = [Path(entry) for entry in (*os.get_exec_path(), *sys.path) if Path(entry).is_relative_to(cache())]
     return [*programs, *(str(place / COMPLETE) for entry in entries for place in (entry, *entry.parents))]
@@ -145,7 +145,7 @@ def _end(report: Mapping[str, Any]) -> str:
 
 
 def _output(home: Path) -> str:
-    """Returns the end of the output that the harness and its clients wrote inside the simulation."""
+    """Returns the last part of the console output of the simulated harness and its clients."""
     try:
         return (home / "harness.log").read_bytes()[-LOG_BYTES_SHOWN:].decode("utf-8", "replace")
     except OSError:

@@ -1,4 +1,4 @@
-"""Finds the files of the host behind the paths that the programs of a simulation used."""
+"""Maps the paths that simulated programs accessed to files on the host."""
 
 from __future__ import annotations
 
@@ -34,9 +34,9 @@ class NodeFiles:
         self._limitations: list[str] = []
 
     def add(self, node: Mapping[str, Any], paths: Mapping[str, str]) -> None:
-        """Adds the paths that the supervisor reports for a node. `node` is its part of the configuration.
+        """Adds the paths that a node accessed. `node` is the node's entry in the supervisor's configuration.
 
-        Of the harness's paths, only the target's own files are added.
+        For the node that runs the harness, only the target's own files are added.
         """
         for path, usage in paths.items():
             if node.get("harness") and not file_records.is_of_target(os.path.normpath(path), self._inputs.folders):
@@ -45,7 +45,7 @@ class NodeFiles:
                 self._add(node, path, usage)
 
     def inputs(self) -> Inputs:
-        """Returns the run's inputs with everything that was added."""
+        """Returns the run's inputs, including all paths collected by `add`."""
         found = {
             "files": dict(sorted(self._files.items())),
             "links": {
@@ -84,7 +84,10 @@ class NodeFiles:
             self._limitations.append(f"{path} changed during the run")
 
     def _resolve(self, path: str) -> str:
-        """Returns the real path of an existing file, without a final slash, and records the links that lead to it."""
+        """Resolves the path of an existing file, and records each symbolic link on the way.
+
+        The result has no final slash.
+        """
         if path not in self._resolved:
             parent, _, name = path.rpartition("/")
             directory = self._resolve(parent or "/")
@@ -98,7 +101,10 @@ class NodeFiles:
 
 
 def on_host(node: Mapping[str, Any], path: str) -> tuple[str | None, bool]:
-    """Returns the host path of a node's path, or None if it is in memory, and whether it is in the node's image."""
+    """Translates a path inside a node. Returns the host path, and whether the file belongs to the node's image.
+
+    The host path is None for a file on an in-memory file system.
+    """
     for _ in range(LINKS_MAX):
         mount = next((mount for mount in reversed(node.get("mounts", ())) if is_below(path, [mount["at"]])), None)
         if mount is None:
@@ -111,7 +117,7 @@ def on_host(node: Mapping[str, Any], path: str) -> tuple[str | None, bool]:
 
 
 def interpreters(program: str) -> Iterator[str]:
-    """Yields a program's interpreter or dynamic loader. The kernel opens these, so no system call names them."""
+    """Yields a program's interpreter or dynamic loader. The kernel opens these, so they appear in no system call."""
     with Path(program).open("rb") as file:
         head = file.read(_HEAD_BYTES)
         names = head[2:].partition(b"\n")[0].split()[:1] if head.startswith(b"#!") else []

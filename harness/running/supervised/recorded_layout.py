@@ -1,7 +1,7 @@
-"""Records the layout of the nodes' files, and gives it back to the nodes when an imported run is replayed.
+"""Records the file system layout of the nodes, and restores that layout when an imported run is replayed.
 
-An imported run has copies of the recorded files, each at its recorded path below the directory `files`. A top-level
-directory in which this machine differs is replaced as a whole, so the nodes find the recorded files and no others.
+An imported run has copies of the recorded files, each at its recorded path below the directory `files`. If a top-level
+directory differs on this machine, the whole directory is replaced, so the nodes find the recorded files and no others.
 """
 
 from __future__ import annotations
@@ -20,18 +20,18 @@ from splitbrain.harness.clusters.supervised.view import CACHE, DATA, SDK, View
 from splitbrain.harness.running.planning.inputs import Layout, is_recordable
 
 _PYTHON = "python"
-"""The key in `Layout.variables` for the interpreter that runs Python stores."""
+"""The key under which `Layout.variables` stores the path of the Python interpreter that nodes use."""
 
 _TRANSLATED = ("PATH", "PYTHONPATH", _PYTHON)
-"""The variables whose values splitbrain computes from the machine."""
+"""The environment variables that contain host paths, which are translated for the nodes."""
 
 _PASSED = (OWN_MODULES, "LD_LIBRARY_PATH")
-"""The variables that the harness passes on to the nodes."""
+"""The environment variables that the harness passes to the nodes unchanged."""
 
 
 @dataclass(frozen=True, slots=True)
 class Copies:
-    """The copies of a run's files in the directory `tree`. `replaced` lists the top-level paths that they replace."""
+    """The files of an imported run, stored in `tree`. `replaced` lists the top-level host paths that they replace."""
 
     tree: Path
     layout: Layout
@@ -43,7 +43,7 @@ _copies: ContextVar[Copies | None] = ContextVar("copies", default=None)
 
 @contextmanager
 def restored(copies: Copies) -> Iterator[None]:
-    """Makes the simulations in the block show their nodes the copies, at the recorded paths."""
+    """Within the block, simulated nodes see the imported copies in place of the host's files."""
     directories = [f"{copies.tree}{path}" for path in copies.layout.variables.get("PATH", "").split(":")]
     changes = {"PATH": ":".join([*filter(os.path.isdir, directories), os.environ.get("PATH", os.defpath)])}
     for host, seen in copies.layout.paths.items():
@@ -61,9 +61,10 @@ def restored(copies: Copies) -> Iterator[None]:
 
 
 def settle(configuration: Mapping[str, Any], home: Path) -> tuple[Mapping[str, Any], Layout | None]:
-    """Returns the configuration with which to simulate in `home`, and its layout if nodes have namespaces.
+    """Returns the supervisor configuration for a simulation in `home`, and the file layout to record.
 
-    Inside `restored`, also replaces the view in `home`.
+    The layout is None unless nodes have their own namespaces. Within `restored`, this function also rewrites the `View`
+    stored in `home`.
     """
     view = View.load(home)
     if not view.isolated or not all(map(is_recordable, (*view.paths, *(mount["at"] for mount in view.mounts)))):

@@ -53,7 +53,7 @@ def test_a_plan_is_refused_whose_secret_is_not_there(monkeypatch: pytest.MonkeyP
     monkeypatch.delenv("SPLITBRAIN_TEST_SECRET", raising=False)
     experiment = resolve(Plan.build({"target": "raft", "seed": 1}))
     plan = experiment.plan.model_copy(update={"target": _part(password="${SPLITBRAIN_TEST_SECRET}")})
-    with pytest.raises(UsageError, match=r"refers to \$\{SPLITBRAIN_TEST_SECRET\}: not set"):
+    with pytest.raises(UsageError, match=r"resolve \$\{SPLITBRAIN_TEST_SECRET\} in the plan: the variable is not set"):
         admit(replace(experiment, plan=plan))
 
 

@@ -1,1 +1,1 @@
-"""The execution of a target's own test commands (`harness.contracts.command_suite`)."""
+"""Runs the test commands that a target provides (`harness.contracts.command_suite`)."""

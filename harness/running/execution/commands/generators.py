@@ -1,4 +1,4 @@
-"""Generators that let test commands, which run outside the interpreter, end the load and suspend its faults."""
+"""Generators through which a target's test commands can end the load phase or suspend fault injection."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ POLL_NS = 50_000_000
 
 @node
 class Until(Generator):
-    """Runs `child` until `is_over` returns true, which is polled regularly."""
+    """A generator that runs `child`, polls `is_over` regularly, and ends when `is_over` returns true."""
 
     is_over: Callable[[], bool]
     child: Generator
@@ -32,10 +32,10 @@ class Until(Generator):
 
 @node
 class Suspendable(Generator):
-    """Runs `faults`, except during quiet periods. Must be polled regularly, as `Until` does.
+    """A generator that runs `faults`, but pauses whenever a program requests a period without faults.
 
-    `requests` is a growing list of the times and durations of requests for a quiet period, of which `served` have been
-    handled. A quiet period begins with the generator `heal`.
+    `requests` is a growing list of (time, duration) pairs, and the first `served` of them have been handled. Each pause
+    begins by running `heal`. This generator must be polled regularly, for example by `Until`.
     """
 
     faults: Generator
@@ -55,9 +55,10 @@ class Suspendable(Generator):
 
 @node
 class _Quiet(Generator):
-    """A quiet period. `healing` is None once the faults have been healed, which happened at `healed_ns`.
+    """A generator that heals the active faults, and then waits until the requested pause is over.
 
-    A request counts from that time at the earliest. A schedule later stops its fault again, which has no effect.
+    Once the faults are healed, `healing` is None and `healed_ns` is the time of the heal. The requested duration starts
+    no earlier than `healed_ns`. The fault schedule later heals its fault a second time, which has no effect.
     """
 
     outer: Suspendable

@@ -19,10 +19,10 @@ from splitbrain.harness.running.execution.log_excerpt import excerpt
 
 
 class Launcher:
-    """An executor of test commands. `was_killed` is true once a command has been killed, by a fault or otherwise.
+    """Executes test commands. `was_killed` is true once any command has been killed, for whatever reason.
 
-    If `as_clients` is false, another workload owns the client processes. The commands are then recorded on a negative
-    process, which checkers of that workload ignore, and must not overlap.
+    If `as_clients` is false, another workload owns the client processes. The commands must then run one at a time. They
+    are recorded under a negative process number, which that workload's checkers ignore.
     """
 
     def __init__(self, cluster: RunsCommands, journal: Journal, *, as_clients: bool) -> None:

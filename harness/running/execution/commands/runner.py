@@ -12,14 +12,14 @@ from splitbrain.harness.running.execution.commands.launcher import Launcher
 from splitbrain.harness.running.execution.commands.selection import Commands, Selection
 
 LOAD_S = "SPLITBRAIN_LOAD_S"
-"""The environment variable that holds the whole seconds that remain of the load."""
+"""The environment variable that tells a test command how many whole seconds of the load phase remain."""
 
 
 class Runner:
     """A scheduler of test commands. Call `first`, `start_load`, `end_load` and `finish`, in that order.
 
     At most `rate` repeated commands start per second on average, and at most `concurrency` of them run in parallel.
-    `timeout_s` is that of the `CommandSuite`.
+    `timeout_s` is the timeout of the `CommandSuite`.
     """
 
     def __init__(
@@ -47,16 +47,16 @@ class Runner:
 
     @property
     def is_exhausted(self) -> bool:
-        """Whether the load consists of commands that run once, and all of them have ended."""
+        """Whether the load phase has nothing left to run: no command repeats, and all commands have ended."""
         return bool(self._once) and not self._selection.repeated and all(task.done() for task in self._once)
 
     async def first(self) -> None:
-        """Runs the commands that precede the load. Kills them if the call is cancelled."""
+        """Runs the commands that precede the load phase. Cancelling the call kills the commands."""
         for one in self._selection.first:
             await self._start(one)
 
     def start_load(self, seconds: float) -> None:
-        """Starts the commands of a load that is planned to last `seconds`."""
+        """Starts the commands of the load phase. `seconds` is the planned duration of the phase."""
         selection = self._selection
         self._load_end_s = asyncio.get_running_loop().time() + seconds
         self._once = [self._start(one) for one in selection.once]
@@ -64,7 +64,7 @@ class Runner:
         self._loops = [self._spawn(self._repeat(commands, at_once)) for commands, at_once in groups if commands]
 
     def end_load(self) -> None:
-        """Stops starting commands. Those that are running continue."""
+        """Stops starting new commands. Commands that are already running continue."""
         for task in self._loops:
             task.cancel()
 
@@ -85,7 +85,7 @@ class Runner:
                     await self._start(one)
 
     async def _repeat(self, commands: Commands, at_once: int) -> None:
-        """Starts random commands until cancelled. A serial command runs while none of the others does."""
+        """Starts randomly chosen `commands` until cancelled. A serial command never overlaps with the others."""
         own: list[asyncio.Task[None]] = []
         while True:
             one = self._random.choice(commands)

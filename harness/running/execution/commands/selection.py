@@ -13,11 +13,11 @@ Commands = Sequence[SuiteCommand]
 
 @dataclass(frozen=True, slots=True)
 class Selection:
-    """The commands of one run.
+    """The test commands selected for one run, grouped by when they execute.
 
     The commands in `first` run before all others. Those in `once` start with the load, and those in `repeated` and
-    `anytime` are started again and again. `ending` ends a test template. If `ending` requires that no command was
-    killed and one was, `fallback` takes its place. The commands in `checks` run last.
+    `anytime` are started again and again. `ending` is the last command of a test template. `fallback` replaces `ending`
+    if a command was killed and `ending` does not allow that. The commands in `checks` run last.
     """
 
     first: Commands = ()
@@ -35,10 +35,11 @@ class Selection:
 
 
 def select(commands: Commands, random: Random, *, is_workload: bool) -> Selection:
-    """Selects the commands of a run. If the commands are not the run's workload, only the final checks are selected.
+    """Selects the test commands of a run. If `is_workload` is false, selects only the final checks.
 
-    Commands outside templates all run. Otherwise, a run uses one template, with one of its `first` commands, either one
-    singleton or all other drivers, and one `eventually` or `finally` command.
+    Commands that belong to no test template all run. With templates, a run picks one template. From that template it
+    takes one `first` command, either one singleton driver or all other drivers, and one `eventually` or `finally`
+    command.
     """
     checks = _of(commands, "check")
     templates = sorted({one.template for one in commands if one.kind != "check"})

@@ -25,7 +25,7 @@ _OK, _FAIL, _INFO = Type.OK, Type.FAIL, Type.INFO
 _NAME = "worker"
 
 Perform = Callable[[Operation], Awaitable[Any]]
-"""The interpreter's view of a nemesis: a function from an invocation to the JSON value of its completion."""
+"""A nemesis as the interpreter calls it: a function that takes an invocation and returns a JSON completion value."""
 
 
 def thread_of(task: asyncio.Task[Any] | None) -> int | None:
@@ -114,10 +114,7 @@ class Worker:
 
 
 class ClientWorker(Worker):
-    """A worker that sends operations to one node.
-
-    If the worker has no open client, the next operation opens a client.
-    """
+    """A worker that sends operations to one node, and opens a client whenever it has none."""
 
     __slots__ = ("_client", "_make")
 
@@ -218,7 +215,7 @@ class ClientWorker(Worker):
 
 
 class NemesisWorker(Worker):
-    """The worker of one nemesis. Its operations always complete as `info`."""
+    """A worker that performs the operations of one nemesis. These operations always complete as `info`."""
 
     __slots__ = ("_work",)
 
