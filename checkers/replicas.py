@@ -8,6 +8,7 @@ write.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -29,7 +30,7 @@ class ReplicasAgree:
         pass
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Checks the comparison of the nodes' local data that the harness recorded at the end of the run.
+        """Checks whether the nodes' local data was equal when the harness compared it at the end of the run.
 
         `stats` has `same` and `different`: the numbers of entries on which the nodes agree and disagree.
         """
@@ -78,8 +79,11 @@ def _anomaly(
     held = "; ".join(f"{_text(different[name][nodes[0]])} on {', '.join(nodes)}" for nodes in groups)
     others = f" (and {more:,} more {'entry differs' if more == 1 else 'entries differ'} likewise)" if more else ""
     details = {"values": {name: dict(different[name]) for name in names}}
-    return Anomaly("different-replicas", f"after healing, {name} is {held}{others}", details=details)
+    return Anomaly("different-replicas", f"after healing, {_text(name)} is {held}{others}", details=details)
 
 
 def _text(text: str | None) -> str:
-    return "missing" if text is None else text
+    """Formats a name or value for a message. Quotes text that would be invisible or mistaken for an absent entry."""
+    if text is None:
+        return "missing"
+    return json.dumps(text, ensure_ascii=False) if text in ("", "missing") or text != text.strip() else text

@@ -2,6 +2,8 @@
 
 from typing import Any
 
+import pytest
+
 from splitbrain.checkers.replicas import ReplicasAgree
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.operation import REPLICAS
@@ -27,6 +29,13 @@ def test_a_difference_names_the_nodes_and_what_each_has() -> None:
     [anomaly] = result.anomalies
     assert anomaly.message == "after healing, b is 2 on n1, n3; 1 on n2 (and 1 more entry differs likewise)"
     assert anomaly.details["values"]["c"] == {"n1": "3", "n2": None, "n3": "3"}
+
+
+@pytest.mark.parametrize("text", ["", " ", "1 ", "missing"])
+def test_ambiguous_names_and_values_are_quoted(text: str) -> None:
+    [anomaly] = check(n1={}, n2={text: text}).anomalies
+    assert anomaly.message == f'after healing, "{text}" is missing on n1; "{text}" on n2'
+    assert anomaly.details["values"] == {text: {"n1": None, "n2": text}}
 
 
 def test_each_way_to_differ_is_a_violation_of_its_own() -> None:
