@@ -53,7 +53,7 @@ def check(
     `failed_cas="assert"`.
 
     With `independent`, values are `[key, value]` tuples and each key is a separate object. By default, `independent` is
-    true if the values cannot be read in any other way. `budget` defaults to 60 s and 4 GiB. If the budget is exceeded,
+    true only if the values fit no other interpretation. `budget` defaults to 60 s and 4 GiB. If the budget is exceeded,
     the verdict is `inconclusive`.
 
     Raises `UsageError` for an unknown model, level or option, and `HistoryError` if the history does not fit `model`.

@@ -1,4 +1,4 @@
-"""Adya's G2 on predicates: at most one of two mutually exclusive inserts may succeed.
+"""A checker for predicate write skew (Adya's G2): at most one of two mutually exclusive inserts may succeed.
 
 Each of two transactions inserts a row only if the other transaction's row is absent.
 

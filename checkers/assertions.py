@@ -1,7 +1,7 @@
-"""Assertions in the system's own code, which the programs report through the Antithesis SDKs.
+"""A checker for the assertions that the system under test reports through the Antithesis SDKs.
 
-An `always` assertion that is false and an `unreachable` assertion that is reached are violations. One run cannot
-violate `sometimes` or `reachable`. Campaigns and gates list those that no run hit.
+An `always` assertion that is false and an `unreachable` assertion that is reached are violations. A single run cannot
+violate a `sometimes` or `reachable` assertion. Campaigns and gates list the assertions that no run hit.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class Assertions:
         self.require_hits = require_hits
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Checks the recorded assertions. `stats` lists them under `assertions`, with the violated ones first."""
+        """Checks the assertions recorded in the history. `stats["assertions"]` lists them, violated ones first."""
         known = sorted(observations.assertions(history), key=lambda one: (not one.violated, not one.hit))
         messages = list(markers(history, SDK))
         reached, missed = sum(one.hit for one in known), sum(one.is_missed for one in known)
@@ -62,7 +62,7 @@ class Assertions:
             return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, why)
         why = f"{count(reached, 'assertion')} held" + (f"; {missed:,} not hit in this run" if missed else "")
         if nodes := dict.fromkeys(str(op.node) for op in messages if op.value.get("type") == "truncated"):
-            why += f"; a process on {', '.join(nodes)} overwrote the output of another, so some may be missing"
+            why += f"; a process on {', '.join(nodes)} overwrote another's output, so assertions may be missing"
         return Result(Verdict.PASS, ASSERTIONS, (), stats, why)
 
 

@@ -46,7 +46,7 @@ SIDES = ("majority", "minority", "all")
 
 
 LOAD = "load"
-"""The value of `during` that selects the whole load, with or without faults."""
+"""The value of the option `during` that counts all operations of the load phase, with or without faults."""
 
 _FAMILY = Kind(
     "a family of faults, such as partition", lambda value: isinstance(value, str) and value != "", "must name"
@@ -157,7 +157,7 @@ def _percent(count: Count) -> str:
 
 
 def _worst(found: Survey, side: Side | None) -> str:
-    """Describes the window with the lowest availability, if there are several windows."""
+    """Describes the fault window with the lowest availability. Returns "" if fewer than two windows have operations."""
     shares: list[tuple[float, Window, Count]] = []
     for window, sides in found.windows:
         count = Count()

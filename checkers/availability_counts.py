@@ -1,4 +1,4 @@
-"""Answered operations of a run, counted by period, by fault window and by side.
+"""Counts of a run's answered operations, grouped by period, by fault window and by side of a partition.
 
 The timeline is split wherever a fault or a window begins or ends. Each operation is counted for its node, in the
 interval that contains the invocation. The counts of the intervals are then summed.
@@ -18,7 +18,7 @@ from splitbrain.harness.judging.answers import Answers
 from splitbrain.harness.judging.partition_sides import Regime, Side, cluster_nodes, regime_at, regimes
 
 PERIODS = ("before", "during", "between", "after")
-"""The periods of a run: before the first fault, inside a window, between windows, and after the last heal."""
+"""The periods of a run: before the first fault, during a fault, between faults, and after the last heal."""
 
 WITNESSES_MAX = 8
 """Maximum number of unanswered operations included in a counterexample."""
@@ -75,7 +75,7 @@ class Survey:
 def take(
     answers: Answers, faults: Sequence[FaultSpan], windows: Sequence[Window], *, after_ns: int, side: Side | None
 ) -> Survey:
-    """Counts a run's operations by period, by window and by side.
+    """Counts a run's operations by period, by fault window and by side of a partition.
 
     The result's `judged` field counts only the operations on `side`, or on every side if `side` is None. Operations in
     the first `after_ns` nanoseconds of a fault are not judged.

@@ -86,11 +86,11 @@ class _Carts:
                 if request.ok:
                     self.reads.append(request)
             elif isinstance(request.asked, bool) or not isinstance(request.asked, int):
-                raise request.malformed("an item must be an integer")
+                raise request.malformed(f"a cart item must be an integer, got {request.asked!r:.60}")
             elif request.f == "remove":
                 self._remove(request)
             elif request.asked in self.added:
-                raise request.malformed(f"item {request.asked} was already added")
+                raise request.malformed(f"item {request.asked} was already added; each item must be unique")
             else:
                 self.added[request.asked] = request
 
@@ -104,7 +104,7 @@ class _Carts:
             self.taken.setdefault(item, request)
 
     def look_through(self, read: Request, findings: Findings) -> set[Any]:
-        """Returns the items of a read, and records duplicate and unexpected items in `findings`."""
+        """Returns the items in the cart that a read returned. Records duplicate and unexpected items in `findings`."""
         if not isinstance(read.got, list) or not all(isinstance(item, int) for item in read.got):
             raise read.malformed("a read of a cart must return a list of integers")
         seen: set[Any] = set()
@@ -121,7 +121,7 @@ class _Carts:
         return seen
 
     def judge(self, item: int, add: Request, final: list[tuple[Request, set[Any]]], findings: Findings) -> None:
-        """Records the first final read in which an item is lost or has reappeared."""
+        """Records an anomaly for the first final read that lacks an acknowledged item or contains a removed item."""
         taken = self.taken.get(item)
         for read, seen in final:
             where = f"(read on {read.node} at {at(read.end_ns)})"

@@ -1,4 +1,4 @@
-"""Catching up: the time after a heal during which reads still miss earlier updates.
+"""Catch-up time: how long after a fault is healed reads still miss earlier updates.
 
 Unlike `converges`, which checks the idle end of a run, this checker measures every heal under load. After a partition,
 reads on each side miss the other side's updates until replication catches up. `checkers.visibility` defines a missed
@@ -56,9 +56,10 @@ class CatchingUp:
         self.read = read
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Measures each heal. `stats` has `heals`, `worst_s` and `stalest_ms` (None for registers).
+        """Measures the catch-up time of each heal. `stats` has `heals`, `worst_s` and `stalest_ms`.
 
-        The result is inconclusive if updates are not unique, or if nothing was read after any heal.
+        `stalest_ms` is None for registers. The result is inconclusive if updates are not unique, or if nothing was read
+        after any heal.
         """
         try:
             found = things(history, self.read)
@@ -102,7 +103,7 @@ class CatchingUp:
 
 @dataclass(slots=True)
 class _Backlog:
-    """A summary of the reads after one heal: their number (`reads`) and the last that missed an update (`latest`)."""
+    """The reads after one heal. `reads` counts them, and `latest` is the last read that missed an update."""
 
     stretch: Stretch
     reads: int = 0
@@ -114,11 +115,11 @@ class _Backlog:
         return 0.0 if self.latest is None else round((self.latest.read.start_ns - self.stretch.healed_ns) / 1e9, 6)
 
     def spans(self, time_ns: int) -> bool:
-        """Returns whether `time_ns` lies between this heal and the next fault, if there is a next fault."""
+        """Returns whether `time_ns` is after this heal and before the next fault, if any."""
         return self.stretch.healed_ns <= time_ns and (self.stretch.last or time_ns < self.stretch.end_ns)
 
     def take(self, miss: Miss) -> None:
-        """Updates `latest` with a read that missed an update. Ignores updates that became known after the heal."""
+        """Stores `miss` in `latest` if it is the latest so far. Ignores updates that became known after the heal."""
         healed_ns, read = self.stretch.healed_ns, miss.read
         if miss.update.known_ns > healed_ns or not self.spans(read.start_ns):
             return

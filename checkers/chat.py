@@ -96,7 +96,7 @@ class _Screen:
 
 
 def _questions(feed: Feed) -> dict[Entry, list[tuple[Entry, Request]]]:
-    """Maps each message to the messages that directly precede it in causal order.
+    """Maps each chat message to its direct predecessors in causal order.
 
     Each predecessor is paired with the operation in which the sender saw that predecessor.
     """

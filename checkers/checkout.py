@@ -129,7 +129,7 @@ class NoLostOrder:
 
 
 def _look(order: Order, again: bool, placed: Request | None, read: Request, findings: Findings) -> None:
-    """Records an anomaly if an order returned by `read` is a duplicate or does not match the request `placed`."""
+    """Records an anomaly if an order that `read` returned is a duplicate, or differs from the order that was placed."""
     id, units = order
     where = f"order {id} of item {read.key}"
     if again:
@@ -175,7 +175,7 @@ class _Books:
         if not isinstance(asked, dict) or not _is_order([asked.get("id"), asked.get("units")]):
             raise request.malformed('the value of an order must be an object with the fields "id" and "units"')
         if asked["id"] in self.orders:
-            raise request.malformed(f"order {asked['id']} was already placed")
+            raise request.malformed(f"order {asked['id']} was already placed; each order id must be unique")
         self.orders[asked["id"]] = request
 
     def sold(self) -> dict[str | None, list[Request]]:
@@ -191,12 +191,12 @@ class _Books:
         return self._sold
 
     def proof(self, orders: list[Request]) -> list[Request]:
-        """Returns the operations that prove the sales: each order, and a read that shows each indeterminate one."""
+        """Returns the orders as evidence of a sale, plus a read that returned each indeterminate order."""
         return orders + [self._seen[order.asked["id"]] for order in orders if not order.ok]
 
 
 def _enough(orders: list[Request], stock: int) -> list[Request]:
-    """Returns a smallest set of orders whose units exceed the stock."""
+    """Returns a smallest set of orders whose total number of units exceeds the stock."""
     chosen: list[Request] = []
     units = 0
     for order in sorted(orders, key=lambda order: (-order.asked["units"], order.start)):

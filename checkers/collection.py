@@ -1,9 +1,9 @@
-"""The base class of the collection checkers. The class converts a report from the Rust core into a result.
+"""The base class of the collection checkers (sets, queues, logs and others), which run in the Rust core.
 
-These checkers run in one pass without holding the GIL, so they need no budget. An unknown `f` or a malformed value
-raises a `HistoryError` that names the event. Each key is a separate object, and operations without a key share one
-object. A failed operation had no effect, and an indeterminate operation may or may not have taken effect. An anomaly's
-`ops` are a minimal counterexample.
+The class converts the core's report into a result. These checkers run in one pass without holding the GIL, so they need
+no budget. An unknown `f` or a malformed value raises a `HistoryError` that names the event. Each key is a separate
+object, and operations without a key share one object. A failed operation had no effect, and an indeterminate operation
+may or may not have taken effect. An anomaly's `ops` are a minimal counterexample.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class CollectionChecker:
     """The anomaly kinds that can be reported during a run, because later events cannot undo them."""
 
     def report(self, history: History) -> _core.CollectionReport:
-        """Runs the check in the core and returns its report."""
+        """Checks the history in the Rust core, and returns the core's report."""
         raise NotImplementedError(f"{self.name} does not implement report()")
 
     def passed(self, stats: Mapping[str, Any]) -> str:
@@ -46,11 +46,11 @@ class CollectionChecker:
         raise NotImplementedError(f"{self.name} does not implement passed()")
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Checks the history. `collected` and `report` document the statistics. Raises `HistoryError`."""
+        """Checks the history. Raises `HistoryError`. For the fields of `stats`, see `collected` and `report`."""
         return collected(self.name, lambda: self.report(history), self.kinds, self.passed)
 
     def stream(self, so_far: Callable[[], History]) -> PrefixStream | None:
-        """Returns an incremental checker for a live run, or None if `final` lists no anomaly kinds."""
+        """Returns an incremental checker for a live run, or None if no anomaly kind can be reported early."""
         return PrefixStream(self, self.final, so_far) if self.final else None
 
 

@@ -1,4 +1,4 @@
-"""Checks the committed offsets of logs, for `checkers.log`.
+"""The part of the `log` checker that validates the offsets that consumers commit.
 
 `commit` has the value `{key: offset}`. `committed` is invoked with a list of keys and returns `{key: offset}`.
 
@@ -32,16 +32,16 @@ FUNCTIONS = ("commit", "committed")
 
 @dataclass(slots=True)
 class _Key:
-    """The commits of one key seen so far, excluding failed commits.
+    """The offset commits of one key so far, excluding failed commits.
 
-    An operation is identified by the row of its invocation.
+    An operation is identified by the history row of its invocation.
     """
 
     highest: tuple[int, int] = -1, -1
-    """The highest offset so far, and the row of the commit that has this offset."""
+    """The highest offset committed so far, and the history row of that commit."""
     is_acknowledged: bool = False
     current: dict[int, tuple[int, float]] = field(default_factory=dict)
-    """The commits that may be the most recent, as (offset, row of the acknowledgement).
+    """Each commit that may be the most recent one, as a pair (offset, history row of its acknowledgement).
 
     The row is infinity for a commit that has not been acknowledged.
     """
@@ -76,7 +76,7 @@ def split(history: History) -> tuple[History, History | None]:
 
 
 def check(history: History) -> tuple[list[Anomaly], int]:
-    """Returns an anomaly for each returned offset that is too high, and the number of stale `committed` responses.
+    """Returns an anomaly for each committed offset that a server reported too high, and the number of stale responses.
 
     Raises `HistoryError` for a malformed operation.
     """

@@ -117,7 +117,7 @@ class Containment:
 
 @dataclass(slots=True)
 class _Piece:
-    """The operations on the majority side during `[start_ns, end_ns)`, while the nodes in `away` were unreachable."""
+    """The client operations on the majority side during `[start_ns, end_ns)`. `away` lists the unreachable nodes."""
 
     start_ns: int
     end_ns: int
@@ -153,7 +153,7 @@ class _Piece:
 
 
 def _pieces(history: History, answers: Answers, after_ns: int) -> list[_Piece]:
-    """Splits the timeline into the intervals to judge, and counts the operations in each."""
+    """Splits the run wherever a fault begins or ends, and counts the operations in each interval to be judged."""
     faults, end_ns = spans(history), load_end_ns(history)
     nodes = cluster_nodes(answers.nodes, faults)
     timeline = regimes(faults, nodes)

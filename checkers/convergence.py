@@ -57,7 +57,7 @@ class Convergence:
         self.read = read
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Compares the values of all reads after the heal.
+        """Checks that the nodes return the same value for each key after the faults are healed.
 
         `stats` has `keys`, `agreed`, `diverged`, `not_told` (inconclusive keys), `last_disagreement_s` and
         `agreed_by_s`.
@@ -132,10 +132,10 @@ class _Key:
 
 @dataclass(frozen=True, slots=True)
 class _Finding:
-    """The result for one key.
+    """The convergence result for one key.
 
-    `anomaly` is set if the key diverged, and `unjudged` explains an inconclusive result. If the nodes agree, neither is
-    set.
+    `anomaly` is set if the nodes disagree. `unjudged` is the reason if the result is inconclusive. If the nodes agree,
+    neither is set.
     """
 
     last_disagreement_s: float | None = None

@@ -24,7 +24,7 @@ UNCONFIRMED = "a violation was found that a second check rejected: this is a def
 
 
 def linearizable(ops: Mapping[str | None, int], model: str, *, seconds: float) -> Result:
-    """Returns a passing result for registers that the core has already found linearizable.
+    """Builds the passing result for registers that the Rust core has already proved linearizable.
 
     `ops` holds the number of operations on each key.
     """
@@ -79,7 +79,7 @@ def key_result(keys: Sequence[_core.KeyVerdict], model: str, *, seconds: float) 
 
 
 def proven(result: Result, history: History) -> Result:
-    """Turns a pass into an inconclusive result if no operation of the history completed."""
+    """Returns `result`, changed from a pass to inconclusive if no operation in the history completed."""
     if result.verdict is not Verdict.PASS or history.is_answered:
         return result
     return replace(result, verdict=Verdict.INCONCLUSIVE, why="no operation was completed, which proves nothing")

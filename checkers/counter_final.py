@@ -27,9 +27,9 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 SUMS_SPAN_MAX = 1 << 18
-"""Maximum distance between a counter's lower and upper bound for the `exact` check.
+"""The widest range of possible counter values for which the `exact` check runs.
 
-If the bounds are further apart, a read only has to lie between them.
+If the range is wider, a read only has to lie within the range.
 """
 
 
@@ -78,7 +78,7 @@ class CounterFinal:
 
 
 def _sums(summands: list[int]) -> int:
-    """Returns a bit set of all subset sums of `summands`. Bit n is set if the lowest sum plus n is a subset sum."""
+    """Returns the sums of all subsets of `summands`, as a bit set. Bit 0 stands for the lowest possible sum."""
     sums = 1
     for summand in summands:
         sums |= sums << abs(summand)

@@ -29,7 +29,7 @@ HELD_MAX = 1_000_000
 
 @dataclass(frozen=True, slots=True)
 class Start:
-    """The options of a data type, in the form that the core takes.
+    """The options of a data type, converted for the Rust core.
 
     `initial` is the initial register value as JSON. `before` lists (function, JSON argument) pairs for operations that
     completed before the history began.

@@ -1,7 +1,7 @@
 """Exit codes: every test command of the target exits with 0.
 
-A command that a fault or a time limit killed is indeterminate. A pass requires that a command of the load succeeded, if
-the commands are the workload, and that every final command of the run succeeded.
+A command is indeterminate if it was killed by a fault or a time limit. To pass, every final command must succeed. If
+the workload consists of test commands, at least one of those must succeed too.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ def _outcome(completed: Operation | None) -> str:
 
 
 def _unproven(planned: Mapping[str, Any], succeeded: set[str], started: set[str]) -> str:
-    """Returns why the commands that succeeded are too few for a pass, or an empty string if they suffice."""
+    """Returns the reason if too few test commands succeeded for the check to pass, or else an empty string."""
     if not started:
         return "no test command was executed"
     if planned.get("load") and succeeded.isdisjoint(planned["load"]):

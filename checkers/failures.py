@@ -1,4 +1,4 @@
-"""Extracts the exits and failed restarts of nodes from a history, and relates them to the faults."""
+"""Finds node exits and failed restarts in a history, and the faults that may have caused them."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 NOTICE_NS = 1_000_000_000
-"""The time within which an exit is attributed to the restart before it."""
+"""A node that exits within this time after a restart is considered to have failed to restart."""
 
 AFTERMATH_NS = 5_000_000_000
-"""The time after a fault within which a node may still react to it."""
+"""How long after a fault ends a node's exit can still be attributed to that fault."""
 
 
 @dataclass(frozen=True, slots=True)
 class Failure:
     """An exit of a node's program, or a restart that failed.
 
-    `event` is the index of the event that recorded the failure. `after` is the fault whose healing had just started the
-    node, if any. If that start raised an error, `attempt_ns` is the time at which the attempt began. `exited` is false
-    if the node only did not respond. The other fields are those of an exit marker.
+    `event` is the index of the event that recorded the failure. If the node had just been restarted to heal a fault,
+    `after` is that fault. If the restart raised an error, `attempt_ns` is the time at which the restart began. `exited`
+    is false if the node was unresponsive but did not exit. The other fields are copied from the exit event.
     """
 
     node: str
@@ -47,7 +47,10 @@ class Failure:
 
 
 def failures(history: History, faults: Sequence[FaultSpan]) -> list[Failure]:
-    """Returns the failures in order. For a history without exit markers, uses the crashes that the watchdog found."""
+    """Returns the node exits and failed restarts in a history, sorted by time.
+
+    If the history has no exit events, the crashes detected by the watchdog are used instead.
+    """
     exits = [_exit(op) for op in markers(history, EXIT)]
     exits = exits or [Failure(crash.node, crash.found_ns, -1) for crash in crashes(history)]
     found = []
@@ -73,9 +76,10 @@ def hits(fault: FaultSpan, node: str | None) -> bool:
 
 
 def stopping_fault(node: str | None, at_ns: int, faults: Sequence[FaultSpan]) -> FaultSpan | None:
-    """Returns a fault under which it is correct for a program on the node to stop at the given time, if there is one.
+    """Returns a fault that justifies a program's exit on `node` at time `at_ns`, or None.
 
-    A program may stop while its disk fails, its memory is limited or it is not a member, and after file corruption.
+    An exit is justified during a disk failure, under a memory limit, while the node is removed from the cluster, and
+    after file corruption.
     """
     for fault in faults:
         kind = fault.draw.get("kind")

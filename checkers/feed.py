@@ -48,7 +48,7 @@ class Feed:
                 if not _is_entry(request.asked):
                     raise request.malformed(f"{add} needs an id, which must be a string or an integer")
                 if request.asked in self.entries:
-                    raise request.malformed(f"{request.asked!r} was already added")
+                    raise request.malformed(f"{request.asked!r} was already added; each id must be unique")
                 self.entries[request.asked] = request
             elif request.ok:
                 if not isinstance(request.got, list) or not all(map(_is_entry, request.got)):

@@ -109,10 +109,10 @@ def _judge_resource(key: str | None, accepted: list[Shown], findings: Findings) 
 
 
 def _after_the_highest(shown: list[Shown]) -> Iterator[tuple[Shown | None, Shown]]:
-    """Yields a pair (highest, observation) for each observation of a token.
+    """Yields each observed fencing token together with the highest earlier token, as (highest, observed).
 
-    `highest` has the highest token of all observations that completed before `observation` was invoked. If no
-    observation completed that early, `highest` is None.
+    A token is earlier if its operation completed before the operation of `observed` was invoked. `highest` is None if
+    there is no earlier token.
     """
     ended = sorted(shown, key=lambda one: one.request.end)
     highest: Shown | None = None

@@ -21,7 +21,7 @@ Writes = Mapping[int, Mapping[Any, Any]]
 
 
 def dirty_writes(history: History) -> Anomaly | None:
-    """Returns an anomaly for the shortest cycle of transactions that overwrote each other's writes, or None.
+    """Finds the shortest cycle of transactions that overwrote each other's writes. Returns an anomaly, or None.
 
     The final reads show which write to each key came last. Keys on which the final reads disagree are ignored.
     """

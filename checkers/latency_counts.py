@@ -31,7 +31,7 @@ class Count:
 
 @dataclass(slots=True)
 class Tally:
-    """A count of operations that also stores the latency of each answered operation, in ns."""
+    """Operation counts, together with the latency in ns of each answered operation."""
 
     count: Count = field(default_factory=Count)
     latencies_ns: array[int] = field(default_factory=lambda: array("q"))

@@ -59,7 +59,10 @@ WEAKER: Mapping[str, tuple[str, ...]] = {
     "read-uncommitted": (),
     "linearizable": (),
 }
-"""The immediately weaker levels of each level. `linearizable` concerns single objects and has its own checker."""
+"""Maps each isolation level to the levels directly below it in strength.
+
+`linearizable` is omitted, because it concerns single objects and has its own checker.
+"""
 
 ALIASES: Mapping[str, str] = {
     "strict-serializable": "strong-serializable",
@@ -130,7 +133,7 @@ UNSEEN: Mapping[str, str] = {
     "cursor-stability": "lost updates in which only one transaction read the key",
     "update-atomic": "write conflicts in which at most one transaction read the key",
 }
-"""For each partially checked level, the forbidden anomalies that the checkers cannot detect.
+"""Maps each partially checked isolation level to a description of the violations that go undetected.
 
 For these levels, the checkers find only the anomalies that other levels also forbid. A `fail` is therefore certain, but
 a pass does not prove that the level holds.
@@ -142,7 +145,7 @@ UNSEEN_OF_REGISTERS: Mapping[str, str] = {
     "cursor-stability": "lost updates that depend on the order of blind writes",
     "update-atomic": "lost updates that depend on the order of blind writes",
 }
-"""For each level, the forbidden anomalies that cannot be detected in a register history.
+"""Maps isolation levels to a description of the violations that go undetected in a register history.
 
 Reads of registers do not reveal the order of writes.
 """
@@ -207,7 +210,7 @@ def _implied() -> dict[str, tuple[str, ...]]:
 
 
 ANOMALIES_IMPLIED: Mapping[str, tuple[str, ...]] = _implied()
-"""The more general anomalies that each anomaly implies."""
+"""Maps each anomaly to the more general anomalies that it implies."""
 
 LEVELS = tuple(sorted({*WEAKER, *ALIASES} - {"linearizable"}))
 """All accepted level names, including aliases."""
@@ -236,7 +239,7 @@ def forbidden(level: str) -> frozenset[str]:
 
 
 def deciding(level: str) -> tuple[str, str] | None:
-    """Returns the entry of `DECIDED` for a level.
+    """Returns the property and the transaction order that decide an isolation level (see `DECIDED`).
 
     If `level` has no entry, the weaker levels are tried, strongest first. Returns None if no weaker level has an entry.
     """
@@ -261,7 +264,7 @@ class Boundary:
 
 
 def boundary(anomalies: Iterable[str]) -> Boundary:
-    """Returns the levels that the given anomalies violate, and the strongest levels that remain.
+    """Returns the isolation levels that the given anomalies violate, and the strongest levels that are not violated.
 
     Levels that dependency cycles cannot decide are never listed in `strongest`.
     """

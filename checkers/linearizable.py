@@ -40,10 +40,10 @@ VERDICTS = {
     "unknown": Verdict.INCONCLUSIVE,
     None: Verdict.INCONCLUSIVE,
 }
-"""Maps each result that the Rust core can return to a verdict. The core returns None for a history without keys."""
+"""Maps the Rust core's results to verdicts. The core returns None for a history without keys."""
 
 MONITORS_ONLY = Budget(seconds=0.0)
-"""A budget of zero seconds, which allows only the specialized algorithms (monitors) to finish long checks.
+"""A budget of zero seconds, which rules out long searches but not the specialized algorithms (monitors).
 
 Monitors ignore the budget, whereas a search stops deterministically after a few hundred states.
 """
@@ -93,7 +93,7 @@ class Linearizable:
         self.permits = self._start.permits
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Decides every key, but stops long searches once one key has failed.
+        """Checks each key for linearizability. Once one key has failed, long searches on other keys are stopped.
 
         `stats` has `keys`, `keys_failed`, `keys_unknown`, `keys_unconfirmed`, `keys_searched`, `ops` and `seconds`.
         `stats["undecided"]` lists the keys whose search was stopped or exceeded the budget, and how far each search

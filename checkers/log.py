@@ -114,7 +114,7 @@ class Log(CollectionChecker):
 
 
 def _has_caught_up(history: History) -> bool:
-    """Returns whether a poll succeeded in the "catch-up" phase, in which consumers reread every log from the start."""
+    """Returns whether any poll succeeded in the "catch-up" phase, when consumers reread every log from the start."""
     mark = phases(history).get("catch-up")
     if mark is None:
         return False

@@ -81,7 +81,7 @@ class LogFiles:
                 [str(file) for file in files], self.patterns, seconds=budget.seconds, told_max=MATCHES_MAX
             )
         except OSError as problem:
-            raise UsageError(f"log-files: a log below {self.logs} cannot be read: {problem.strerror}") from problem
+            raise UsageError(f"log-files: cannot read a log file in {self.logs}: {problem.strerror}") from problem
         stats = {
             "files": len(files),
             "lines": sum(scan["lines"] for scan in scans),

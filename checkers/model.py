@@ -20,15 +20,15 @@ class Special(Enum):
 
 
 ILLEGAL: Final = Special.ILLEGAL
-"""The return value of `step` for an operation whose result is impossible in the given state."""
+"""The value that `step` returns if an operation cannot have the observed result in the given state."""
 
 UNKNOWN: Final = Special.UNKNOWN
-"""The result passed to `step` for an indeterminate operation, for which any result is possible."""
+"""The result that `step` receives for an indeterminate operation. Any actual result is possible."""
 
 
 @runtime_checkable
 class Model(Protocol):
-    """A sequential data type. `reads` names the operations that never change a state."""
+    """The sequential specification of a data type. `reads` names the operations that never change the state."""
 
     @property
     def initial(self) -> Hashable: ...

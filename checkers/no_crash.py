@@ -4,12 +4,12 @@ A failure is not a violation in these cases:
 
 - The node's restart policy covers the exit, or its log matches a pattern in the option `expected`.
 - It is correct for the node to stop, for example while its disk fails (see `stopping_fault`).
-- A fault of a family that the claim does not cover was injected earlier.
+- An earlier fault belongs to a family that the claim does not cover.
 - A restart failed while another fault may have kept the node from its peers, unless the node exited and never started
   again.
 
-A node that exits before the system was ready never started, which is an error. The result is inconclusive if a
-restart policy hides that a node has kept failing from its restart until after the load.
+If a node exits before the system is ready, the run ends with an error. The result is inconclusive if a restarted node
+is still in a crash loop after the load, even though its restart policy covers each exit.
 """
 
 from __future__ import annotations
@@ -35,10 +35,10 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 STARTUP_NS = 2_000_000_000
-"""The time within which a node whose readiness nothing checks may still be starting."""
+"""The startup time allowed for a node that has no readiness check."""
 
 LOOP_EXITS, LOOP_GAP_NS = 3, 15_000_000_000
-"""A crash loop has at least this many exits, at most this far apart."""
+"""The minimum number of exits in a crash loop, and the maximum time between two consecutive exits."""
 
 
 def _is_pattern(value: Any) -> bool:
@@ -73,7 +73,7 @@ class NoCrash:
         self._expected = [re.compile(pattern) for pattern in expected or ()]
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Checks the exits and restarts. `stats` has the number of `failures`, and the number that are `explained`."""
+        """Checks node exits and restarts. In `stats`, `explained` counts the `failures` that are not violations."""
         faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
         found = [(one, self._explanation(one, faults)) for one in failures(history, faults)]
         reasons = [reason for _, reason in found if reason]
@@ -95,7 +95,7 @@ class NoCrash:
         return Result(Verdict.PASS, NO_CRASH, (), stats, "no node crashed" + (allowed if reasons else ""))
 
     def _explanation(self, one: Failure, faults: Sequence[FaultSpan]) -> str:
-        """Returns why a failure is not a violation, or an empty string if it is one."""
+        """Returns the reason why a node failure is acceptable, or an empty string if the failure is a violation."""
         if one.expected:
             return f"the restart policy of {one.node} expects it"
         if any(pattern.search("\n".join(one.log)) for pattern in self._expected):
@@ -117,7 +117,7 @@ class NoCrash:
 
 
 def _may_isolate(fault: FaultSpan, since_ns: int) -> bool:
-    """Returns whether a fault may have kept a starting node from its peers at some time after `since_ns`."""
+    """Returns whether a fault may have prevented a starting node from reaching its peers after `since_ns`."""
     if fault.family == "corruption":
         return True
     until_ns = fault.end_ns if fault.family in RESTARTS else fault.healed_at_ns
@@ -125,7 +125,7 @@ def _may_isolate(fault: FaultSpan, since_ns: int) -> bool:
 
 
 def _crash_loop(exits: Sequence[Failure], history: History) -> str:
-    """Describes a node that exited again and again from a restart on, also after all faults were healed."""
+    """Describes a node that kept exiting after a restart, even once all faults were healed. Returns "" if none did."""
     settle = phases(history).get("settle")
     loops: dict[str, list[Failure]] = {}
     for one in exits:

@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.history import History
 
 
 class _RegisterChecker(Protocol):
-    """A checker of whole histories. `RegisterStream` copies its options and calls it to confirm violations."""
+    """The batch checker from which `RegisterStream` takes its options, and which confirms the stream's violations."""
 
     @property
     def model(self) -> object: ...
@@ -56,7 +56,7 @@ class RegisterStream:
         return sum(ops for _, ops, standing in keys if standing != "unknown")
 
     def feed(self, batch: History) -> Anomaly | None:
-        """Checks a batch of new events. Returns the run's first violation if this batch reveals it, or else None."""
+        """Checks a batch of new events. Returns the run's first violation when it is detected, and otherwise None."""
         began = time.monotonic()
         try:
             broken = self._core.feed(batch.core)

@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 
 GROWTH = 8
-"""A prefix is rechecked when the history has grown by `1 / GROWTH`."""
+"""The history is rechecked each time it has grown by the fraction `1 / GROWTH`."""
 
 EVENTS_MIN = 1_000
 """Minimum number of new events between two checks."""

@@ -79,7 +79,7 @@ class Protocol:
 
     def _crashes(self, history: History) -> list[Anomaly]:
         """Returns an anomaly for each node that crashed on its own. The message quotes the node's last log line."""
-        assert self.logs is not None, "its summary was read"
+        assert self.logs is not None, "the message summary was read from the logs directory"
         logs = self.logs
         return [Anomaly("crash", f"{crash}{_last_line(logs / crash.node)}", ()) for crash in crashes(history)]
 

@@ -105,7 +105,7 @@ class Stretch:
 
 
 def stretches(faults: Sequence[FaultSpan], load_end_ns: int) -> list[Stretch]:
-    """Returns the fault-free intervals that follow heals, in order. Stops at the first fault that was never healed."""
+    """Returns the fault-free interval after each heal, in order. Stops at the first fault that was never healed."""
     found: list[Stretch] = []
     together: list[str] = []
     healed_ns = 0
@@ -144,7 +144,7 @@ class _Recovery:
 
 
 def _recovery(answers: Answers, stretch: Stretch, within_ns: int | None) -> _Recovery:
-    """Returns the worst recovery of any node after one heal.
+    """Returns the recovery result of the node that recovered worst after one heal.
 
     A node that violates the claim ranks worst. Next come nodes whose recovery could not be measured, and then the
     slowest node.

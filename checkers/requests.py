@@ -1,4 +1,4 @@
-"""The client operations of a history with their parsed values, for application checkers.
+"""Parses the client operations of a history for the application checkers.
 
 Application checkers, such as those for carts and chats, are written in Python because their rules change with the
 application. These checkers spend most of their time reading the history. This module scans the columns once, parses
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 NEVER_NS = (1 << 63) - 1
-"""The end time of an indeterminate operation."""
+"""The end time assigned to an indeterminate operation. It is later than any real time."""
 
 
 class Request(NamedTuple):
@@ -71,7 +71,7 @@ class Requests(list[Request]):
     ended: bool = False
 
     def unread(self, what: str) -> str:
-        """Returns a message saying that no final read of `what`, such as "2 carts with items", was answered."""
+        """Returns the message that no final read was answered. `what` names the unread objects, such as "2 carts"."""
         unread = f"no final read of {what} was answered"
         if self.ended:
             return unread

@@ -1,4 +1,4 @@
-"""Session guarantees and other models weaker than linearizability, for registers with unique values.
+"""Session guarantees and other models weaker than linearizability, for registers whose written values are unique.
 
     linearizable -> sequential -> causal -> PRAM -> monotonic reads, monotonic writes, read your writes
                                   causal -> writes follow reads

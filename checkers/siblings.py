@@ -65,7 +65,7 @@ class Siblings:
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost",)}
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Checks every value in one pass.
+        """Checks for lost, resurrected and phantom values in one pass.
 
         `stats` has `keys`, `writes`, `acknowledged`, `lost`, `resurrected`, `phantoms` and `siblings_at_most`. The
         result is inconclusive without final reads or acknowledged writes. Raises `HistoryError` for a malformed value.

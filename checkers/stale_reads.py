@@ -106,7 +106,7 @@ class _Register:
         self._latest = [*accumulate(self._acknowledged, _later)]
 
     def overwritten(self, read: Request) -> tuple[Request | None, Request] | None:
-        """Returns the two writes that prove a read stale, or None if the read is not provably stale.
+        """Returns the two writes that prove that a read was stale, or None if there is no such proof.
 
         The first write stored the value that was read, and is None for the initial value. The second overwrote that
         value.

@@ -154,7 +154,7 @@ class Staleness:
 
 
 def _unsure(keys: Sequence[_core.RegisterStaleness]) -> str:
-    """Returns the reason for the first key whose staleness could not be measured, or "" if all were measured."""
+    """Names the first key whose staleness could not be measured, and the reason. Returns "" if there is none."""
     undecided = [key for key in keys if key["answer"] == "undecided"]
     if not undecided:
         return ""

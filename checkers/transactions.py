@@ -28,7 +28,7 @@ def level_of(checker: str, level: str) -> str:
 
 
 def final(level: str) -> frozenset[str]:
-    """Returns the anomaly kinds that can be reported during a run, because they violate `level` whatever follows.
+    """Returns the anomaly kinds that violate `level` regardless of later events, and so can be reported during a run.
 
     A pending transaction whose writes were read is treated as committed. If that transaction later fails, the anomaly
     is an aborted read instead of a dependency cycle. Nothing is therefore reported early at levels that allow aborted
@@ -46,7 +46,7 @@ def answer(
     seconds: float,
     unseen: Mapping[str, str] = levels.UNSEEN,
 ) -> Result:
-    """Builds the result for one isolation level.
+    """Builds a transaction checker's result for one isolation level.
 
     `unseen` describes, for each partially checked level, the anomalies that the checker cannot detect.
 

@@ -9,7 +9,7 @@ from splitbrain.checkers.requests import Request
 
 
 def vanished(id: Any, final: Sequence[tuple[Request, Container[Any]]]) -> Request | None:
-    """Returns a final read that shows that the entry `id` was lost, or None if the entry was not lost.
+    """Returns a final read that proves the loss of the entry `id`, or None if the entry was not lost.
 
     The proof is the last final read that lacks `id`, provided that no concurrent or later read contains `id`.
 

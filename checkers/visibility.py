@@ -1,4 +1,4 @@
-"""Detection of reads that missed a known update, for measuring staleness and catch-up time.
+"""Finds reads that missed an acknowledged or previously read update, to measure staleness and catch-up time.
 
 There are three kinds of object, distinguished by the values that their reads return. A *collection* (a list) holds
 every value added, a *register* holds the last write, and *siblings* (`{"values": [...]}`) hold all values not yet
@@ -89,7 +89,7 @@ class Miss:
 
 
 class Unfit(Exception):
-    """The error for a history in which reads cannot be matched to unique updates."""
+    """The error raised if a history's reads cannot be matched to the updates that they returned."""
 
 
 def things(history: History, read: str) -> list[Thing]:
@@ -160,7 +160,7 @@ def _changed(thing: Thing, f: str, asked: Any, start_ns: int, known_ns: int, ops
             thing.removals.setdefault(gone, start_ns)
         return
     if not _is_value(value) or value in thing.updates:
-        raise Unfit(f"updates of key {thing.key} cannot be distinguished: each must write a unique value")
+        raise Unfit(f"updates of key {thing.key} cannot be distinguished: each update must write a unique value")
     thing.updates[value] = Update(value, known_ns, frozenset(over), ops)
 
 
@@ -169,7 +169,7 @@ def _is_value(value: Any) -> bool:
 
 
 def _learn(thing: Thing) -> None:
-    """Lowers each update's `known_ns` to the end of the first read that returned the update's value.
+    """Sets each update's `known_ns` to the end of the first read that returned its value, if that time is earlier.
 
     This also applies to updates that were never acknowledged.
     """

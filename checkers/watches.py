@@ -151,7 +151,7 @@ def _order(watching: Watching, findings: Findings) -> None:
 
 
 def _agreed(changes: Iterable[Change], findings: Findings) -> list[Change]:
-    """Returns the distinct changes, sorted by revision and key.
+    """Returns the distinct changes that watches and writes reported, sorted by revision and key.
 
     Records an anomaly if two operations disagree about the same change.
     """
@@ -191,7 +191,7 @@ def _gaps(watching: Watching, agreed: list[Change], findings: Findings) -> None:
 
 
 def _sources(reported: Iterable[Change], writes: Mapping[int, Request], findings: Findings) -> None:
-    """Checks that the first report of each change matches a write."""
+    """Records an anomaly for each reported change whose write had failed or had not been invoked."""
     judged: set[int] = set()
     for change in sorted(reported, key=lambda change: change.source.end):
         if change.number in judged:
