@@ -47,7 +47,7 @@ class Backdrop:
 
     @classmethod
     def of(cls, series: Series, faults: Sequence[FaultRecord], span_ns: int | None = None) -> Backdrop:
-        """Builds the backdrop of a run. Pass `span_ns` to give several runs time axes of the same length."""
+        """Builds the chart backdrop of a run. Pass the same `span_ns` for several runs to align their time axes."""
         families = sorted({fault.family for fault in faults}, key=lambda name: (name not in FAMILIES, name))
         return cls(Scale(0, span_ns or series.span_ns, 0, 100), faults, families, series.phases.get("heal"))
 
@@ -106,7 +106,7 @@ class Backdrop:
         return join(parts) + self.after_load(height)
 
     def after_load(self, height: float) -> Markup:
-        """Draws a vertical line where the load ended and healing began."""
+        """Draws a vertical line at the time when the load ended and healing began."""
         if self.load_end_ns is None:
             return Markup("")
         x = self.time.percent(self.load_end_ns)

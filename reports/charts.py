@@ -97,7 +97,7 @@ def nice(step: float) -> float:
 
 
 def ticks(high: float, about: int) -> list[float]:
-    """Returns approximately `about` round tick values from 0 to `high`."""
+    """Returns axis ticks at round values from 0 to `high`. `about` is the approximate number of ticks."""
     step = nice(high / about)
     return [step * index for index in range(math.floor(high / step + 1e-9) + 1)]
 
@@ -156,13 +156,13 @@ def _runs(values: Sequence[float | None]) -> list[tuple[int, list[float]]]:
 
 
 def stretched(height: float, *children: Markup, y: float = 0) -> Markup:
-    """Returns an inner SVG that is `UNITS` wide at any chart width, with one vertical unit per pixel."""
+    """Returns a nested SVG that stretches to the chart's width. x runs from 0 to `UNITS`, and y is in pixels."""
     box = f"0 0 {figure(UNITS)} {figure(height)}"
     return tag("svg", *children, y=y, width="100%", height=height, viewBox=box, preserveAspectRatio="none")
 
 
 def path(outline: str, **attributes: object) -> Markup:
-    """Returns an SVG path element, or empty markup if `outline` is empty. Stretching does not widen the stroke."""
+    """Returns an SVG path whose stroke width is unaffected by scaling, or empty markup if `outline` is empty."""
     return tag("path", d=outline, vector_effect="non-scaling-stroke", **attributes) if outline else Markup("")
 
 

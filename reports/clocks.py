@@ -119,7 +119,7 @@ def _log(ms: float) -> float:
 
 
 def _shape(one: Wrong, back: Backdrop, y: Scale) -> Markup:
-    """Draws the area between true time and a node's clock, with a line along the clock's offset."""
+    """Draws a node's clock offset as a line, and fills the area between that line and zero."""
     scale = back.time.end / UNITS
     left = back.time(one.fault.start_ns) / scale
     end_ns = back.time.high if one.fault.end_ns is None else one.fault.end_ns

@@ -28,7 +28,7 @@ AVAILABLE_MIN = 0.9
 """A target counts as available if it answers at least this fraction of operations on each side of a partition."""
 
 DIFFERENCE_MIN = 0.1
-"""Reads and writes are shown separately if their availability differs by at least this much."""
+"""The smallest difference between read and write availability at which the page shows the two separately."""
 
 CONSISTENT = ("strict serializable", "linearizable", "serializable")
 """Consistency models that no store can provide while serving both sides of a partition.
@@ -38,7 +38,7 @@ incompatible with high availability (Bailis et al., "Highly Available Transactio
 """
 
 TARGETS_ACROSS_MAX = 4
-"""Maximum number of targets shown as columns. Larger comparisons use one row per target."""
+"""Maximum number of targets for a table with one column per target. Larger tables have one row per target."""
 
 QUESTIONS = (
     ("stance", "Choice under partition", "Choice"),
@@ -257,7 +257,7 @@ def _panel(run: RunData, one: Series, position: int, every: Sequence[Series], sh
 
 
 def _shared(rows: Sequence[ComparisonRow], names: Callable[[ComparisonRow], Iterable[str]]) -> list[str]:
-    """Returns the names of the workload-specific metrics to show.
+    """Returns the names of the workload-specific metrics that the comparison page shows.
 
     The list is empty if there are more than `TARGETS_ACROSS_MAX` targets and they do not all use the same workload.
     """
@@ -284,7 +284,7 @@ def _stances(rows: Sequence[ComparisonRow]) -> list[tuple[str, str, list[str]]]:
 
 
 def link(report: str) -> str:
-    """Converts a relative path to a URL that cannot refer to another scheme or host."""
+    """Converts a relative path to a URL, escaped so that it cannot refer to another scheme or host."""
     return "./" + quote(neutral(report).lstrip("/"), safe="/._-~")
 
 

@@ -1,4 +1,4 @@
-"""The operations that prove a violation, as a table.
+"""Lays out the operations that prove a violation as an HTML table.
 
 The table has one column per process. Time runs down, and each operation is a block from invocation to response.
 
@@ -73,13 +73,13 @@ class Counterexample:
 
     @property
     def other_details(self) -> dict[str, Any]:
-        """The anomaly's details, without those that are shown in their own form."""
+        """The anomaly's details, except the dependency cycle and the log excerpt, which are rendered separately."""
         shown = ("cycle" if self.cycle else None, "log" if self.log else None)
         return {name: value for name, value in self.anomaly.details.items() if name not in shown}
 
     @property
     def log(self) -> str:
-        """The end of a log that the anomaly quotes, if any."""
+        """The log lines that the anomaly quotes, or an empty string."""
         return "\n".join(quoted_log(self.anomaly))
 
 
@@ -118,7 +118,7 @@ def counterexample(history: History, anomaly: Anomaly, faults: Sequence[FaultRec
 
 
 def failed_writes(history: History, key: str | None, proof: Collection[int]) -> set[int]:
-    """Returns the failed writes whose values were returned by the reads in `proof`.
+    """Returns the failed writes whose values appear in the reads of a counterexample (`proof`).
 
     Some checkers list only the reads, but the counterexample needs the writes too.
     """

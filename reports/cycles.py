@@ -80,7 +80,7 @@ class Edge:
 
     @property
     def look(self) -> Look:
-        """The wording and line style of this kind of edge."""
+        """The description and line style for this edge's kind of dependency."""
         return LOOKS.get(self.kind, OTHER)
 
 
@@ -134,7 +134,7 @@ def _reason(why: str, start: str, end: str) -> str:
 
 
 def _steps(raw: Any, events: int) -> list[Mapping[str, Any]]:
-    """Returns the steps of a cycle from a verdict file, or an empty list if any step is malformed."""
+    """Parses the steps of a dependency cycle from a verdict file. Returns an empty list if any step is malformed."""
     if not isinstance(raw, list | tuple):
         return []
     steps = [step for step in raw if isinstance(step, Mapping)]

@@ -34,7 +34,7 @@ _UNSAFE = re.compile(r"[^A-Za-z0-9_.-]")
 
 @dataclass(frozen=True, slots=True)
 class NodeEvidence:
-    """The evidence of whether one fault took effect on one node.
+    """The evidence that shows whether a fault took effect on one node.
 
     `status` is `applied`, `skipped` or `indeterminate`, and `why` gives the reason. Each key of `measured` includes its
     unit, as in `offset_ms`.
@@ -136,7 +136,7 @@ class ClaimRecord:
 
     @property
     def negated(self) -> bool:
-        """True for a claim such as `{not: linearizable}`, which holds when a violation is found."""
+        """True if the claim expects a violation, as `{not: linearizable}` does."""
         return isinstance(self.expect, Mapping) and "not" in self.expect
 
 
@@ -263,11 +263,11 @@ def _json(file: Path, text: str, line: int = 1) -> Any:
     try:
         return json.loads(text)
     except ValueError as problem:
-        raise UsageError(f"{file}:{line + getattr(problem, 'lineno', 1) - 1}: is not JSON: {problem}") from problem
+        raise UsageError(f"{file}:{line + getattr(problem, 'lineno', 1) - 1}: invalid JSON: {problem}") from problem
 
 
 def _messages(file: Path) -> Heard:
-    """Reads the recorded messages. If the file is unreadable, the report omits only the message diagram."""
+    """Reads the recorded network messages. An unreadable file is not an error: the report omits the message diagram."""
     try:
         with file.open(encoding="utf-8") as text:
             return Heard.read(text)

@@ -1,4 +1,4 @@
-"""The throughput and latency charts of a run. `reports.lanes` draws the charts that have lanes.
+"""The throughput and latency charts of a run. The fault and availability charts are in `reports.lanes`.
 
 The charts are stacked on a common time axis with fault bands behind them, so each fault lines up with its effects.
 """

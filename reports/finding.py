@@ -42,10 +42,10 @@ _ACTIONS = {
     "corruption": ("Corrupt the files of {}", "restart"),
     "limits": ("Limit the resources of {}", "lift the limit"),
 }
-"""For each bundled fault family, the words for its injection and for its healing."""
+"""Maps each bundled fault family to two phrases, which describe injecting and healing the fault."""
 
 _DESCRIBED = ("nodes", "drops", "elected", "aimed", "roles")
-"""The parameters of a fault that its sentence already contains."""
+"""The fault parameters that `_step` describes in words, and therefore omits from the list of other parameters."""
 
 
 Filter = Callable[[Anomaly], bool]
@@ -54,8 +54,9 @@ Filter = Callable[[Anomaly], bool]
 def write_finding(folder: Path, *, versions: Mapping[str, str] | None = None, wanted: Filter = bool) -> Path:
     """Writes `finding.md` into a run directory and returns its path.
 
-    `versions` maps the software under test to its versions. The report shows the first violation that is `wanted`,
-    or else the first violation. Raises `UsageError` if the run violated no claim, and `RecordingError`.
+    `versions` maps the software under test to its versions. The report shows the first violation that the filter
+    `wanted` accepts, or the run's first violation if the filter accepts none. Raises `UsageError` if the run violated
+    no claim, and `RecordingError` if writing fails.
     """
     stored, run = RunFolder.find(folder), RunData.load(folder)
     text = "\n".join(_lines(run, plan_file.read(stored), stored.path, versions or {}, wanted))
@@ -127,5 +128,5 @@ def _code(text: str) -> str:
 
 
 def _escaped(text: str) -> str:
-    """Escapes the characters that start Markdown or HTML syntax within a line, and removes line breaks."""
+    """Escapes inline Markdown and HTML syntax, and removes line breaks."""
     return re.sub(r"([\\`*_\[<#~&@])", r"\\\1", " ".join(clean(text).split()))

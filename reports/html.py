@@ -111,7 +111,7 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX) -> str:
 
 
 def _time_ns(anomaly: Anomaly) -> int | None:
-    """Returns the time of an anomaly that is not about client operations, such as a crash."""
+    """Returns the time recorded in an anomaly's details, or None. Anomalies such as crashes have such a time."""
     time_s = anomaly.details.get("time_s")
     return round(time_s * 1e9) if isinstance(time_s, int | float) else None
 
@@ -138,7 +138,7 @@ def headline(run: RunData) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Tile:
-    """A key figure in the banner of a report."""
+    """A headline statistic, shown in the banner at the top of a report."""
 
     name: str
     value: str
@@ -208,7 +208,7 @@ def coverage(claim: ClaimRecord) -> list[tuple[str, str]]:
 
 
 def gap(claim: ClaimRecord) -> str:
-    """Returns the recorded reason why the run did not test a claim thoroughly enough.
+    """Returns the recorded reason why the run's coverage of a claim was insufficient.
 
     Returns an empty string if there is no such reason, or if `claim.why` already includes the reason.
     """

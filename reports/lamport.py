@@ -110,7 +110,7 @@ def _line(columns: Columns, name: int | str, height: float) -> Markup:
 
 
 def _bands(faults: Sequence[FaultRecord], columns: Columns, time: Time, back: Backdrop) -> Iterator[Markup]:
-    """Draws the active faults. If there is no room for a fault's label, the fault gets only a tooltip."""
+    """Draws the active faults in a Lamport diagram. A fault whose label does not fit gets only a tooltip."""
     last_name = 0.0
     for fault in sorted(faults, key=lambda fault: fault.start_ns):
         top = time.y(fault.start_ns)

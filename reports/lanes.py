@@ -1,4 +1,4 @@
-"""The fault chart, which has one horizontal lane per fault family, and the availability chart, with one per node."""
+"""The charts made of horizontal lanes: faults (one lane per fault family) and availability (one lane per node)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ LANE = 22
 
 
 def fault_lanes(back: Backdrop, id: str = "lanes") -> Figure:
-    """Draws one lane per fault family. Skipped and indeterminate faults are hollow."""
+    """Draws the fault chart, with one lane per fault family. Skipped and indeterminate faults are drawn hollow."""
     height = LANE * max(len(back.families), 1)
     parts = [back.after_load(height + 4)]
     for row, family in enumerate(back.families):
@@ -118,7 +118,7 @@ def _of(part: int, whole: int) -> str:
 
 
 def _asked(served: Sequence[int], total: Sequence[int]) -> list[tuple[int, list[int], list[int]]]:
-    """Returns the ranges of consecutive time cells (the chart's time steps) in which operations were invoked.
+    """Returns the ranges of consecutive time steps (cells) in which at least one operation was invoked.
 
     Each range is a tuple of (index of the first cell, served operations per cell, total operations per cell).
     """

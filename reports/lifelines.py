@@ -23,7 +23,7 @@ STEP_MAX = 34.0
 
 _CLOSE, _READABLE = 4.0, 15.0
 _PAUSE_NS = 20_000_000
-"""Minimum duration of a pause that gets a label."""
+"""Minimum gap in time between two events that the diagram labels as a pause."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ class Columns:
         return (place + 0.5) * 100 / max(len(self.names), 1)
 
     def of_end(self, end: str, process: int | None) -> int | str | None:
-        """Returns the lifeline of a message's sender or receiver, or None for a node beyond `NODES_MAX`."""
+        """Returns the lifeline of a message's sender or receiver, or None if the diagram omits that node."""
         if end in self.names:
             return end
         return process if process in self.names else OTHERS if OTHERS in self.names else None

@@ -1,4 +1,4 @@
-"""The chart of what the nodes reported by themselves: assertions in their code, and exits of their programs."""
+"""A chart of the events that nodes report: assertion hits and program exits."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class _Mark:
 def observed(history: History, back: Backdrop, id: str = "observed") -> Figure | None:
     """Draws one lane per node, with a mark for each exit and for the first hit of each assertion.
 
-    Returns None if the run recorded neither.
+    Returns None if the run recorded no exits and no assertion hits.
     """
     found = [_assertion(op) for op in markers(history, ASSERTION) if op.value.get("hit")]
     found += map(_exit, markers(history, EXIT))
@@ -51,7 +51,9 @@ def observed(history: History, back: Backdrop, id: str = "observed") -> Figure |
     desc = f"{count(len(found), 'event')}, {sum(one.is_bad for one in found)} of them violated assertions or exits."
     svg = chart(height + 22, *parts, back.axis(height), id=id, title="Assertions and exits over time", desc=desc)
     rows = [[seconds(one.time_ns, 2), *map(show, (one.node, one.what, one.where, one.details))] for one in marks]
-    caption = "Large red mark: a violated assertion, or an exit that no restart policy expects. Small mark: any other."
+    caption = (
+        "Large red mark: a violated assertion, or an exit that no restart policy expects. Small mark: other events."
+    )
     return Figure(
         id, "Assertions and exits", caption, svg, (), Table(["at", "node", "event", "where", "details"], rows)
     )

@@ -1,4 +1,4 @@
-"""The data for a report's timeline: six numbers per operation, and the values of operations near violations.
+"""The data embedded for a report's timeline: six numbers per operation, plus request and response values.
 
 Values make up most of a history and compress badly, so a large run embeds only the values around violations. Above
 `OPS_MAX` operations, the timeline includes only the operations within `NEAR_NS` of a violation. The charts always count
@@ -35,7 +35,7 @@ REASON_CHARS_MAX = 4000
 TEXTS_CHARS_MAX = 1_500_000
 NAME_CHARS_MAX = 80
 MARKS_MAX = 2000
-"""The timeline marks at most this many faults and at most this many violations."""
+"""Maximum number of faults, and of violations, that the timeline marks."""
 
 COLUMNS = ("start", "lasted", "kind", "worker", "key", "event")
 OUTCOMES = ("ok", "refused", "fail", "info", "open")
@@ -46,7 +46,7 @@ OUTCOMES = ("ok", "refused", "fail", "info", "open")
 class Violation:
     """An anomaly marked on the timeline. `anchor` is the HTML id of the report section about the anomaly, if any.
 
-    `time_ns` places an anomaly none of whose `events` is a client operation.
+    `time_ns` gives the position of the mark if `events` contains no client operation.
     """
 
     anchor: str | None
@@ -59,7 +59,7 @@ class Violation:
 
 @dataclass(frozen=True, slots=True)
 class Operations:
-    """The encoded timeline data (see `reports.packing`). The data includes `shown` out of `all` operations."""
+    """The encoded timeline data (see `reports.packing`). It includes `shown` operations, out of a total of `all`."""
 
     text: str
     shown: int
@@ -74,7 +74,7 @@ def operations(
     *,
     ops_max: int = OPS_MAX,
 ) -> Operations:
-    """Packs the client operations of a history. `answers` must cover the whole history."""
+    """Encodes a history's client operations for the timeline. `answers` must cover the whole history."""
     gaps: list[tuple[int, int]] = []
     shown = answers
     if len(answers) > ops_max:
@@ -197,7 +197,7 @@ def _near(answers: Answers, moments: Iterable[int], ops_max: int) -> tuple[list[
 
 
 def _between(windows: Sequence[tuple[int, int]], span_ns: int) -> list[tuple[int, int]]:
-    """Returns the gaps before, between and after the windows."""
+    """Returns the time spans that the given windows do not cover."""
     edges = [0, *chain.from_iterable(windows), span_ns]
     return [(start, end) for start, end in zip(edges[::2], edges[1::2], strict=True) if start < end]
 
@@ -247,9 +247,9 @@ def _values(history: History, answers: Answers, proofs: Sequence[int]) -> dict[s
 
 
 def _valued(ops: int, proofs: Sequence[int]) -> list[int]:
-    """Returns the rows whose values are embedded.
+    """Returns the operations (as rows) whose values are embedded in the page.
 
-    A small run embeds all rows, and a large run only rows near `proofs`.
+    A small run embeds all values. A large run embeds only those near the counterexamples in `proofs`.
     """
     if ops <= VALUES_OPS_MAX:
         return list(range(ops))

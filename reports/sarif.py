@@ -1,4 +1,4 @@
-"""The results of `splitbrain gate` as SARIF 2.1.0 for code scanning. Each violated claim gets an alert at its line.
+"""The results of `splitbrain gate` as SARIF 2.1.0, with one code scanning alert per violated claim.
 
 GitHub identifies an alert by file, rule and `primaryLocationLineHash`. By default, that hash covers the line's text.
 This module hashes the claim and the violation instead, so an alert survives a new seed or an edit of the claim. GitHub
@@ -30,7 +30,7 @@ _UNDECIDED = {
     "inconclusive": "A claim that could not be judged",
     "error": "The harness failed, so the claim was not judged",
 }
-"""Descriptions of the SARIF rules for claims that could not be judged. All other rules are named after anomalies."""
+"""The SARIF rule descriptions for inconclusive claims and harness errors. Other rules are named after anomalies."""
 
 
 def sarif(answer: Mapping[str, Any]) -> str:

@@ -87,7 +87,7 @@ def seeds(row: Mapping[str, Any]) -> str:
 
 
 def whys(document: Mapping[str, Any]) -> list[tuple[str, str]]:
-    """Returns a (name, reason) pair for each missed bug and each run with an unexpected result."""
+    """Returns a (name, reason) pair for each bug that the selftest missed and each run with an unexpected result."""
     missed = [
         (
             f"{row['target']} {row['bug']}",

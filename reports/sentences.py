@@ -47,7 +47,7 @@ def sentence(history: History, anomaly: Anomaly) -> str:
 
 
 def plain(text: str) -> str:
-    """Replaces the JSON of each transaction in a checker's message with the transaction's process."""
+    """Shortens a checker's message by replacing each transaction's JSON with the process that ran the transaction."""
     if len(text) > MESSAGE_CHARS_MAX:
         return text
     found = _TRANSACTION.sub(r"\1", _NAMED.sub(r"\2 \1.", text))

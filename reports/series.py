@@ -65,7 +65,7 @@ class Kind:
 
 @dataclass(frozen=True, slots=True)
 class ErrorKind:
-    """A group of similar errors. `example` is one error from the group, and `index` is that error's event index."""
+    """A group of similar errors. `example` is one of the errors, and `index` is its position in the history."""
 
     kind: str
     outcome: str
@@ -186,13 +186,13 @@ def _counts(counts: Sequence[int]) -> Counts:
 
 
 def _width(end_ns: int, ops: int) -> int:
-    """Returns a round bucket width that gives meaningful percentiles and at most `BUCKETS_MAX` buckets."""
+    """Chooses a round width for time buckets that gives meaningful percentiles and at most `BUCKETS_MAX` buckets."""
     buckets = min(max(ops // OPS_PER_BUCKET, 20), BUCKETS_MAX - 1)
     return max(int(nice(end_ns / buckets)), 1)
 
 
 def _cells_per(buckets: int, ops: int, nodes: int) -> int:
-    """Returns the number of time buckets to merge into one cell of the per-node statistics.
+    """Returns how many time buckets are merged into one time step (cell) of the per-node statistics.
 
     A cell needs enough operations per node to give a meaningful availability.
     """

@@ -24,7 +24,7 @@ _DIGITS = re.compile(r"\d+")
 
 
 def clean(text: str, chars_max: int = TEXT_CHARS_MAX) -> str:
-    """Escapes harmful characters (as in `\\u202e`) and truncates to `chars_max` characters, noting any truncation."""
+    """Escapes harmful characters (as in `\\u202e`), and cuts text longer than `chars_max`, adding a note."""
     kept = neutral(text[:chars_max])
     return kept if len(text) <= chars_max else f"{kept} … (the first {chars_max:,} of {len(text):,} characters)"
 
@@ -106,7 +106,7 @@ def share(part: float, whole: float) -> str:
 
 
 def percent(ratio: float | None) -> str:
-    """Formats a ratio as a percentage, such as `99.98 %` or `> 99.99 %`. Only exactly 0 or 1 gives 0 % or 100 %."""
+    """Formats a ratio as a percentage, such as `99.98 %` or `> 99.99 %`. Never rounds up to 100 % or down to 0 %."""
     if ratio is None:
         return "–"
     if ratio in (0, 1):

@@ -137,7 +137,7 @@ class Site:
             raise HTTPException(409, "the run cannot be checked again until it has finished")
         for part in ("plan.yaml", "history.arrow"):
             if not self.store.has(name.target, name.run, part):
-                raise HTTPException(409, f"this run has no {part}, and cannot be judged without it")
+                raise HTTPException(409, f"this run has no {part}, so it cannot be checked again")
         self.judge.again(name, self.store.sound(name))
         return RedirectResponse(links.run_address(name), 303)
 
@@ -148,7 +148,7 @@ class Site:
     def comparison(self, request: Request) -> Response:
         name = named(request.path_params["page"])
         if not pair.is_page(name):
-            raise Missing("there is no comparison of that name")
+            raise Missing("no saved comparison has the requested name")
         return file(self.store.read(name, bytes_max=REPORT_BYTES_MAX))
 
     def history(self, request: Request) -> Response:
@@ -222,7 +222,7 @@ def _fields(request: Request) -> dict[str, str]:
 
 
 def _headline(snapshot: Snapshot, choices: Choices) -> str:
-    """Returns the headline of the list of runs: the total, and how many runs failed or otherwise need attention."""
+    """Returns the heading of the run list, which counts all runs and the runs that failed or need attention."""
     if not snapshot.runs:
         return "No runs yet" if not snapshot.unread else "Reading the runs"
     states = choices.states

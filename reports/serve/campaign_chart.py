@@ -1,4 +1,4 @@
-"""A bar chart of a campaign's runs over time, with failures below the axis and new failures marked.
+"""A bar chart of a campaign's runs over time. Failures are drawn below the axis, and a dot marks new failures.
 
 Each bar holds the same number of runs, in order of completion. Campaigns run in bursts, so a true time axis would be
 mostly empty. The height and direction of the bars make the chart readable without colour.

@@ -44,7 +44,10 @@ class CallFacts:
 @renamed_attributes(told="failure")
 @dataclass(frozen=True, slots=True)
 class FailureFacts:
-    """A distinct failure and the saved runs in which it occurred, newest first. `smallest` is the simplest such run."""
+    """A distinct failure of a campaign.
+
+    `kept` lists the saved runs that had this failure, newest first. `smallest` is the simplest run that had it.
+    """
 
     failure: Mapping[str, Any]
     smallest: RunName | None
@@ -117,7 +120,7 @@ class Campaigns:
             return known[1]
 
     def failures(self, campaign: CampaignFacts) -> list[FailureFacts]:
-        """Returns a campaign's distinct failures, each with the run directories that still exist."""
+        """Returns a campaign's distinct failures. Each failure lists those of its runs that are still on disk."""
         runs = {finding.failure.fingerprint: finding for finding in findings(campaign.record.runs)}
         failures = campaign.document["failures"][:FAILURES_MAX] if campaign.document else ()
         return [self._failure(one, runs[one["fingerprint"]].runs) for one in failures]

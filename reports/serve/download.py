@@ -28,7 +28,7 @@ _PIECE = 1 << 18
 
 
 def history(store: Store, name: RunName, format: str) -> Iterator[bytes]:
-    """Streams a run's history in one of `FORMATS`. Any `Missing` or `HistoryError` is raised before streaming."""
+    """Streams a run's history in one of `FORMATS`. Raises `Missing` or `HistoryError` before streaming starts."""
     if format == "arrow":
         return _file(store, name)
     return load(store, name, HISTORY_BYTES_MAX).text(format)
@@ -80,7 +80,7 @@ def _pieces(descriptor: int) -> Iterator[bytes]:
 
 
 def archive(store: Store, name: RunName) -> Iterator[bytes]:
-    """Streams a run directory's regular files as a ZIP archive. Any `Missing` error is raised before streaming."""
+    """Streams a run directory's regular files as a ZIP archive. Raises `Missing` before streaming starts."""
     with store.folder(name.target, name.run):
         pass
     return _archive(store, name)

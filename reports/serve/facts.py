@@ -34,7 +34,7 @@ _BUG = re.compile(r" --bug ([A-Za-z0-9_.-]+)")
 _PLANNED_BUG = re.compile(r"^  bug: ([A-Za-z0-9_.-]+)$", re.MULTILINE)
 _STAMP = re.compile(r"(\d{8}T\d{6})-")
 STATES = (*(verdict.value for verdict in Verdict), "running", "unfinished", "unreadable")
-"""The possible states of a run. A state is either the run's verdict or the reason why the run has no verdict."""
+"""The possible states of a run: its verdict or, if it has none, a status such as `running`."""
 
 Signature = tuple[int, int, int, bool]
 """A value that changes when a run's files change.
@@ -83,7 +83,7 @@ class RunFacts:
     bug: str = ""
 
     def state(self, now_s: float) -> str:
-        """Returns the run's state, one of `STATES`. Without a verdict, the state depends on the current time."""
+        """Returns the run's state, one of `STATES`. A run without a verdict is `running` if it changed recently."""
         return self.verdict or ("running" if now_s - self.touched_s < GOING_S_MAX else "unfinished")
 
     @property

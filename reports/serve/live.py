@@ -1,4 +1,4 @@
-"""The progress of a running test, read from its growing history: operations, active faults, the latest events.
+"""The progress of a running test (operations, active faults and latest events), read from its history file.
 
 The recorder appends complete batches and flushes at least once per second. This module reads only the complete batches
 in the history file, so watching a run never contacts the run or slows it down.

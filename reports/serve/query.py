@@ -15,10 +15,10 @@ from splitbrain.reports.serve.facts import STATES, RunFacts
 PAGE_RUNS = 50
 FIELD_CHARS_MAX = 200
 WORST = ("fail", "error", "inconclusive", "unreadable", "unfinished", "running", "pass")
-"""Run states, ordered from most to least in need of attention."""
+"""The run states, most severe first."""
 
 ORDERS: Mapping[str, bool] = {"time": True, "target": False, "verdict": False, "claim": False}
-"""The sort keys. A key maps to True if its default order is descending."""
+"""Maps each sort key to True if it sorts in descending order by default."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +71,7 @@ class Query:
         return "/?" + urlencode(pairs, errors="replace")
 
     def sorting(self, by: str) -> str:
-        """Returns the URL that sorts by a column, reversing the order if the query already sorts by that column."""
+        """Returns the URL that sorts the run list by a column. Selecting the current column reverses the order."""
         down = not self.down if by == self.sort else ORDERS[by]
         return self.address(sort=by, order="" if down == ORDERS[by] else "down" if down else "up")
 

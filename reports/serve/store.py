@@ -93,9 +93,9 @@ class Store:
         return False
 
     def sound(self, name: RunName) -> RunFolder:
-        """Returns a run directory after checking that its files can safely be opened by path.
+        """Returns a run directory, after verifying that it contains only regular files and directories.
 
-        Raises `Missing` if the directory contains a symbolic link or a special file.
+        The files can then be opened safely by path. Raises `Missing` for a symbolic link or a special file.
         """
         with self.folder(name.target, name.run):
             pass

@@ -26,7 +26,7 @@ LANE, LINE_HEIGHT = 24, 110
 
 @dataclass(frozen=True, slots=True)
 class Trend:
-    """One claim's results in all runs of one target, oldest first."""
+    """The results of one claim across all runs of one target, oldest first."""
 
     target: str
     claim: str

@@ -348,12 +348,12 @@ def test_a_page_that_cannot_be_written_is_a_recording_error(tmp_path: Path) -> N
     [
         ("plan.yaml", None, "is not a run"),
         ("verdict.json", None, r"verdict\.json cannot be read: No such file"),
-        ("verdict.json", "{", r"verdict\.json:1: is not JSON"),
+        ("verdict.json", "{", r"verdict\.json:1: invalid JSON"),
         ("verdict.json", "{}", r"is not a valid verdict file .*KeyError: 'verdict'"),
         ("verdict.json", '{"verdict": "maybe", "target": "x"}', "is not a valid verdict file"),
         ("verdict.json", "[]", "is not a valid verdict file"),
         ("faults.jsonl", '{"id": "kill-1"}\n', "is not a valid verdict file"),
-        ("faults.jsonl", "{}\n\nnonsense\n", r"faults\.jsonl:3: is not JSON"),
+        ("faults.jsonl", "{}\n\nnonsense\n", r"faults\.jsonl:3: invalid JSON"),
     ],
 )
 def test_a_folder_that_is_no_finished_run_is_refused(tmp_path: Path, file: str, text: str | None, message: str) -> None:
