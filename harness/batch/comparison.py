@@ -30,7 +30,7 @@ SIDES = ("majority", "minority")
 
 
 def measured(plan: Plan, runs_root: Path, tell: Callable[[tuple[str, float]], None]) -> dict[str, Any]:
-    """Runs a plan and returns the target's column. Calls `tell` with the current phase and run time in seconds."""
+    """Runs a plan and returns the target's metrics. Reports progress to `tell` as (phase, run time in seconds)."""
     return columns(execute(resolve(plan), runs_root, _ProgressReporter(tell)))
 
 
@@ -69,10 +69,9 @@ def everybody() -> list[str]:
 
 
 def judged_on_something(plan: Plan) -> Plan:
-    """Returns a plan that has at least one claim to check.
+    """Returns the plan, with an `availability` claim added if neither the plan nor the target provides a claim.
 
-    Every run needs a claim, although a comparison ignores the verdict. An availability expectation is added if neither
-    the plan nor the target provides a claim.
+    Every run needs a claim, although a comparison ignores the verdict.
     """
     target: Target = make("targets", plan.target)
     if plan.expect or any(claim.speaks_for(plan.workload.name, plan.families) for claim in target.claims):
@@ -81,7 +80,7 @@ def judged_on_something(plan: Plan) -> Plan:
 
 
 def rank(column: Mapping[str, Any]) -> tuple[int, float]:
-    """Returns a sort key that orders columns from the most consistent to the most available."""
+    """Returns a sort key that orders the compared targets from the most consistent to the most available."""
     names = [rung.name for rung in LADDER]
     model = column["strongest_model"]
     return names.index(model) if model in names else len(names), column["availability"]["minority"] or 0.0

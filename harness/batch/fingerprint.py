@@ -24,7 +24,7 @@ Parts = Mapping[tuple[str, str], str]
 
 
 def parts_of(targets: Iterable[tuple[str, Target]]) -> Parts:
-    """Returns the local fingerprints of the code and programs that the given (name, target) pairs need."""
+    """Returns this machine's fingerprints of the code and programs that the given targets need."""
     targets = list(targets)
     names = {(CODE, package) for package in _packages()}
     names |= {(CODE, name.partition(":")[0].partition(".")[0]) for name, _ in targets if ":" in name}
@@ -33,7 +33,7 @@ def parts_of(targets: Iterable[tuple[str, Target]]) -> Parts:
 
 
 def difference(theirs: Parts, machine: str) -> str:
-    """Describes the first local fingerprint that differs from `theirs`, or returns an empty string if all match.
+    """Describes the first difference between this machine's fingerprints and `theirs`. Returns "" if all match.
 
     `machine` is the name of the local machine in the message.
     """

@@ -1,4 +1,4 @@
-"""Measurements of a history, made with checkers and independent of the target's claims.
+"""Measures the consistency and availability of a history, regardless of what the target claims.
 
 The consistency models that apply to the workload are checked from strongest to weakest, and the first model that is not
 violated is reported. Each metric comes from one of the workload's checkers. A checker declares the metrics that it
@@ -97,12 +97,7 @@ class Measure:
         return {Verdict.PASS: True, Verdict.FAIL: False}.get(verdict)
 
     def number(self, measure: str) -> tuple[Any, str]:
-        """Returns a metric's value and an empty string.
-
-        The value comes from the first checker that measured the metric.
-
-        If no checker measured the metric, returns None and the reason.
-        """
+        """Returns (value, "") from the first checker that measured a metric, or (None, reason) if no checker did."""
         why = f"no checker of the workload {self._experiment.workload.name} measures it"
         for name in self._measuring(measure):
             result = self._check(name)

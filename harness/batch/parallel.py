@@ -12,13 +12,10 @@ from splitbrain.harness.contracts.errors import HarnessError, SplitbrainError
 from splitbrain.harness.contracts.renamed import renamed_arguments
 
 LOST_MAX = 5
-"""The maximum number of worker processes that may die. More deaths suggest a problem that would kill every worker."""
+"""Maximum number of worker crashes to tolerate. More crashes suggest a problem that would kill every worker."""
 
 CLEANUP_S = 2.0
-"""The timeout for stopping an interrupted task.
-
-The timeout is short because a simulation needs no teardown and may stall.
-"""
+"""The time that an interrupted task has to stop. It is short, because a simulation needs no teardown and may stall."""
 
 
 def processors() -> int:

@@ -120,7 +120,10 @@ def processors() -> int:
 
 
 class RayPool(Pool):
-    """A pool that executes only `run_and_judge`. Requires `connect` and the fingerprints from `same_everywhere`."""
+    """A worker pool on a Ray cluster. The only task that it can execute is `run_and_judge`.
+
+    Before creating the pool, call `connect`, and get the fingerprints from `same_everywhere`.
+    """
 
     def __init__(self, count: int, parts: Parts) -> None:
         super().__init__(count)
@@ -192,7 +195,7 @@ def _with_local_folder(found: JudgedRun, packed: bytes, plan: Plan, runs_root: P
 
 
 def _rename(folder: RunFolder, former: str) -> None:
-    """Replaces the path `former` with the run's local path in the verdict file and the report."""
+    """Rewrites the run's verdict file and report so that they refer to the local directory instead of `former`."""
     if folder.verdict.exists():
         verdict = json.loads(folder.verdict.read_text(encoding="utf-8"))
         folder.write_verdict({**verdict, "run": str(folder.path)})

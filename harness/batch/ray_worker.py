@@ -30,7 +30,7 @@ class VersionMismatch(UsageError):
 
 
 def difference(theirs: Parts, folder: str) -> str:
-    """Describes the first version that differs from the controller's, or returns an empty string if all match.
+    """Describes the first software version on this machine that differs from the controller's, or returns "".
 
     `folder` is the controller's working directory. If this machine has the same directory, modules are also looked up
     there.

@@ -1,4 +1,4 @@
-"""The results of a selftest: a row for each bug, a row for each trial of a correct store, and the verdict."""
+"""The results of a selftest: its verdict, and a summary of each planted bug and each test of a correct store."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ INCONCLUSIVE_SHARE_MAX = 0.02
 """The largest fraction of inconclusive runs with which a selftest can pass."""
 
 WHYS_MAX = 5
-"""The maximum number of explanations stored per trial for runs that did not pass."""
+"""Maximum number of reasons stored per trial (a target's predefined test) for runs that did not pass."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +58,10 @@ class BugRow:
 
 @dataclass(frozen=True, slots=True)
 class TrialRow:
-    """The summary of one trial of a correct target. `trial` is 1-based; `whys` explain runs that did not pass."""
+    """The summary of all runs of one predefined test (trial) of a correct target.
+
+    `trial` counts from 1. `whys` holds the reasons why runs did not pass.
+    """
 
     target: str
     trial: int
@@ -104,7 +107,7 @@ class TrialRow:
 @renamed_attributes(told="summary")
 @dataclass(frozen=True, slots=True)
 class Scorecard:
-    """The results of a selftest: rows sorted by name, the tasks without a result, and the wall time."""
+    """The results of a selftest: the summary rows sorted by name, the tasks that crashed, and the wall time."""
 
     bugs: tuple[BugRow, ...]
     trials: tuple[TrialRow, ...]
@@ -133,7 +136,7 @@ class Scorecard:
 
     @property
     def missed(self) -> tuple[BugRow, ...]:
-        """The bugs that at least one search did not find."""
+        """The planted bugs that were missed by at least one search."""
         return tuple(row for row in self.bugs if row.found < row.hunts)
 
     def runs(self, verdict: Verdict | None = None) -> int:

@@ -1,9 +1,9 @@
 """The selftest of the harness, in which planted bugs must be found and correct stores must pass.
 
 A target declares predefined tests, called trials (`Trial`), and planted bugs (`Bug`). A search runs the target's trials
-seed by seed until a claim fails with an anomaly that matches the bug. Some trials take turns, so that a seed runs only
-one trial of the group. No plan is tailored to the bug. Without the bug, the same trials must never fail. Missed bugs
-and false alarms are both reported in full, because either makes a harness useless.
+seed by seed until a claim fails with an anomaly that matches the bug. Some trials form a group, from which each seed
+runs only one trial. No plan is tailored to the bug. Without the bug, the same trials must never fail. Missed bugs and
+false alarms are both reported in full, because either makes a harness useless.
 
 The runs are simulated and independent, so they execute in parallel (`harness.batch.parallel`).
 `harness.batch.scorecard` aggregates their results.
@@ -31,7 +31,7 @@ from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 
 APART = 1000
-"""The distance between the first seeds of repeated searches. One search may use at most this many seeds."""
+"""The size of the seed range reserved for each search. Repeated searches start this many seeds apart."""
 
 OBJECTS: Mapping[str, Any] = {}
 PROGRAMS: Mapping[str, Any] = {"cluster": {"name": "sim", "programs": True}}
@@ -141,7 +141,7 @@ def tasks(
 
 
 def unreachable(only: Sequence[str], nodes: Mapping[str, Any]) -> list[str]:
-    """Returns the planted bugs that cannot occur with the kind of node that `nodes` selects.
+    """Returns the planted bugs that cannot occur with the selected node implementation (`nodes`).
 
     Each item is a target name and a bug name, such as `raft applies-repeats`.
     """
@@ -180,7 +180,7 @@ def hunt(target: str, bug: Bug, first_seed: int, seeds_max: int, nodes: Mapping[
 
 
 def clean(target: str, place: int, seed: int, nodes: Mapping[str, Any] = OBJECTS) -> CleanRun:
-    """Runs the target's trial at index `place`, without planted bugs."""
+    """Runs one of the target's predefined tests (trials) without planted bugs. `place` is the trial's index."""
     began = time.monotonic()
     trial = plugins.load("targets", target)().trials[place]
     outcome = _attempt(resolve(Plan.build({**trial.plan(target, seed), **nodes})))

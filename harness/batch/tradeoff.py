@@ -51,7 +51,7 @@ def refusals(workload: Any, history: History) -> Refusals:
 
 
 def sentence(target: str, column: Mapping[str, Any]) -> str:
-    """Summarizes the refusals and the damage in a comparison column, with the worst damage first.
+    """Summarizes a target's refused requests and the damage that it caused, such as lost writes, worst damage first.
 
     The summary is empty if there were no refusals and no damage.
     """

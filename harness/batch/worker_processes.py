@@ -44,7 +44,7 @@ CLEANUP_S = 60.0
 """The time limit for an interrupted worker to destroy its cluster. The worker exits when the limit is reached."""
 
 GRACE_S = 2.0
-"""The extra time, after the cleanup timeout, that a worker has to exit. The controller then kills the worker."""
+"""The time that a worker has to exit after its cleanup timeout expires, before the controller kills it."""
 
 
 class WorkerDied(HarnessError):
@@ -242,10 +242,7 @@ class _Worker:
         return Done(self.tag, *message)
 
     def end(self, patience_s: float) -> None:
-        """Waits up to `patience_s` for the worker to exit, and then kills the worker.
-
-        Close the socket before this call.
-        """
+        """Waits up to `patience_s` for the worker to exit, then kills it. The caller must close the socket first."""
         try:
             self._process.wait(max(patience_s, 0.1))
         except subprocess.TimeoutExpired:

@@ -1,1 +1,1 @@
-"""The gate, which checks many claims with many runs and returns one verdict to a CI job."""
+"""`splitbrain gate`, which checks a file of claims over many runs and returns one verdict for a CI job."""

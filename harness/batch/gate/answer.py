@@ -59,7 +59,7 @@ def fingerprint(target: str, claim: str, anomaly: str, workload: str, families: 
 
 
 def broken_seeds(answer: Mapping[str, Any]) -> dict[str, int]:
-    """Reads an earlier gate result, and maps the name of each failed case to the seed that caused the failure."""
+    """Reads an earlier gate result, and returns the failing seed of each failed case, by case name."""
     return {
         str(case["name"]): int(case["shown"]["seed"])
         for case in answer.get("cases", ())

@@ -21,7 +21,7 @@ from pydantic import BaseModel, ConfigDict, Field, ValidationError
 from splitbrain.harness.running.planning import documents
 
 TERM = timedelta(days=90)
-"""The validity period of a newly generated entry."""
+"""The time after which a newly generated baseline entry expires."""
 
 
 class _Entry(BaseModel):

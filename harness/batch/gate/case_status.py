@@ -1,4 +1,4 @@
-"""The status of each case of a gate: its results so far, the runs that it still needs, and its verdict.
+"""The progress of each gate case: its results so far, the number of runs still needed, and its verdict.
 
 A case is one claim for one target under one list of nemeses. A case passes after the required number of clean runs. A
 clean run is a run that passed with sufficient coverage. An inconclusive run is counted, and then replaced by a run with
@@ -8,8 +8,8 @@ accept fails the case immediately.
 A known limit (`{not: X}`) passes at the first run that violates X. If no run violates X, the case is inconclusive and
 reports an upper bound on the fraction of violating runs.
 
-A case that expects `assertions` is inconclusive if none of its runs hit some assertion that must be hit. The same holds
-for `exit-codes` and a test command that never exited with 0.
+A case that expects `assertions` is inconclusive if a required assertion is never hit in any run. A case that expects
+`exit-codes` is inconclusive if a test command never exits with 0 in any run.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class Counterexample:
 
 @dataclass(slots=True)
 class CaseStatus:
-    """The status of one case. `note` adds the result of a run; the other members are read-only."""
+    """The progress of one gate case. Only the method `note`, which adds the result of a run, changes the state."""
 
     case: Case
     accepted: Sequence[Accepted]
@@ -69,14 +69,14 @@ class CaseStatus:
 
     @property
     def missed(self) -> list[Property]:
-        """The properties that this case requires to be hit, and that no run has hit so far."""
+        """The required assertions or test commands of this case that no run has hit so far."""
         expect = self.case.expect
         if expect.name not in (ASSERTIONS, EXIT_CODES) or not expect.options.get("require_hits", True):
             return []
         return [one for one in self.properties.missed if (one.kind == COMMAND) == (expect.name == EXIT_CODES)]
 
     def note(self, trial: JudgedRun, judged: Judged | None) -> None:
-        """Adds a run. `judged` is the run's result for this case, or None if the run could not be checked."""
+        """Records a finished run. `judged` is the run's result for this case, or None if the check was impossible."""
         self.tried += 1
         self.ops += trial.ops
         self.wall_s += trial.wall_s
@@ -117,7 +117,7 @@ class CaseStatus:
     def _sightings(self, judged: Judged) -> Sequence[Violation]:
         """Returns a run's violations.
 
-        If the checker reported no anomaly, the reason for the verdict is the only violation.
+        If the checker reported no anomaly, returns one violation whose message is the reason for the verdict.
         """
         return judged.sightings or (Violation(self.case.expect.name, judged.why, ()),)
 

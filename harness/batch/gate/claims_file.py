@@ -39,7 +39,7 @@ SEEDS = 5
 
 _ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 _OWN = ("id", "expect", "target", "nemeses", "seeds", "confidence", "rate", "seed")
-"""The fields of a claim that need conversion. All other fields are copied unchanged into the claim's plans."""
+"""The fields of a claim that must be converted. All other fields are copied unchanged into the claim's plans."""
 
 
 def _listed(raw: object) -> object:
@@ -107,7 +107,7 @@ class _File(_Strict):
 
 @dataclass(frozen=True, slots=True)
 class Case:
-    """A claim for one target under one list of nemeses.
+    """A gate case: one claim, tested on one target under one list of nemeses.
 
     `name` is unique in the file, and `line` is the claim's 1-based line. `plan` has the first seed and no expectations.
     `wanted` is the number of clean runs needed to pass. `confidence` is the confidence level of the reported bound on
@@ -154,7 +154,7 @@ def load(path: Path) -> list[Case]:
 
 
 def _with_target_files(document: Document, folder: Path) -> Any:
-    """Returns the document's value with each target file name replaced by the file's contents. Raises `PlanError`."""
+    """Returns the parsed claims file, with the contents of its target files inlined. Raises `PlanError`."""
 
     def expanded(settings: Any, location: Location) -> Any:
         if not isinstance(settings, dict) or "target" not in settings:
@@ -183,7 +183,7 @@ class _Claim:
     entry: Entry
 
     def error(self, message: str, *fields: str) -> PlanError:
-        """Returns an error about `fields`.
+        """Returns a `PlanError` about the given fields of this claim, with their location in the claims file.
 
         The error points to the first of these fields that the claim sets. If the claim inherits the fields, the error
         points to `defaults`.
@@ -255,7 +255,7 @@ def _regime_labels(regimes: Sequence[Sequence[PluginSpec]]) -> list[str]:
 
 
 def _labels(parts: Sequence[PluginSpec]) -> list[str]:
-    """Returns a distinct label for each plugin: its name, plus its options if the name is ambiguous."""
+    """Labels each plugin with its name, plus its options if another plugin has the same name."""
     names = [part.name for part in parts]
     return [part.name if names.count(part.name) == 1 else _with_options(part) for part in parts]
 

@@ -14,7 +14,7 @@ RATE = 0.05
 
 
 def bound(clean: int, confidence: float = CONFIDENCE) -> float:
-    """Returns the upper bound on the fraction of violating runs after `clean` clean runs.
+    """Returns an upper bound on the violation rate, given `clean` runs without a violation. Returns 1 for no runs.
 
     Returns 1 if `clean` is 0.
     """

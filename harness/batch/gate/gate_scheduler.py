@@ -1,9 +1,9 @@
-"""The scheduler that executes the runs of a gate in parallel, most informative first.
+"""The scheduler that orders the runs of a gate and executes them in parallel.
 
 Cases with the same plan share their runs, because checking one more claim is much cheaper than executing another run.
-Seeds that violated a claim in the previous gate run first. Then every plan runs its first seed, then its second seed,
-and so on, so that even a small budget covers every plan. In each round, the plans with the most faults and cases go
-first.
+The seeds that violated a claim in the previous gate are tried first. Then every plan runs its first seed, then its
+second seed, and so on, so that even a small budget covers every plan. In each round, the plans with the most faults and
+cases go first.
 
 Simulated runs use all cores. Runs on real nodes execute afterwards. They execute one at a time, because client
 latencies are checked.
@@ -72,10 +72,7 @@ class _Regime:
 
     @property
     def weight(self) -> int:
-        """The priority of the group's next run.
-
-        More unfinished cases and more fault families give a higher priority.
-        """
+        """The priority of the group's next run. It increases with the number of unfinished cases and fault families."""
         return sum(standing.wants > 0 for standing in self.standings) * (1 + len(self.plan.families))
 
 

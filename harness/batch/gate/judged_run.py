@@ -24,7 +24,7 @@ from splitbrain.harness.running.run import Outcome, attempt, explain, keep
 from splitbrain.harness.running.run_directory import RunFolder
 
 ANOMALIES_MAX = 10
-"""The limit on violations retained per claim and run. The run's report lists more."""
+"""Maximum number of violations retained per claim and run. The run's own report may list more."""
 
 
 class Keep(StrEnum):
@@ -52,9 +52,10 @@ class Keep(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """A violation: the anomaly type, a description, and the operations that prove it as lines of text.
+    """A violation found by a run: the anomaly type, a message, and the counterexample as lines of text.
 
-    `subject` is the text of a violated assertion or the name of a failed command, which is equal across runs.
+    `subject` identifies the violation across runs. It is the text of a violated assertion or the name of a failed
+    command.
     """
 
     anomaly: str
@@ -99,7 +100,7 @@ class JudgedRun:
 
 
 class Observer(Protocol):
-    """An observer of one run, created from the run's experiment.
+    """An observer that collects data from one run. It is created from the run's `Experiment`.
 
     The attribute `experiment` is the experiment to execute. The observer may set this attribute to an instrumented copy
     of the original.

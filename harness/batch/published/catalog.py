@@ -1,4 +1,4 @@
-"""The catalog of published bugs. Each bug is described in a YAML file that has the bug's name."""
+"""The catalog of published bugs. Each bug is described in a YAML file named after the bug."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from splitbrain.harness.running.planning.plan import Plan
 FOLDER = Path(str(files("splitbrain"))) / "bugs"
 
 CAMPAIGNS = FOLDER / "campaigns" / "current.yaml"
-"""The file with the results of campaigns against current versions."""
+"""The file that records the results of campaigns against the current versions of real systems."""
 
 OWN = "splitbrain"
 """The value of `found_by` for bugs that splitbrain discovered."""
@@ -53,7 +53,7 @@ class Release(_Strict):
 
     @property
     def parts(self) -> tuple[Package, ...]:
-        """The packages from both `package` and `packages`."""
+        """All packages of the release, whether listed under `package` or `packages`."""
         return self.packages if self.package is None else (self.package, *self.packages)
 
     @model_validator(mode="after")
@@ -65,7 +65,7 @@ class Release(_Strict):
 
 
 class Control(_Strict):
-    """The number of runs of the fixed version, by verdict. Failures are not counted, because there must be none."""
+    """The verdict counts from running the fixed version. There is no count of failures, because none may occur."""
 
     passed: int = Field(ge=1)
     unanswered: int = Field(0, ge=0)
@@ -107,7 +107,10 @@ class PublishedBug(_Strict):
         return Kind.AVOIDABLE if self.repaired.version == self.broken.version else Kind.FIXED
 
     def packages_of(self, release: Release) -> tuple[Package, ...]:
-        """Returns the packages to download for a release. By default, releases of the same version share packages."""
+        """Returns the packages to download for a release.
+
+        A release that lists no packages uses those of the affected release, if both have the same version.
+        """
         is_same = release.version == self.broken.version
         return release.parts or (self.broken.parts if is_same else ())
 

@@ -1,7 +1,4 @@
-"""Labels that distinguish the affected release of a bug from the fixed release.
-
-The two often differ only in a setting.
-"""
+"""Labels that distinguish a bug's affected release from its fixed release, which may differ only in a setting."""
 
 from __future__ import annotations
 
@@ -13,7 +10,7 @@ from splitbrain.harness.batch.published.catalog import PublishedBug, Release
 
 
 def label(bug: PublishedBug, release: Release) -> str:
-    """Returns the version and the settings that differ from the other release, such as `7.0 with copies: 1`."""
+    """Labels a release with its version and its distinguishing settings, such as `7.0 with copies: 1`."""
     other = bug.repaired if release is bug.broken else bug.broken
     own, theirs = _settings(bug, release), _settings(bug, other)
     names = sorted(name for name in own.keys() | theirs.keys() if own.get(name) != theirs.get(name))

@@ -147,7 +147,7 @@ def _run(bug: PublishedBug, release: Release, seed: int, runs: Path) -> SeedResu
     expected = {claim.id: claim.expect.name for claim in resolve(plan).claims}
     run = run_and_judge(plan, plan.expect, runs, Keep.FAILURES)
     shown = next(filter(None, (_shown(bug, expected.get(one.claim, one.claim), one) for one in run.judged)), None)
-    # A violated default claim, such as a crash, is usually another defect, which says nothing about this one.
+    # A violation of a default claim, such as a crash, usually comes from an unrelated defect.
     if not shown and (other := next((one for one in run.judged if one.claim not in expected and one.sightings), None)):
         own = [one.verdict for one in run.judged if one.claim in expected]
         verdict = Verdict.worst([*own, Verdict.INCONCLUSIVE])

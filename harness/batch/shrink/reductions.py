@@ -13,17 +13,19 @@ from splitbrain.harness.running.planning.plan import Plan
 
 TIME_S_MIN = 1.0
 LOADS = (1, 4, 16)
-"""The number of load seeds tried per plan in each round. Every round applies all reductions to the previous result.
-Several seeds are needed because a timing-dependent violation may not occur in a given run of a smaller plan.
+"""The number of load seeds to try per candidate plan, for each round of shrinking.
+
+Every round applies all reductions to the previous round's result. Several seeds are needed because a timing-dependent
+violation may not occur in a given run of a smaller plan.
 """
 
 ROUNDS_MAX = len(LOADS)
 
 FEW, LOADS_OF_FEW = 3, 64
-"""The settings of the search for a timing-dependent failure in short runs.
+"""The parameters of the search for a timing-dependent failure in short runs.
 
-Each run ends after `FEW` faults. The search tries at least `LOADS_OF_FEW` load seeds, and at least half as many load
-seeds as the limit on attempts.
+Each run ends after `FEW` faults. The number of load seeds tried is `LOADS_OF_FEW` or half the limit on attempts,
+whichever is larger.
 """
 
 NODES = (1, 3, 5, 7)
@@ -115,7 +117,7 @@ class _Shrinking:
                 yield tried
 
     def _shorter(self) -> None:
-        """Finds the shortest failing load duration by bisection."""
+        """Uses bisection to find the shortest load duration with which the plan still fails."""
         passing_s = 0.0
         while self._plan.time - passing_s > max(TIME_S_MIN, self._plan.time / 8):
             half_s = max(TIME_S_MIN, round((self._plan.time + passing_s) / 2, 1))
@@ -140,7 +142,7 @@ class _Shrinking:
         self._try(self._plan.model_copy(update={"time": time_s}), max(LOADS_OF_FEW, self._limits.tries // 2))
 
     def _with_fewer_faults(self) -> None:
-        """Removes the faults that the failure does not need.
+        """Removes the faults that are not needed to reproduce the failure. Ignores faults that the run skipped.
 
         Skipped faults did not affect the run, and are not tested.
         """
@@ -158,7 +160,7 @@ def _with_faults(plan: Plan, ids: Sequence[str]) -> Plan:
 
 
 def _without_extension(plan: Plan) -> Iterator[Plan]:
-    """Yields plans with a fixed load duration. Otherwise the extension would undo any reduction of the duration."""
+    """Yields copies of the plan with `extend` set to 0, because extending the load would undo any shortening."""
     for time_s in (plan.time, plan.time + plan.extend) if plan.extend else ():
         yield plan.model_copy(update={"time": time_s, "extend": 0.0})
 
