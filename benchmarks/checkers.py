@@ -179,7 +179,7 @@ def etcd(peer: Sequence[str] | None, limits: Limits, folder: Path, failed_cas: s
 def alternate(
     programs: Sequence[Sequence[str]], limits: Limits, paths: Sequence[Path], option: str, count: int
 ) -> list[list[Answer]]:
-    """Runs the checkers alternately for `count` rounds, and returns each one's fastest result for every file."""
+    """Runs the checkers in turn for `count` rounds, and returns the fastest result per checker and file."""
     rounds = [[answers(program, limits, paths, option) for program in programs] for _ in range(count)]
     by_program = (zip(*by_file, strict=True) for by_file in zip(*rounds, strict=True))
     return [[min(of_file, key=itemgetter("seconds")) for of_file in of_files] for of_files in by_program]

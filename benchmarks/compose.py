@@ -1,4 +1,4 @@
-"""Measures how soon a simulated run of a compose file starts its first service, and how its cost grows.
+"""Measures the startup time, CPU time and memory of a simulated compose file as its size grows.
 
 The number of services and the size of the image are each multiplied by ten. Every case runs twice: first with an empty
 image cache, and then with the image cached. Memory is the peak of the proportional set size of all processes.
@@ -27,7 +27,7 @@ SAMPLE_EVERY = 5
 
 
 def write(folder: Path, services: int, megabytes: int) -> str:
-    """Writes an image and a compose file, and returns the unique role of the services."""
+    """Writes an image and a compose file, and returns the random prefix of the service names."""
     content = random.Random(1).randbytes(FILE_BYTES)
     files = (images.entry(f"data/{number // 100}/{number}", content) for number in range(megabytes * MB // FILE_BYTES))
     image = images.oci_archive(folder / "image.tar", images.programs("sh", "sleep"), images.layer(files))
@@ -66,7 +66,7 @@ def has_started(role: str) -> bool:
 
 
 def measure(folder: Path, role: str) -> str:
-    """Runs the compose file, and returns the columns of the result."""
+    """Runs the compose file, and returns its times and peak memory, formatted as table columns."""
     argv = [*SPLITBRAIN, "run", "compose.yaml", "--time", "1s", "--settle", "0s", "--seed", "1"]
     began = time.perf_counter()
     first, cpu_s, peak, polls = None, 0.0, 0, 0
@@ -81,7 +81,7 @@ def measure(folder: Path, role: str) -> str:
                 cpu_s, peak = max(cpu_s, cpu_time_s(run.pid)), max(peak, memory_bytes(run.pid))
     wall_s = time.perf_counter() - began
     if run.returncode:
-        raise SystemExit(f"the run exited with {run.returncode}")
+        raise SystemExit(f"splitbrain run exited with code {run.returncode}")
     first_s, first_cpu_s = first or (wall_s, cpu_s)
     return f"{first_s:11.2f} s {first_cpu_s:7.2f} s {wall_s:8.2f} s {cpu_s:7.2f} s {peak / MB:5.0f} MB"
 

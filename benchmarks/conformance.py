@@ -1,10 +1,10 @@
-"""Runs CPython's and Go's own tests natively and as a simulated node, and compares them test by test.
+"""Runs the test suites of CPython and Go both natively and in the simulator, and compares the results.
 
-A test counts if it passes natively. One that then fails in the simulator is run again alone, both ways. Each suite
-is simulated twice, to check that the output and the hash repeat.
+Only tests that pass natively count. A test that fails in the simulator is rerun on its own, simulated and natively.
+Each suite is simulated twice, to check that its output and hash are deterministic.
 
-Needs unshare, setpriv and ip; Go for its suites; and a Python of at least 3.11 that the user nobody may run. Debian's
-package of CPython's tests is downloaded if that Python lacks them.
+Requires unshare, setpriv, ip, and a Python 3.11 or later that the user `nobody` can execute. The Go suites require Go.
+If that Python has no test suite, Debian's package of the suite is downloaded.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ MORE = (
     *(f"go:{name}" for name in ("net", "os", "time", "os/exec", "os/signal", "net/http")),
 )
 SHOWN = ("ended", "why", "hash", "calls", "supervisor_s", "refused", "unsupported", "chance")
-"""The fields of the supervisor's report that are saved with an output."""
+"""The fields of the supervisor's report that are saved together with a test's output."""
 
 
 def save(path: Path, *executions: Execution) -> None:
@@ -53,7 +53,7 @@ def passing_natively(suite: Suite, cache: Path, first: int | None) -> list[str]:
 
 
 def compare(suite: Suite, names: Sequence[str], out: Path) -> dict[str, Any]:
-    """Simulates tests that pass natively. Writes the output of those that differ to the directory `out`."""
+    """Runs tests in the simulator that passed natively. Saves the output of failing tests in the directory `out`."""
     results, executions = suite.run(names, simulated=True)
     save(out / "all.txt", *executions)
     differences, flaky, only_alone = {}, [], []
@@ -121,7 +121,7 @@ def main() -> None:
     names = options.suites or DEFAULT + (MORE if options.all else ())
     needed = ["unshare", "setpriv", "ip", options.python or "python3", *{"go" for name in names if name[:3] == "go:"}]
     if missing := [program for program in needed if not shutil.which(program)]:
-        raise SystemExit(f"not available: install {', '.join(missing)}")
+        raise SystemExit(f"not available: this benchmark needs {', '.join(missing)}")
     with ExitStack() as stack:
         work = (options.work or Path(stack.enter_context(tempfile.TemporaryDirectory()))).resolve()
         work.mkdir(parents=True, exist_ok=True)

@@ -24,7 +24,9 @@ PLANTS = {
     "long fork": ("w0:1", "w1:2", "r0:1 r1", "r0 r1:2"),
     "fractured read": ("w0:1 w1:2", "w0:3 w1:4", "r0:1 r1:4"),
 }
-"""The transactions of each planted anomaly. They run in separate sessions, on two keys that nothing else uses.
+"""Maps each planted anomaly to the transactions that produce it.
+
+The transactions run in separate sessions, on two keys that no other transaction uses.
 
 An access is `r` or `w`, a key, and optionally a value. To detect the fractured read, a checker must try both orders of
 the two writing transactions.
@@ -33,7 +35,7 @@ PLANTED_VALUES = 4
 
 STALE = "stale reads"
 STALE_EACH = 1000
-"""Number of transactions per planted stale read."""
+"""The number of transactions generated for each planted stale read."""
 
 
 @dataclass(frozen=True, slots=True)

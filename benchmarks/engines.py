@@ -1,7 +1,7 @@
-"""Compares the verdicts of the bundled Raft in both simulators: as Python objects and as processes.
+"""Checks that the bundled Raft gets the same verdicts when its nodes are simulated as Python objects and as processes.
 
-Each seed runs in both, with partitions and one other kind of fault. The exit code is 1 if any run fails or ends in an
-error.
+Each seed runs in both simulators, with partitions and one other kind of fault. The exit code is 1 if any run fails or
+ends in an error.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def verdict(seed: int, seconds: float, *, programs: bool) -> str:
 
 
 def both(seed: int, seconds: float) -> tuple[str, str]:
-    """Returns the verdicts of one seed with the nodes as Python objects and as processes."""
+    """Runs one seed in both simulators. Returns the verdict for Python objects and the verdict for processes."""
     return verdict(seed, seconds, programs=False), verdict(seed, seconds, programs=True)
 
 

@@ -1,8 +1,8 @@
-"""Compares the number of runs that guided and blind campaigns need to find each bug.
+"""Compares how many runs a campaign needs to find each bug, with a guided search and with a blind (random) search.
 
-It covers all planted bugs, and the published bugs that violate a claim of their target. For each bug, `--repeat`
-campaigns of each kind start from different seeds, and the median number of runs to the first violation is printed. `>`
-means that the median exceeds `--runs`.
+The benchmark covers all planted bugs, and the published bugs that violate a claim of their target. For each bug,
+`--repeat` campaigns of each kind start from different seeds, and the median number of runs to the first violation is
+printed. `>` means that the median exceeds `--runs`.
 """
 
 from __future__ import annotations

@@ -25,7 +25,7 @@ SUSPECTS_MAX = 200
 """The number of reads to try when planting a violation."""
 
 STALE_ROUNDS = 20
-"""The age of a planted stale read of a unique value, measured in operations per client."""
+"""How far back a planted stale read reaches, in operations per client. Applies only if written values are unique."""
 
 EVENTS_AT_ONCE = 100_000
 
@@ -147,7 +147,7 @@ def _violate(operations: Operations, load: Load) -> None:
 
 
 def _impossible(operations: Operations, read: int, value: int) -> bool:
-    """Returns whether the read cannot have returned `value`.
+    """Returns whether it is impossible for the read to return `value` in a linearizable history.
 
     This is the case if every write of `value` that the read could observe was overwritten before the read began.
     """

@@ -1,4 +1,4 @@
-"""Measures the throughput of the interpreter with a client that does nothing.
+"""Measures the throughput of the interpreter, which dispatches operations to clients, with a no-op client.
 
 Everything else is as in a real run: uvloop, deadlines, and recording every event to a file that is flushed twice per
 second. The last column is per second of CPU time, and so depends less on other load on the machine.
@@ -43,7 +43,7 @@ NODES = ("n1", "n2", "n3", "n4", "n5")
 KEYS = 20
 FLUSH_S = 0.5
 NO_DELAY_S = 1e-6
-"""A `stagger` interval so short that it never limits the rate."""
+"""An interval between operations that is too short to limit the rate. It is passed to `stagger`."""
 
 
 class NoopClient:
@@ -108,7 +108,7 @@ SCHEDULES: tuple[Callable[[int], Generator], ...] = (reads, mixed, per_thread, r
 
 
 async def drive(generator: Generator, path: Path | None, **options: Any) -> tuple[Any, float, float]:
-    """Interprets a generator while recording as a run does. Returns the tally, the wall time and the CPU time."""
+    """Executes and records a generator's operations. Returns the event counts, the wall time and the CPU time."""
     recorder = Recorder(None if path is None else str(path))
 
     async def flush() -> None:

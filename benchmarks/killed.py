@@ -70,7 +70,10 @@ def reaped_until(end: float) -> bool:
 
 
 def killed(seed: int, place: Path, rng: random.Random) -> str:
-    """Starts a run and kills it. Returns `controller`, `supervisor`, or `nothing` if the run had already finished."""
+    """Starts a run, and kills one of its processes at a random time.
+
+    Returns the killed process (`controller` or `supervisor`), or `nothing` if the run had already finished.
+    """
     file = place / "plan.json"
     file.write_text(json.dumps(plan(seed, rng)), encoding="utf-8")
     words = [*SPLITBRAIN, "run", "--plan", str(file), "--runs", str(place / "runs")]
@@ -91,7 +94,7 @@ def killed(seed: int, place: Path, rng: random.Random) -> str:
 
 
 def leftovers(shared: set[Path]) -> list[str]:
-    """Performs the cleanup that the next run would, and returns the directories and shared memory that remain."""
+    """Cleans up as the next run would, and returns the leaked directories and shared memory segments."""
     dead = [one for one in ledger.records() if one.cluster == folder.KIND and not one.identity.alive()]
     folder.sweep()
     with ledger.locked("simulations"):  # a concurrent run could reuse the name of a dead one

@@ -57,7 +57,7 @@ def main() -> None:
     print(f"{len(spread)} and {len(alone)} runs:", dict(Counter(run["verdict"] for run in spread)))
     if spread != alone or len(spread) != seeds:
         first = next((pair for pair in zip(spread, alone, strict=False) if pair[0] != pair[1]), "runs are missing")
-        raise SystemExit(f"the records differ: {first}")
+        raise SystemExit(f"the campaigns with and without Ray recorded different runs: {first}")
     print("the records are equal")
 
 

@@ -1,4 +1,4 @@
-"""Measures the complete check of register transactions, which searches for a transaction order that explains a history.
+"""Measures the complete isolation check of register transactions, which searches for a valid transaction order.
 
 This is the second table of `benchmarks.transactions`; `databases.py` generates the histories. A ratio is the total CPU
 time of a third-party checker divided by the CPU time that splitbrain needs to read and check the history.
@@ -31,7 +31,7 @@ class Row:
 
 
 def hard(txns: int, *, snapshot: bool = False) -> Load:
-    """Describes a history with many sessions and few reads, which reveals little about the order of writes."""
+    """Returns the parameters of a history whose many sessions and few reads make the write order hard to infer."""
     return Load(txns, snapshot, sessions=100, reads=0.1, skew=0.5)
 
 
@@ -48,7 +48,10 @@ def rows() -> Iterator[Row]:
 
 
 def compare(row: Row, ours: Figure, peer: Peer, path: Path, limits: Limits) -> str:
-    """Runs a third-party checker and formats its result. The ratio is a lower bound if it did not finish."""
+    """Runs a third-party checker, and formats its result and its CPU time relative to splitbrain's.
+
+    The ratio is a lower bound if the third-party checker did not finish.
+    """
     verdict, measured = peer.check(path, row.level, limits)
     is_done = verdict in ("pass", "fail")
     wrong = " (WRONG)" if is_done and verdict != ours.verdict else ""

@@ -1,4 +1,4 @@
-"""Compares the throughput of a real database through the harness and through bare clients.
+"""Compares a real database's throughput when the harness drives the clients and when a plain loop does.
 
 The database runs on three nodes in namespaces. Both sides use the same clients and number of workers, and send requests
 as fast as the database responds. The bare side discards the results. The harness side runs the register workload with
@@ -75,7 +75,7 @@ async def through_the_harness(target: Any, cluster: ProcessCluster, workers: int
 
 
 async def compare(target: Any, cluster: ProcessCluster, options: argparse.Namespace) -> None:
-    """Measures one database, and prints the median throughput of both sides and their ratio."""
+    """Measures one database. Prints the median throughput with and without the harness, and the ratio of the two."""
     rounds = []
     try:
         await cluster.create(target)

@@ -26,12 +26,18 @@ core = importlib.util.module_from_spec(spec)
 spec.loader.exec_module(core)
 print(core.supervise(open(sys.argv[2]).read()))
 """
-"""A script that runs the supervisor from a copy, because the user `nobody` may be unable to read the installation."""
+"""A script that loads the supervisor from a copy of the extension module.
+
+The user `nobody` may be unable to read the installed module.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Execution:
-    """The output of a command, and the supervisor's report. `ended` in the report may also be `hang` or `crash`."""
+    """The output of a command, and the supervisor's report.
+
+    The report's `ended` field is `hang` if the command hung, and `crash` if the supervisor wrote no valid report.
+    """
 
     output: str
     report: Mapping[str, Any]
@@ -41,8 +47,8 @@ class Execution:
 class Sandbox:
     """Executes commands in the directory `home`, which is below `work`.
 
-    A command hangs if it prints nothing for `silence_s`, or accordingly longer on an overloaded machine.
-    `python` runs the supervisor.
+    A command is considered hung if it prints nothing for `silence_s` seconds. That limit grows with the machine's load.
+    `python` is the interpreter that runs the supervisor.
     """
 
     work: Path
@@ -106,7 +112,7 @@ class Sandbox:
         return [self.python, "-IS", "-c", SUPERVISE, str(core), str(self.home / "configuration.json")]
 
     def _wait(self, child: subprocess.Popen[bytes], log: Path) -> bool:
-        """Returns True when the command exits, or False when it hangs."""
+        """Waits for the command. Returns True if it exits, and False if it hangs or prints too much."""
         size, silent_s = 0, 0.0
         while child.poll() is None:
             time.sleep(POLL_S)

@@ -96,7 +96,7 @@ def stream_of(recorder: Recorder) -> RegisterStream:
 
 
 def register_times(count: int) -> str:
-    """Records and checks a register history in batches, as a run does. Returns the time and `retained` columns."""
+    """Records and checks a register history in batches, as a run does. Returns the timings and the retained count."""
     recorder = Recorder()
     stream = stream_of(recorder)
     invoked = [0] * CLIENTS
@@ -163,7 +163,7 @@ def sequential_operations(kind: str, rng: Random) -> Iterator[tuple[str, str, An
 
 
 def prefix_times(kind: str, count: int) -> str:
-    """Checks a history by prefixes and then as a whole. Returns the columns of the second table."""
+    """Checks a history incrementally and then as a whole. Returns the timings, formatted as table columns."""
     checker = PREFIXED[kind]()
     recorder = Recorder()
     looked: list[int] = []

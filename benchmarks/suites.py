@@ -41,10 +41,10 @@ if len(sys.argv) == 2:
 else:
     unittest.TestSuite(tests[name] for name in open(sys.argv[2]).read().split()).run(Result())
 """
-"""A script that lists the tests of a module, or runs those that a file names."""
+"""A script that lists the tests of a module or, if given a file of test names, runs those tests."""
 
 UNFINISHED = {"until": "DIED", "crash": "CRASH"}
-"""The result of the test during which an execution ended, by the way in which it ended. The default is `HANG`."""
+"""Maps the way a test process ended to the result of its unfinished test. Any other ending gives `HANG`."""
 
 
 def _output(*argv: str | Path, cwd: Path) -> str:
@@ -61,7 +61,7 @@ class Suite:
         self._command = self._prepare_go() if self._language == "go" else self._prepare_python()
 
     def _prepare_python(self) -> list[str]:
-        """Copies the interpreter's `test` package. Downloads the part that Debian ships separately."""
+        """Copies CPython's `test` package, and downloads Debian's test suite package if the copy is incomplete."""
         work, python = self._sandbox.work, self._sandbox.python
         tests = work / "python" / "test"
         if not tests.exists():
@@ -112,7 +112,10 @@ class Suite:
         return self._sandbox.execute([*self._command, *options], simulated=simulated, files=self._files)
 
     def run(self, names: Sequence[str], *, simulated: bool) -> tuple[dict[str, str], list[Execution]]:
-        """Runs tests, and resumes after one that hangs or crashes. Returns each test's result, and the executions."""
+        """Runs tests, starting a new process after each hang or crash.
+
+        Returns the result of each test, and the `Execution` of each process.
+        """
         results: dict[str, str] = {}
         executions = []
         while left := [name for name in names if name not in results]:
@@ -124,5 +127,5 @@ class Suite:
             if last and last not in results:
                 results[last] = UNFINISHED.get(done.report["ended"], "HANG")
             elif not results.keys() & left:
-                raise SystemExit(f"no test of {self._module} has started: {done.output[-300:]} {done.report}")
+                raise SystemExit(f"no test of {self._module} started; output: {done.output[-300:]} {done.report}")
         return results, executions

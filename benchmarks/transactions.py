@@ -117,7 +117,7 @@ def _line(index: int, kind: str, process: int, value: str) -> str:
 
 
 HUGE_TXNS = 10_000_000
-"""For histories with at least this many transactions, only the table's first row is measured, without repeats."""
+"""The history size from which only the first row of the table is measured, and only once."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -41,7 +41,7 @@ def target():
 
 
 def build(mutant: Mutant, work: Path) -> Path:
-    """Returns the directory of the built mutant, building it first if `work` does not have it."""
+    """Returns the directory of a built mutant. Builds the mutant unless it is already cached in `work`."""
     folder = work / "built" / f"{mutant.system}-{sha256(repr(mutant.edits).encode()).hexdigest()[:12]}"
     if not (folder / "mutant.py").exists():
         shutil.rmtree(folder, ignore_errors=True)
@@ -77,7 +77,7 @@ def _pysyncobj(mutant: Mutant, folder: Path) -> None:
 
 
 def _replace_modules(server: Path, modules: Mapping[str, str]) -> None:
-    """Copies the server's Go dependencies next to it, under the given names, and makes the server use the copies."""
+    """Copies Go modules into sibling directories of `server`, and points the server's `go.mod` at the copies."""
     for name, module in modules.items():
         _copy(Path(json.loads(_go(server, "mod", "download", "-json", module))["Dir"]), server.with_name(name))
         _go(server, "mod", "edit", f"-replace={module}=../{name}")
@@ -87,7 +87,7 @@ def _edit(mutant: Mutant, folder: Path) -> None:
     for file, old, new in mutant.edits:
         text = (folder / file).read_text()
         if (count := text.count(old)) != 1:
-            raise SystemExit(f"{mutant.label}: {file} has {old!r} {count} times, expected once")
+            raise SystemExit(f"{mutant.label}: expected {old!r} exactly once in {file}, found it {count} times")
         (folder / file).write_text(text.replace(old, new))
 
 

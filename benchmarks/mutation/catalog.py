@@ -1,7 +1,7 @@
-"""The mutants: small, realistic defects, each described as exact replacements in a released library.
+"""The catalog of mutants. A mutant is a released library with a small, realistic defect added by text replacement.
 
-The search was developed with the mutants of hashicorp/raft. Those of etcd and PySyncObj were written beforehand and are
-held out: do not tune the search on them.
+The campaign's search was developed with the hashicorp/raft mutants. The etcd and PySyncObj mutants were written
+beforehand and are held out: do not tune the search on them.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ Edit = tuple[str, str, str]
 
 @dataclass(frozen=True, slots=True)
 class Mutant:
-    """A defect in `system`. `effect` says how it violates a claim. A mutant without edits is a control."""
+    """A defect added to `system`. `effect` describes the resulting violation. A mutant without edits is a control."""
 
     system: str
     name: str

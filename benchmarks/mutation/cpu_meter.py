@@ -1,4 +1,4 @@
-"""Measures the CPU time of a process tree by sampling, since `wait` does not report that of simulated programs."""
+"""Measures the CPU time of a process tree by sampling /proc, because `wait` omits simulated programs' CPU time."""
 
 from __future__ import annotations
 
@@ -7,18 +7,18 @@ from contextlib import suppress
 from pathlib import Path
 
 _PARENT, _USER, _SYSTEM, _START = 1, 11, 12, 19
-"""Positions in /proc/PID/stat, counted from the field after the program's name."""
+"""Field positions in /proc/PID/stat, counted from the first field after the program's name."""
 
 
 class CpuMeter:
-    """The CPU time of a process and its descendants. What a process uses after its last sample is not counted."""
+    """The sampled CPU time of a process and its descendants. Time used after a process's last sample is missed."""
 
     def __init__(self, root: int) -> None:
         self._root = root
         self._ticks: dict[tuple[int, str], int] = {}
 
     def seconds(self) -> float:
-        """Takes a sample, and returns the total so far."""
+        """Samples the process tree, and returns its total CPU time so far in seconds."""
         fields: dict[int, list[str]] = {}
         children: dict[int, list[int]] = {}
         for stat in Path("/proc").glob("[0-9]*/stat"):

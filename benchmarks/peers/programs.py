@@ -1,4 +1,4 @@
-"""Runs the linearizability checkers that are compared: splitbrain's and Porcupine, which is written in Go.
+"""Runs the two linearizability checkers under comparison: splitbrain's checker and Porcupine (written in Go).
 
 Both take the same options and print the same JSON lines. Porcupine is built on demand into a temporary directory; Go's
 build cache makes later builds fast.
@@ -31,7 +31,7 @@ The fields are `file`, `verdict` (ok, illegal, unknown or out of memory), `secon
 
 
 class PeerMissing(Exception):
-    """A third-party checker is not installed or cannot be built."""
+    """The error raised if a third-party checker is not installed or cannot be built."""
 
 
 @contextmanager

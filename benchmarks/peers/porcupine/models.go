@@ -112,17 +112,17 @@ func registerOperation(
 func failedCas(
 	in *input, completed *event, number func([]byte) int32, assertFailed bool,
 ) (*input, *output, error) {
-	var told struct {
+	var refusal struct {
 		Current json.RawMessage `json:"current"`
 	}
 	if completed.error != nil && completed.error[0] == '{' {
-		if err := json.Unmarshal(completed.error, &told); err != nil {
+		if err := json.Unmarshal(completed.error, &refusal); err != nil {
 			return nil, nil, err
 		}
 	}
 	switch {
-	case told.Current != nil:
-		return &input{key: in.key, does: read}, &output{known: true, value: number(told.Current)}, nil
+	case refusal.Current != nil:
+		return &input{key: in.key, does: read}, &output{known: true, value: number(refusal.Current)}, nil
 	case assertFailed:
 		return in, &output{known: true, refused: true}, nil
 	}
@@ -161,14 +161,14 @@ func newStore() *dataType {
 // storeOperation converts a key-value operation, treating null as the empty string.
 func storeOperation(invoked *invocation, completed *event) (*input, *output, error) {
 	in, out := &input{key: invoked.key}, &output{known: completed.kind == "ok"}
-	told, into := invoked.value, &in.text
+	raw, into := invoked.value, &in.text
 	switch invoked.f {
 	case "get":
 		in.does = read
 		if !out.known {
 			return nil, nil, nil
 		}
-		told, into = completed.value, &out.text
+		raw, into = completed.value, &out.text
 	case "put", "append":
 		in.does = put
 		if invoked.f == "append" {
@@ -180,11 +180,11 @@ func storeOperation(invoked *invocation, completed *event) (*input, *output, err
 	default:
 		return nil, nil, fmt.Errorf("a store has no operation %q", invoked.f)
 	}
-	if told == nil {
+	if raw == nil {
 		return in, out, nil
 	}
-	if err := json.Unmarshal(told, into); err != nil {
-		return nil, nil, fmt.Errorf("a store holds texts, not %s", told)
+	if err := json.Unmarshal(raw, into); err != nil {
+		return nil, nil, fmt.Errorf("a store holds texts, not %s", raw)
 	}
 	return in, out, nil
 }
