@@ -1,4 +1,4 @@
-"""Seeded selection of the file ranges to corrupt, shared by the simulator and the Linux clusters.
+"""Chooses, from the seed, the byte ranges that a corruption fault damages. Used by simulated and real clusters.
 
 Each chunk of a file is selected with the corruption's probability. If that selects no chunk, one chunk is chosen
 anyway, so that the fault has an effect.

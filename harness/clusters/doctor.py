@@ -11,7 +11,7 @@ from splitbrain.harness.contracts.cluster import CAPABILITIES, HasKinds
 from splitbrain.harness.contracts.errors import SplitbrainError
 
 POWERS = ("available", *CAPABILITIES)
-"""The columns of the diagnosis: the availability of the cluster, followed by each capability."""
+"""The columns of the `doctor` table: whether the cluster is available, and then one column per capability."""
 
 
 ASK_THE_MACHINES = "depends on the machines: check them with --hosts"
@@ -48,7 +48,7 @@ def examine_machines(options: Mapping[str, Any]) -> Mapping[str, Mapping[str, st
 
 
 def simulator_caveat() -> str:
-    """Returns why simulations of real programs on this machine may not replay elsewhere, or an empty string."""
+    """Returns a warning if simulations recorded on this machine may not replay elsewhere, or else an empty string."""
     leaks = machine.describe(machine.support().leaks)
     return leaks and f"sim runs real programs here, but such runs may not replay exactly: {leaks}"
 

@@ -1,4 +1,4 @@
-"""The library that replaces the vendor's stub of the Antithesis SDKs in an image (core/python/voidstar/lib.rs)."""
+"""Provides the replacement for the Antithesis SDKs' native library in an image (core/python/voidstar/lib.rs)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts.errors import ClusterError
 
 PATH = "/usr/lib/libvoidstar.so"
-"""The only path at which the SDKs look for the library."""
+"""The fixed path from which the Antithesis SDKs load their native library."""
 
 
 def library() -> Path:

@@ -26,7 +26,7 @@ from splitbrain.harness.downloads.package import Package
 
 FETCH_S_MAX = 1800.0
 COMPLETE = "complete"
-"""The marker file in the directory of a completely unpacked package."""
+"""The name of the marker file that shows that a package has been unpacked completely."""
 
 MAVEN_PLUGIN = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
 POM = """<project><modelVersion>4.0.0</modelVersion>
@@ -202,7 +202,7 @@ def _only_file(package: Package, folder: Path) -> Path:
     with files[0].open("rb") as file:
         found = hashlib.file_digest(file, "sha256").hexdigest()
     if package.sha256 not in (None, found):
-        raise HarnessError(f"{files[0].name} was rejected: it has the sha256 {found}, not {package.sha256}")
+        raise HarnessError(f"{files[0].name} was rejected: its SHA-256 hash is {found}, expected {package.sha256}")
     return files[0]
 
 

@@ -1,4 +1,4 @@
-"""The specification of a program version in a public registry."""
+"""Identifies one version of a program in a public package registry."""
 
 from __future__ import annotations
 

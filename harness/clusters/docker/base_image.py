@@ -42,8 +42,10 @@ REPOSITORY = "splitbrain-base"
 BUILT = f"{REPOSITORY}:{_SUITE}-{digest(*(part.encode() for part in _RECIPE))}"
 
 _EPOCH = "1735689600"
-"""The latest timestamp that a file in the image may have. Clamping timestamps makes all builds from the same packages
-identical."""
+"""The upper limit on the modification times of the files in the image.
+
+Clamping timestamps makes all builds from the same packages identical.
+"""
 
 BUILD_TIMEOUT_S = 600.0
 

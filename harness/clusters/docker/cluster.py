@@ -110,7 +110,7 @@ class DockerCluster(AgentCluster):
 
     @property
     def members(self) -> Mapping[str, DockerNode]:
-        """Returns the nodes that faults act on. The mapping is empty before `create`."""
+        """Returns the containers into which faults are injected. The mapping is empty before `create`."""
         return self._members
 
     @classmethod
@@ -123,7 +123,7 @@ class DockerCluster(AgentCluster):
 
     @classmethod
     def _probe_sidecar(cls) -> Mapping[str, str | None]:
-        """Detects the capabilities of a sidecar by creating a temporary one-node cluster."""
+        """Detects which faults a sidecar container can inject, by creating a temporary one-node cluster."""
         trial = cls(["n1"], None, "probe")  # type: ignore[arg-type]  # the random streams are unused
 
         async def ask() -> Mapping[str, str | None]:
@@ -234,7 +234,7 @@ class DockerCluster(AgentCluster):
                     made.result()
 
     def _image(self, client: APIClient, service: Service | None) -> str:
-        """Returns the image of the nodes that have none of their own."""
+        """Returns the image for nodes that do not specify an image, and builds it if necessary."""
         if service is None:
             return ensure_sidecar_image(client, self._record.scratch, self._stop)
         if all(node.container for node in self._system.nodes):
@@ -306,7 +306,7 @@ def _addresses(system: System, taken: Sequence[IPv4Network]) -> tuple[IPv4Networ
     if other := next((one for one in taken if one.overlaps(subnet)), None):
         raise ClusterError(
             f"the services have static addresses in {subnet}, but this machine already uses {other}: stop the compose "
-            "project or the run that uses it, or use --cluster sim"
+            "project or the run that uses that subnet, or use --cluster sim"
         )
     static = {node.address for node in system.nodes}
     free = (address for address in map(str, subnet.hosts()) if address not in static)

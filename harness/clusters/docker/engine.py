@@ -81,7 +81,7 @@ def explained(doing: str) -> Iterator[None]:
 
 
 def upgraded(client: APIClient, path: str, body: Mapping[str, Any] | None = None) -> socket.socket:
-    """Posts a request whose response is a container's output, and returns the connection after the response's header.
+    """Sends a POST request that streams a container's output. Returns the socket after reading the response header.
 
     The connection is made directly, because the client library's pool closes it late or never. Raises OSError.
     """
@@ -97,8 +97,8 @@ def upgraded(client: APIClient, path: str, body: Mapping[str, Any] | None = None
         connection.sendall(header.encode() + content)
         answer = b""
         while not answer.endswith(b"\r\n\r\n"):
-            if not (byte := connection.recv(1)):  # the output may follow at once
-                raise ConnectionResetError("the connection was closed")
+            if not (byte := connection.recv(1)):  # byte by byte, so that none of the output is consumed
+                raise ConnectionResetError("the Docker engine closed the connection")
             answer += byte
         if not answer.startswith((b"HTTP/1.1 101", b"HTTP/1.1 200")):
             raise ConnectionRefusedError(answer.partition(b"\r\n")[0].decode("utf-8", "replace"))

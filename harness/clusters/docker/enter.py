@@ -1,4 +1,4 @@
-"""Executes a program in a node's file system, which need not have a shell. A sidecar runs this file as a script.
+"""Executes a program inside a node's file system, without needing a shell there. A sidecar runs this file as a script.
 
 The only argument is a JSON object with `root`, `directory`, `user` (a user and a group ID), `groups`, `argv` and `env`.
 """
@@ -11,7 +11,7 @@ import warnings  # noqa: F401 - `execvpe` imports this, which fails once the roo
 
 
 def main() -> int:
-    """Replaces this process with the program. On failure, returns the exit status that a shell would."""
+    """Replaces this process with the program. On failure, returns the exit status that a shell would report."""
     request = json.loads(sys.argv[1])
     for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # by Python
         signal.signal(ignored, signal.SIG_DFL)

@@ -1,4 +1,4 @@
-"""A program that the Docker engine executes in a running container. The container needs no shell."""
+"""Runs a program in a running container through the Docker engine's exec API. The container needs no shell."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ if TYPE_CHECKING:
 POLL_S = 0.005
 
 DRAIN_S = 3.0
-"""The time to wait for the rest of a program's output after its exit. A child may keep the output open."""
+"""The time to wait for more output after a program exits. One of its child processes may keep the pipe open."""
 
 _HEADER_BYTES = 8
 
 
 class Execution:
-    """A started program. `pid` is its process ID on this machine, or 0 if it could not be executed.
+    """A program started in a container. `pid` is its process ID on this machine, or 0 if it could not be executed.
 
     `request` holds the arguments of the client library's `exec_create`. Standard output and standard error are appended
     to the file `output`, or discarded if that is None. Raises `ClusterError` and the client library's errors.
@@ -60,7 +60,7 @@ class Execution:
         return self._status
 
     def _state_with(self, field: str) -> Mapping[str, Any]:
-        """Returns the engine's view of the program once it has set `field`, or has seen the program exit."""
+        """Polls `exec_inspect` until `field` is set or the program has exited, and returns the last response."""
         deadline = time.monotonic() + engine.TIMEOUT_S
         while time.monotonic() < deadline:
             state: Mapping[str, Any] = self._client.exec_inspect(self._id)
@@ -71,7 +71,10 @@ class Execution:
 
 
 def _copy(connection: socket.socket, output: Path) -> None:
-    """Copies frames until the program or its container ends. The last four bytes of a header are the frame's size."""
+    """Copies the program's output until the program or its container ends.
+
+    The output arrives in frames. The last four bytes of a frame's header hold the frame's size.
+    """
     connection.settimeout(None)
     with suppress(OSError), connection, connection.makefile("rb") as frames, output.open("ab", buffering=0) as file:
         while len(header := frames.read(_HEADER_BYTES)) == _HEADER_BYTES:

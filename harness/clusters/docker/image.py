@@ -38,8 +38,11 @@ _PACKAGE = re.compile(r"[a-z0-9][a-z0-9+.-]+")
 _PROGRAM = re.compile(r"[\w.+-]+")
 
 _INTERPRETERS = ("sh", "bash", "perl", "python", "python3")
-"""Interpreters that an image may contain for unrelated reasons. Finding such an interpreter in an image does not prove
-that a target's packages are installed. The same holds for a program that is given as an absolute host path."""
+"""General-purpose interpreters, which many images contain.
+
+Finding such an interpreter in an image does not prove that a target's packages are installed. The same holds for a
+program that is given as an absolute host path.
+"""
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -165,8 +168,7 @@ def _has_shell(client: APIClient, image: str) -> bool:
 
 
 def _with_shell(client: APIClient, own: str, base: str) -> str:
-    """Returns the name of an image that consists of the image `base` plus the files and environment variables of the
-    image `own`."""
+    """Builds an image by adding the files and environment variables of the image `own` to `base`. Returns its name."""
     details: Any = client.inspect_image(own)  # type: ignore[no-untyped-call]  # untyped in the stubs
     variables = dict(one.split("=", 1) for one in details["Config"].get("Env") or ())
     variables["PATH"] = f"{variables.get('PATH', '')}:{PATH}".lstrip(":")

@@ -23,7 +23,7 @@ AGENT_LOGS = "/var/log/node"
 """The path at which a sidecar sees the controller's log directory for its node."""
 
 OF_THE_AGENT = ("NET_ADMIN", "SYS_PTRACE")
-"""The capabilities that a sidecar has in addition to those of its node."""
+"""The Linux capabilities that a sidecar container has in addition to those of its node's container."""
 
 _SCRIPT = """
 log=$1 data=$2 owner=$3 directory=$4 files=$5
@@ -63,7 +63,7 @@ def command_line(daemon: Daemon) -> list[str]:
 
 
 def environment(daemon: Daemon, start: int) -> dict[str, str]:
-    """Returns the variables that are added to the container's own for one start of a program."""
+    """Returns the environment variables that one start of a program adds to the container's environment."""
     return {"HOME": DATA, **daemon.env, **sdk_output.variables(SDK_OUTPUT, daemon.name, start)}
 
 

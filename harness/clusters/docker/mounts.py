@@ -1,7 +1,7 @@
-"""The images and mounts of a run's containers.
+"""Prepares the images and mounts of a run's containers.
 
 The copies of bind mounts are stored in one Docker volume, and not in the run's directory. The engine can then remove
-what a container has written as root, also for a controller that is not root.
+files that a container wrote as root, even if the controller is not root.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ if TYPE_CHECKING:
     from docker import APIClient
 
 LOGS = "logs"
-"""The directory in the run's scratch directory that has a subdirectory for each node."""
+"""The name of the directory, inside the run's scratch directory, that holds one subdirectory per node."""
 
 _PAUSE = "/.splitbrain/pause"
 _BINDS = "/.splitbrain/binds"
 
 
 def bind(source: Path | PurePosixPath, target: str, *, read_only: bool = False) -> dict[str, Any]:
-    """Returns a bind mount in the engine's format."""
+    """Returns a bind mount in the format of the Docker API."""
     return {"Type": "bind", "Source": str(source), "Target": target, "ReadOnly": read_only}
 
 
@@ -42,8 +42,10 @@ def share_a_volume(system: System) -> bool:
 
 
 def prepare(client: APIClient, system: System, record: ledger.Record) -> dict[str, dict[str, Any]]:
-    """Creates the nodes' directories and volumes, and returns the fields that each container's configuration needs for
-    them and for its image. Raises `ClusterError`, or `UsageError` if an image is no longer available."""
+    """Creates the nodes' directories and volumes, and returns the image and mount settings of each container.
+
+    Raises `ClusterError`, or `UsageError` if an image is no longer available.
+    """
     containers = {node.name: node.container for node in system.nodes if node.container}
     references = {one.image: one.source for one in containers.values()}
     images = {image: sources.for_engine(image, reference) for image, reference in references.items()}
@@ -88,7 +90,7 @@ def _pause(directory: Path) -> Path:
 
 
 class _Volumes:
-    """The Docker volumes of a run. `image` is any image of the engine."""
+    """The Docker volumes of a run. `image` may be any local image; it is used only to copy files into a volume."""
 
     def __init__(
         self, client: APIClient, record: ledger.Record, containers: Mapping[str, Container], image: str
@@ -101,7 +103,7 @@ class _Volumes:
         self._copy = self._copied(image, record.scratch)
 
     def mount(self, mount: Mount) -> dict[str, Any]:
-        """Returns a mount in the engine's format, and creates its volume if necessary."""
+        """Returns a mount in the format of the Docker API, and creates the mount's volume if necessary."""
         if mount.source:
             return bind(self._copy / self._binds.place(mount.source), mount.at, read_only=mount.read_only)
         if mount.temporary:

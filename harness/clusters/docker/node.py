@@ -85,7 +85,7 @@ class DockerNode(TrackedNode):
     described: SystemNode = field(default=SystemNode(""), kw_only=True)
     logs: Path = field(default=Path(LOGS), kw_only=True)
     settings: Mapping[str, Any] = field(default_factory=dict, kw_only=True)
-    """The fields of the container's configuration that `mounts.prepare` has chosen."""
+    """The image and mount settings of the container, from `mounts.prepare`."""
     _executions: list[Execution] = field(default_factory=list, init=False)
 
     def __post_init__(self) -> None:

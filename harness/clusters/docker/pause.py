@@ -1,4 +1,4 @@
-"""A static program that sleeps forever. It keeps a container alive whose image has no such program of its own."""
+"""A tiny static program that sleeps forever. It keeps a container running even if the image has no `sleep`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _MACHINES = {
     # mov x0..x3, 0; mov x8, 73 (ppoll); svc 0; b to the start
     "aarch64": (183, bytes.fromhex("000080d2 010080d2 020080d2 030080d2 280980d2 010000d4 faffff17")),
 }
-"""The ELF machine number and the code for each architecture."""
+"""The ELF machine type and the program's machine code, for each architecture."""
 
 _FILE_HEADER = struct.Struct("<16sHHIQQQIHHHHHH")
 _PROGRAM_HEADER = struct.Struct("<IIQQQQQQ")
@@ -22,9 +22,11 @@ _EXECUTABLE, _LOAD, _READ_AND_EXECUTE = 2, 1, 5
 
 
 def executable() -> bytes:
-    """Returns the program as an ELF file with a single segment. Raises `Unsupported` on other architectures."""
+    """Returns the sleeping program as a single-segment ELF file. Raises `Unsupported` except on x86-64 and ARM64."""
     if platform.machine() not in _MACHINES:
-        raise Unsupported(f"the docker cluster runs compose files on x86-64 and ARM64, not on {platform.machine()}")
+        raise Unsupported(
+            f"the docker cluster runs compose files only on x86-64 and ARM64, not on {platform.machine()}"
+        )
     machine, code = _MACHINES[platform.machine()]
     start = _FILE_HEADER.size + _PROGRAM_HEADER.size
     size = start + len(code)

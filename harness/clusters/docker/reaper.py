@@ -63,7 +63,7 @@ class Warden:
         process, self._process = self._process, None
         if process is None:
             return
-        assert process.stdin is not None, "it was made with a pipe"
+        assert process.stdin is not None, "the reaper was started with a pipe"
         process.stdin.close()
         # The reaper would exit by itself, but it is safe to kill at any point.
         process.kill()

@@ -28,8 +28,10 @@ if TYPE_CHECKING:
 CLUSTER = "docker"
 
 QUIET_S = 0.25
-"""The time to wait before looking again for a dead run's containers and networks. The engine may still be executing the
-last request of that run's controller."""
+"""The delay before a second search for the containers and networks of a run whose controller has died.
+
+The engine may still be executing the last request of that run's controller.
+"""
 
 RESIST_S = 20.0
 
@@ -163,7 +165,7 @@ def _orphaned_tables() -> list[str]:
 
 
 def _is_dead(identity: str) -> bool:
-    """Returns whether an identity names a dead controller. Returns False for a malformed identity."""
+    """Returns whether the controller process with this identity has died. Returns False for a malformed identity."""
     try:
         return not Identity.parse(identity).alive()
     except ValueError:

@@ -39,8 +39,10 @@ class RootFaults:
         self._table = table
         self._inside = HostNetwork(members, table.name, table.owner)
         self.network: BridgeNetwork | HostNetwork = self._inside
-        """The network capability, which filters at the bridge if the kernel supports that, and otherwise inside the
-        nodes."""
+        """The network capability.
+
+        It filters packets at the bridge if the kernel supports that, or else in the nodes.
+        """
 
     def give_volumes(self, images: Path) -> None:
         """Requests a dedicated file system for each container. `take` creates the file systems later. The image files
@@ -74,7 +76,7 @@ class RootFaults:
 
 
 class _InProcess:
-    """Handles the requests about commands and exits that an agent would receive."""
+    """Runs commands and reports process exits in this process, through the same interface as a remote agent."""
 
     def __init__(self, commands: NodeCommands) -> None:
         self._commands = commands
@@ -84,7 +86,7 @@ class _InProcess:
 
 
 def _group_of(node: ServiceNode) -> Group:
-    """Returns a container's own control group, in which its services start and which is removed with it."""
+    """Returns the control group that Docker created for a container. The container's services start in this group."""
     assert isinstance(node, DockerNode), "a docker cluster's nodes are containers"
     try:
         return cgroups.of(min(node.keepers))

@@ -59,7 +59,7 @@ class Peer:
 
 @dataclass(slots=True)
 class NeighbourNode(TrackedNode):
-    """A `harness.clusters.linux.node.ServiceNode` as seen from its container's sidecar.
+    """A `harness.clusters.linux.node.ServiceNode` that a sidecar uses to control its node's container.
 
     The node's processes are distinguished from the sidecar's processes by their root directory.
     """
@@ -72,7 +72,7 @@ class NeighbourNode(TrackedNode):
     keepers: frozenset[int] = field(default_factory=frozenset)
     """The processes that keep the container alive: the init and its sleeping child."""
     container: Container | None = field(default=None, kw_only=True)
-    """The settings of a node that has a user's image."""
+    """The container settings, if the node runs a user-supplied image."""
     logs: Path = field(default=Path(launch.AGENT_LOGS), kw_only=True)
     _children: list[subprocess.Popen[bytes]] = field(default_factory=list, init=False)
 
@@ -154,7 +154,7 @@ class NeighbourNode(TrackedNode):
         return len(self._children) - 1
 
     def _without_privileges(self) -> list[str]:
-        """Returns the command prefix that leaves a program only the capabilities of its own container."""
+        """Returns a command prefix that drops the sidecar's extra Linux capabilities for a node's program."""
         own = self.container
         added = {name.upper().removeprefix("CAP_") for name in own.capabilities} if own else set()
         if own and (own.privileged or "ALL" in added):
@@ -185,7 +185,7 @@ def _environment() -> dict[str, str]:
 
 
 def powers() -> dict[str, str | None]:
-    """Returns the capabilities of a sidecar, in the format of `harness.contracts.cluster.Cluster.probe`."""
+    """Returns the faults that a sidecar can inject, in the format of `harness.contracts.cluster.Cluster.probe`."""
     return problems(at_bridge=False) | dict.fromkeys((MEMORY, CPU, *OF_A_VOLUME), CANNOT)
 
 

@@ -80,8 +80,10 @@ class SidecarFaults:
         self.files = SpreadFiles({node: RemoteFiles(agent) for node, agent in self.agents.items()})
         self.limits = None
         self.powers: Mapping[str, Mapping[str, str | None]] = {}
-        """The capabilities that each agent reported, keyed by node. An agent reports its capabilities only if its
-        configuration sets `probe`."""
+        """The capabilities that each agent reported, keyed by node.
+
+        An agent reports its capabilities only if its configuration sets `probe`.
+        """
 
     def prepare(self, client: APIClient, placement: Placement, stop: threading.Event) -> None:
         """Builds the agent's image if necessary. Called before any container is created. Raises `ClusterError`."""

@@ -1,4 +1,4 @@
-"""A guard that refuses connections from this process to addresses that exist only inside a `process` cluster.
+"""Stops this process from connecting to node addresses that exist only inside a `process` cluster.
 
 The nodes of a `process` cluster have addresses that exist only in its namespaces (`addresses.ENCLOSED`). A target
 receives these addresses for its configuration files, and may pass them by mistake to a client that opens its own

@@ -154,8 +154,10 @@ class PatchedClocks:
         return Evidence(Status.APPLIED, measured)
 
     def _untouched(self, node: str) -> Evidence:
-        """Returns the evidence for a node that has no patched processes. Such a node is down, or its clock has never
-        been shifted."""
+        """Returns the clock fault evidence for a node that has no patched processes.
+
+        Such a node is down, or its clock has never been shifted.
+        """
         offset_ms = self._read_ms(node)
         if offset_ms is None:
             return Evidence(Status.SKIPPED, {}, "the node was not running; its clock will start with this offset")

@@ -24,8 +24,11 @@ from splitbrain.harness.contracts.errors import ClusterError
 
 @dataclass(frozen=True, slots=True)
 class Names:
-    """The identifiers that a run uses on a node. `table` is the name of the nftables table for delays, and `owner`
-    identifies that table's creator. `major` is the major number of the run's qdisc."""
+    """The names of the kernel objects that a run creates on a node to shape traffic.
+
+    `table` is the name of the nftables table for delays, and `owner` identifies that table's creator. `major` is the
+    major number of the run's qdisc.
+    """
 
     table: str
     owner: str
@@ -53,7 +56,7 @@ class Egress:
         self._devices: dict[str, list[str]] = {}
         self._delays: Delays | None = None
         self._past: Counter[str] = Counter()
-        """The summed packet counters of the qdiscs and delay daemons that have been replaced."""
+        """The total packet counts of earlier qdiscs and delay daemons, which have since been replaced."""
 
     def reshape(self, shape: Shape, peers: Sequence[str]) -> dict[str, int]:
         """Applies `shape` to the packets sent to `peers`, and returns the packet counters accumulated since shaping
@@ -142,7 +145,7 @@ class Egress:
         return counted
 
     def _counts(self) -> dict[str, int]:
-        """Returns the counters of the links' qdiscs, or an empty dict if there are none."""
+        """Returns the packet counters of the qdiscs on the shaped links, or an empty dict if no link is shaped."""
         counts = [tc.counts(self._listing(device), self._names.major) for device in self._devices]
         if not counts:
             return {}

@@ -15,7 +15,7 @@ from splitbrain.harness.contracts.faults import Evidence, Status
 
 
 class SpreadNetwork:
-    """A network that forwards each fault to the nodes' own networks.
+    """A network capability that forwards each fault to the `HostNetwork` of every node.
 
     `at` maps each node to its `HostNetwork`. All of these networks use the same names, and each one injects faults only
     on its own node (see `HostNetwork`'s `here`). If a node is unreachable, the node's evidence is indeterminate, and

@@ -1,4 +1,4 @@
-"""Maintenance of one node's nftables table (see `inbound`)."""
+"""Creates, updates and removes the nftables table that filters one node's incoming packets (see `inbound`)."""
 
 from __future__ import annotations
 

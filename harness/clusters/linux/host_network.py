@@ -27,8 +27,10 @@ from splitbrain.harness.contracts.faults import Evidence, Status
 T = TypeVar("T")
 
 PROOF = 0.9
-"""The fraction of an injected delay that a probe must measure to confirm the delay. The fraction is below 1 because
-clocks and timers are imprecise."""
+"""An injected delay counts as confirmed if a probe measures at least this fraction of it.
+
+The fraction is below 1 because clocks and timers are imprecise.
+"""
 
 PROBE_S = 0.5
 """The time to wait for a probe's response, in addition to the injected delay."""

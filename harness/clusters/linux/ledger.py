@@ -111,7 +111,7 @@ def make_scratch(record: Record) -> Path:
             _claim(SCRATCH)
             record.scratch.mkdir(mode=0o755)
     except OSError as problem:
-        raise ClusterError(f"cannot make {record.scratch}: {problem.strerror}") from problem
+        raise ClusterError(f"cannot create {record.scratch}: {problem.strerror}") from problem
     return record.scratch
 
 

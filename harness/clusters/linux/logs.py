@@ -19,7 +19,7 @@ NAME_CHARS_MAX = 100
 TAIL_BYTES = 32768
 
 SDK = "sdk"
-"""The subdirectory of a node's logs in which its programs report assertions (see `sdk_output`)."""
+"""The subdirectory of a node's log directory to which programs write assertion results (see `sdk_output`)."""
 
 
 def is_harmless(name: str) -> bool:
@@ -38,7 +38,7 @@ def names(source: Path) -> list[str]:
 def opened(path: Path) -> BinaryIO:
     """Opens a log file for reading. Raises OSError on failure, for example if the file has been replaced by a symbolic
     link or a pipe."""
-    return open(path, "rb", opener=_carefully)
+    return open(path, "rb", opener=_open_regular)
 
 
 def copy(source: Path, directory: Path) -> None:
@@ -62,8 +62,10 @@ def tail(path: Path, lines: int = TAIL_BYTES) -> str:
 
 
 def take_output(path: Path, log: str | None) -> str:
-    """Deletes the file with a command's output, and returns the end of the output. If `log` is set, first appends the
-    output to `<log>.log` in the same directory."""
+    """Returns the end of a command's output file, and deletes the file.
+
+    If `log` is set, first appends the output to `<log>.log` in the same directory.
+    """
     try:
         output = _end(path, FILE_BYTES_MAX if log else TAIL_BYTES)
         path.unlink()
@@ -95,7 +97,7 @@ def _end(path: Path, size: int | None = None) -> bytes:
         return log.read(size)  # bounded even if the log is still growing
 
 
-def _carefully(path: str, flags: int) -> int:
+def _open_regular(path: str, flags: int) -> int:
     file = os.open(path, flags | os.O_NOFOLLOW | os.O_NONBLOCK)
     if not stat.S_ISREG(os.fstat(file).st_mode):
         os.close(file)

@@ -1,4 +1,4 @@
-"""Names of runs and nodes on a machine."""
+"""Generates short run names, and validates node names."""
 
 from __future__ import annotations
 

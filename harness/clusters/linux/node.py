@@ -72,14 +72,14 @@ class ServiceNode(Protocol):
 
 @runtime_checkable
 class TracksPrograms(Protocol):
-    """A node that tells its programs from commands, and their own exits from kills. Methods block."""
+    """A node that distinguishes service programs from one-off commands, and crashes from kills. Methods block."""
 
     start_timeout_s: float | None
 
     def program_pids(self) -> list[int]:
-        """Returns those of `ServiceNode.pids` that do not belong to a command."""
+        """Returns the pids of the service's programs, without those of one-off commands."""
         ...
 
     def before_kill(self) -> None:
-        """Records the exits so far. The programs that exit from now on were killed."""
+        """Records the exits that have already happened. Later exits are attributed to the kill that follows."""
         ...

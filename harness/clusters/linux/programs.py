@@ -34,7 +34,7 @@ def programs(service: Service, node: str, addresses: Mapping[str, str], *, data:
 
 
 def as_program(command: Command, first: Daemon) -> Daemon:
-    """Returns the program that executes `command` on a node whose first program is `first`."""
+    """Wraps `command` as a program for a node. The node's first program, `first`, supplies the defaults."""
     return replace(
         first,
         name=command.log or "command",
@@ -48,7 +48,7 @@ def as_program(command: Command, first: Daemon) -> Daemon:
 
 
 def user_of(daemon: Daemon) -> tuple[int, int] | None:
-    """Returns the user and group IDs that a program must see, or None if it runs as the cluster's user."""
+    """Returns the user and group IDs under which a program must run, or None to use the cluster's user."""
     if daemon.user is None:
         return (NOBODY, NOBODY) if daemon.unprivileged else None
     user, _, group = daemon.user.partition(":")
@@ -61,12 +61,12 @@ def check_on_host(system: System, cluster: str) -> None:
         if node.container or node.address:
             needed = "an image" if node.container else "a static address"
             raise Unsupported(
-                f"{node.name} has {needed}, which the {cluster} cluster lacks: use --cluster sim or docker"
+                f"{node.name} has {needed}, which the {cluster} cluster does not support: use --cluster sim or docker"
             )
 
 
 def hosts_file(addresses: Mapping[str, str], names: Mapping[str, Sequence[str]]) -> str:
-    """Returns the contents of /etc/hosts. `names` holds the host names of those nodes that have more than their own."""
+    """Returns the contents of /etc/hosts. `names` lists the host names of each node that has aliases."""
     lines = (f"{address} {' '.join(names.get(node, [node]))}\n" for node, address in addresses.items())
     return "127.0.0.1 localhost\n" + "".join(lines)
 

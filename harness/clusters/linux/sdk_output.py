@@ -1,4 +1,4 @@
-"""The directory in which a node's programs write the messages of the Antithesis SDKs, one JSON object per line.
+"""Reads the messages that a node's programs write to a directory through the Antithesis SDKs, as JSON lines.
 
 The directory is not part of the node's disk, so a power loss or a disk fault loses no message. Each start of a program
 gets a new file, because some SDKs truncate their file when they open it. Scripts append to the shared `sdk.jsonl`.
@@ -25,15 +25,18 @@ STOP_FAULTS = "stop-faults"
 
 LINE_BYTES_MAX = 16 << 20
 READ_BYTES_MAX = 64 << 20
-"""The most that one call reads from one file. The next call continues from there."""
+"""The maximum number of bytes that one poll reads from a file. The next poll continues from that offset."""
 
 TEXT_CHARS_MAX = 1000
 DETAILS_CHARS_MAX = 8000
 
 RECENT_STARTS = 16
 THOROUGH_EVERY = 50
-"""A test command may be started thousands of times. Most calls therefore read only the files of the `RECENT_STARTS`
-latest starts of each program, and one call in `THOROUGH_EVERY` reads all files."""
+"""Limits on the files that a poll reads, because a test command may start thousands of times.
+
+Most polls read only the files of each program's last `RECENT_STARTS` starts. One poll in `THOROUGH_EVERY` reads all
+files.
+"""
 
 _MARK_BYTES = 4096
 _FILE = re.compile(r"(.+?)(?:\.([0-9]{1,9}))?\.jsonl")
@@ -49,7 +52,7 @@ echo "{\\"splitbrain_stop_faults\\": {\\"seconds\\": \\"$1\\"}}" >>"${0%/*}/sdk.
 
 
 def prepare(directory: Path) -> None:
-    """Creates the directory with the program that suspends faults. Every user may write to it. Raises OSError."""
+    """Creates the world-writable SDK output directory, with the script that suspends faults. Raises OSError."""
     directory.mkdir(parents=True, exist_ok=True)
     for name, text, mode in ((STOP_FAULTS, _STOP_FAULTS, 0o755), (SHARED, "", 0o666)):
         (directory / name).write_text(text, encoding="utf-8")
@@ -58,7 +61,10 @@ def prepare(directory: Path) -> None:
 
 
 def variables(directory: str, program: str, start: int) -> dict[str, str]:
-    """Returns the environment variables for one start of a program. `directory` is the path that the program sees."""
+    """Returns the environment variables that send a program's SDK output to a new file in `directory`.
+
+    `directory` is the path as the program sees it.
+    """
     return {
         "ANTITHESIS_OUTPUT_DIR": directory,
         "ANTITHESIS_SDK_LOCAL_OUTPUT": f"{directory}/{program}.{start}.jsonl",
@@ -68,8 +74,11 @@ def variables(directory: str, program: str, start: int) -> dict[str, str]:
 
 @dataclass(slots=True)
 class _Position:
-    """The offset up to which a file has been read. `mark` holds the bytes before the offset, which change if the file
-    is truncated and written again. `skipping` is true within a line that is too long."""
+    """The read position in an SDK output file.
+
+    `mark` holds the bytes before the offset, which change if the file is truncated and written again. `skipping` is
+    true within a line that is too long.
+    """
 
     offset: int = 0
     mark: bytes = b""
@@ -77,7 +86,7 @@ class _Position:
 
 
 class Reader:
-    """Reads the messages that have been added to a directory. `directory` is a path on this machine."""
+    """Reads new SDK messages from the files in `directory`, which is a path on this machine."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
@@ -85,7 +94,7 @@ class Reader:
         self._calls = 0
 
     def read(self, last: bool = False) -> list[dict[str, Any]]:
-        """Returns the new messages. With `last`, reads every file, including a final line without a line break.
+        """Returns the new SDK messages. If `last` is true, reads every file to its end, even without a final newline.
 
         Each message has a `type`, and names its `program` if that is known. The types are:
 
@@ -105,7 +114,7 @@ class Reader:
         return found
 
     def _files(self, everything: bool) -> list[tuple[str, str]]:
-        """Returns the program and the name of each file to read, in a deterministic order."""
+        """Returns (program, file name) for each file to read, in a deterministic order."""
         starts: dict[str, list[tuple[int, str]]] = {}
         with suppress(OSError):
             for name in os.listdir(self._directory):  # noqa: PTH208 - this runs many times a second
@@ -139,8 +148,11 @@ def _new_messages(file: BinaryIO, position: _Position, last: bool) -> Iterator[d
 
 
 def _messages(line: str) -> Iterator[dict[str, Any]]:
-    """Parses a line. A line holds several messages if a writer was killed in the middle of one, or wrote no line
-    break. Other messages, such as guidance and the user's own events, are skipped."""
+    """Parses the SDK messages in one line.
+
+    There can be several if a writer was killed or omitted a newline. Irrelevant messages, such as guidance and the
+    user's own events, are skipped.
+    """
     decoder, at = json.JSONDecoder(strict=False), 0
     for _ in range(100):
         if (match := _MESSAGE.search(line, at)) is None:
@@ -168,10 +180,10 @@ def _message(name: str, body: Any) -> Iterator[dict[str, Any]]:
 
 
 def _assertion(body: Any) -> dict[str, Any]:
-    """Validates an assertion, and reduces it to a bounded size. `details` is JSON text, which may be cut off."""
+    """Validates an assertion message and truncates its fields. `details` is JSON text, which may be cut off."""
     hit, must_hit, condition = body.get("hit", True), body.get("must_hit", True), body["condition"]
     if not all(isinstance(flag, bool) for flag in (hit, must_hit, condition)):
-        raise TypeError("not a Boolean")
+        raise TypeError("hit, must_hit and condition must be Booleans")
     kinds = {
         "always": "always" if must_hit else "always-or-unreachable",
         "sometimes": "sometimes",

@@ -32,16 +32,18 @@ _NOT_RUNNING = Evidence(Status.SKIPPED, why="the node was not running")
 
 @renamed_attributes(excuse="allowed_failure")
 class Attendant(Protocol):
-    """An observer of service starts. The observer reapplies faults that persist across restarts. It also decides
-    whether an active fault allows a service to fail."""
+    """An observer that is notified whenever a service starts.
+
+    The observer reapplies faults that persist across restarts. It also decides whether an active fault allows a service
+    to fail.
+    """
 
     def launched(self, node: ServiceNode) -> Mapping[str, Any]:
         """Applies active faults to a service that has just started, and returns evidence fields. Never raises."""
         ...
 
     def allowed_failure(self, node: str) -> str | None:
-        """Returns a description of the fault that allows a node to crash or fail to start, or None if there is no such
-        fault."""
+        """Describes the active fault that would explain why a node crashes or fails to start, or returns None."""
         ...
 
 
@@ -67,7 +69,7 @@ class Services:
         self._attendant: Attendant | None = None
 
     def attend(self, attendant: Attendant) -> None:
-        """Registers the observer that is notified of starts and decides which failures are allowed."""
+        """Registers the observer of service starts, which also decides whether a fault explains a failure."""
         self._attendant = attendant
 
     async def kill(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:

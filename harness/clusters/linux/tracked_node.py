@@ -1,4 +1,4 @@
-"""The part of a Linux node that tells its programs from commands, and their own exits from kills."""
+"""Tracks the processes of a Linux node, to distinguish service programs from commands, and crashes from kills."""
 
 from __future__ import annotations
 
@@ -40,9 +40,9 @@ class TrackedNode(ABC):
     _starts: int = 0
     _asking: threading.RLock = field(default_factory=threading.RLock)
     _started: dict[int, Daemon] = field(default_factory=dict)
-    """The programs whose exit has not been recorded, by their handle."""
+    """The programs whose exit has not been recorded yet, keyed by process handle."""
     _commands: dict[int, int] = field(default_factory=dict)
-    """The session of each running command, by the command's handle."""
+    """The session ID of each running command, keyed by process handle."""
     _exits: list[Exit] = field(default_factory=list)
 
     @abstractmethod
@@ -55,10 +55,10 @@ class TrackedNode(ABC):
 
     @abstractmethod
     def _spawn(self, daemon: Daemon, output: Path) -> int:
-        """Starts a program that appends to the file `output`, and returns its handle. Raises `CannotExecute`."""
+        """Starts a program with its output appended to `output`, and returns its handle. Raises `CannotExecute`."""
 
     def _outer(self, pid: int) -> int:
-        """Returns the pid on this machine of the process with the handle `pid`, or 0 if the process has exited."""
+        """Translates the process handle `pid` to a pid on this machine. Returns 0 if the process has exited."""
         return pid
 
     def program_pids(self) -> list[int]:
@@ -100,7 +100,7 @@ class TrackedNode(ABC):
         return pid
 
     def end_command(self, pid: int, *, kill: bool) -> None:
-        """Forgets a command. With `kill`, first kills the processes of the command's session."""
+        """Stops tracking a command. If `kill` is true, first kills all processes in the command's session."""
         with self._asking:
             session = self._commands.pop(pid)
             if kill:

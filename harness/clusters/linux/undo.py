@@ -302,8 +302,10 @@ class UndoLog:
 
 
 def replay(path: Path) -> list[str]:
-    """Executes the pending steps of a log that an earlier process left behind, and deletes the log. Does nothing if the
-    log does not exist. Returns and raises like `UndoLog.undo`."""
+    """Executes the pending steps of a log that an earlier process left behind, and deletes the log.
+
+    Does nothing if the log does not exist. The result and errors are those of `UndoLog.undo`.
+    """
     if not path.exists():
         return []
     log = UndoLog(path)

@@ -42,9 +42,11 @@ from splitbrain.harness.clusters.linux.vdso_image import (
 STOP_TIMEOUT_S = 2.0
 ATTEMPTS = 50
 RUN_S_MIN, RUN_S_MAX = 0.001, 0.05
-"""The shortest and longest time for which a process runs between two attempts to patch it. An attempt fails if a thread
-has stopped inside the bytes to be patched. The time doubles with each attempt, because on a busy machine the thread may
-not get a CPU in a short time."""
+"""The minimum and maximum time to let a process run between two attempts to patch its clock.
+
+An attempt fails if a thread has stopped inside the bytes to be patched. The time doubles with each attempt, because on
+a busy machine the thread may not get a CPU in a short time.
+"""
 
 MAX_OFFSET_NS = 100 * 365 * 86_400 * 10**9
 """The largest clock offset in either direction: one century. This limit keeps the shifted time within the 64 bits that
@@ -142,8 +144,10 @@ def attach(pid: int) -> Clock:
 
 
 def offset_ns(pid: int) -> int:
-    """Returns the clock offset stored in a process's memory, or zero if the process is not patched. Raises like
-    `attach`."""
+    """Returns the clock offset stored in a process's memory, or zero if the process is not patched.
+
+    Raises the same errors as `attach`.
+    """
     layout = own_layout()
     image = image_of(pid)
     if image == layout.image:
@@ -154,8 +158,10 @@ def offset_ns(pid: int) -> int:
 
 
 def restore(pid: int) -> bool:
-    """Removes the clock patch from a process, even if another controller applied the patch. Returns whether the process
-    was patched. Raises like `attach`."""
+    """Removes the clock patch from a process, even if another controller applied the patch.
+
+    Returns whether the process was patched. Raises the same errors as `attach`.
+    """
     layout = own_layout()
     image = image_of(pid)
     if image == layout.image or not is_patched(image, layout):

@@ -1,4 +1,4 @@
-"""Blocking work in an asynchronous program that may be cancelled at any time."""
+"""Runs blocking work from asyncio code that may be cancelled at any time."""
 
 from __future__ import annotations
 

@@ -36,8 +36,10 @@ class Problems:
     found: dict[tuple[str, str], dict[str, Any]] = field(default_factory=dict)
 
     def add(self, node: str, mistake: str, line: bytes | str = b"") -> None:
-        """Counts a protocol error of `node`. The offending `line`, if given, is quoted after the description `mistake`,
-        so the description should then end in a colon."""
+        """Counts a protocol error of `node`, which `mistake` describes.
+
+        If the offending `line` is given, it is quoted after the description, which should then end in a colon.
+        """
         shown = line.decode("utf-8", "replace") if isinstance(line, bytes) else line
         known = self.found.setdefault((node, mistake), {"node": node, "text": _sentence(mistake, shown), "count": 0})
         known["count"] += 1

@@ -17,8 +17,10 @@ from splitbrain.harness.contracts.faults import Evidence
 from splitbrain.harness.contracts.target import LineService
 
 FAST_MS = (0.2, 2.0)
-"""The range of latencies that applies if the configured latency is 0. Simulated programs have the same default
-range."""
+"""The range of message latencies to use if the configured latency is 0.
+
+Simulated programs have the same default range.
+"""
 
 LINE = "line"
 """The dictionary key for a raw message line. A simulator link carries only dictionaries, so each line is sent as

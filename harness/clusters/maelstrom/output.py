@@ -1,4 +1,4 @@
-"""Splitting of a node's standard output into lines."""
+"""Splits a node's standard output into lines."""
 
 from __future__ import annotations
 
@@ -26,5 +26,5 @@ class Output:
 
 
 def unfinished(outputs: dict[str, Output]) -> dict[str, str]:
-    """Returns the last line of each node whose output does not end in a newline."""
+    """Returns the incomplete last line of each node whose output does not end in a newline."""
     return {node: output.begun.decode("utf-8", "replace") for node, output in outputs.items() if output.begun}

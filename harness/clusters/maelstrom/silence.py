@@ -1,5 +1,4 @@
-"""A correction to the evidence of partitions when the nodes send each other no messages, so that nothing can be
-dropped."""
+"""Keeps a partition from being reported as ineffective when the nodes sent no messages for it to drop."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The controller's code for starting and stopping the agent of a `process` cluster."""
+"""Starts and stops the agent of a `process` cluster, from the controller."""
 
 from __future__ import annotations
 

@@ -111,7 +111,10 @@ class RoomNode(TrackedNode):
         return answer["pid"]
 
     def _outer(self, pid: int) -> int:
-        """Returns the pid that a process of the node has for the agent, or 0 if the process has already exited."""
+        """Translates a pid inside the node to the agent's pid namespace.
+
+        Returns 0 if the process has already exited.
+        """
         try:
             return processes.number_of(pid, self.namespace)
         except ProcessLookupError:

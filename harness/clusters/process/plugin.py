@@ -15,8 +15,7 @@ class ProcessCluster(NamespaceCluster):
 
     @classmethod
     def kinds(cls) -> Mapping[str, type[Cluster]]:
-        """Returns an empty mapping. This cluster has one variant, for Maelstrom nodes. That variant is not listed,
-        because it has the same capabilities as the main cluster."""
+        """Returns no variants. The only variant, for Maelstrom nodes, has the same capabilities as the main cluster."""
         return {}
 
     @classmethod

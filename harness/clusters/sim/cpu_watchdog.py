@@ -17,8 +17,10 @@ STILL_S_MAX = 60.0
 
 
 class Stuck(KeyboardInterrupt):
-    """The exception raised when virtual time stops advancing. Like KeyboardInterrupt, it bypasses
-    `except Exception`."""
+    """The exception raised when virtual time stops advancing.
+
+    Like KeyboardInterrupt, it bypasses `except Exception`.
+    """
 
 
 class Pulse:

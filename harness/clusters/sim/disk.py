@@ -31,7 +31,7 @@ _REFUSED = {"full": ("append", "write"), "read-only": ("append", "write", "trunc
 
 @dataclass(slots=True)
 class _SyncPoint:
-    """The data that one sync makes durable: the first `changes` changes of `file`, and all renames up to `rename`."""
+    """The data that one sync makes durable. `changes` counts the changes to `file`; `rename` is the last rename."""
 
     file: File
     changes: int

@@ -16,8 +16,7 @@ from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.renamed import renamed_attributes
 
 PATIENCE_S = 0.05
-"""The extra virtual time that the sync of a probe file may take, beyond the slowest normal sync, before it counts as
-hung."""
+"""A sync of the probe file counts as hung if it takes this much longer than the slowest normal sync."""
 
 
 @renamed_attributes(excuse="allowed_failure")

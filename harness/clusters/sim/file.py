@@ -33,8 +33,7 @@ class Change:
         self.size = size
 
     def lose(self) -> None:
-        """Replaces the data with zeros. This models a write that the kernel has marked as done but that never reached
-        the disk."""
+        """Replaces the data with zeros, as if the kernel had acknowledged a write that never reached the disk."""
         self.data = bytes(len(self.data))
 
     def apply(self, content: Content) -> Content:

@@ -225,7 +225,7 @@ class Machine:
         return self.disk.cut_power()
 
     def note_exit(self) -> None:
-        """Adds to `exits` that the process has exited by itself."""
+        """Records in `exits` that the node's process has exited by itself."""
         log = _INSTALLATION.sub("", "\n".join(list(self.lines)[-EXIT_LINES:]))
         self.exits.append(Exit(self.name, "", None, log, self.root.now_ns))
 

@@ -29,8 +29,7 @@ requests that the client has given up on accumulate."""
 
 
 class Surroundings(Protocol):
-    """The cluster as a `TappedLink` sees it. The link looks up the active network faults and the state of the
-    destination node."""
+    """The part of the cluster that a `TappedLink` queries: the active network faults and the state of each node."""
 
     network: SimNetwork
 

@@ -236,8 +236,8 @@ def _check_address(name: str, address: str) -> None:
             trial.bind((address, 0))
         except OSError as problem:
             raise ClusterError(
-                f"{name}: {address} is not an address of this machine ({problem.strerror}): set 'addresses' to those "
-                "by which the nodes reach one another"
+                f"{name}: {address} is not an address of this machine ({problem.strerror}): set 'addresses' to the "
+                "addresses at which the nodes reach each other"
             ) from problem
 
 

@@ -250,7 +250,7 @@ class SshCluster(AgentCluster):
             return str(socket.getaddrinfo(host.name, host.port, socket.AF_INET, socket.SOCK_STREAM)[0][4][0])
         except OSError as problem:
             raise ClusterError(
-                f"cannot resolve an IPv4 address for {host}: {problem.strerror}; if the nodes use another one, set "
+                f"cannot resolve an IPv4 address for {host}: {problem.strerror}; if the nodes use other addresses, set "
                 "'addresses'"
             ) from problem
 

@@ -143,7 +143,7 @@ def read(path: Path) -> dict[str, list[str]]:
             continue
         try:
             if len(words) > 2:
-                raise UsageError("expected a machine and, optionally, its address")
+                raise UsageError("expected user@host:port, optionally followed by an address")
             Host.parse(words[0])
         except UsageError as problem:
             raise PlanError(str(problem), file=str(path), line=number) from None

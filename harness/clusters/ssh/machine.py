@@ -1,4 +1,4 @@
-"""One remote machine: a connection that is kept open, and the agent at its other end."""
+"""The controller's handle to one remote machine: a persistent SSH connection and the agent that runs there."""
 
 from __future__ import annotations
 
@@ -86,8 +86,10 @@ class Machine:
         self._touched = False
 
     def ask(self, do: str, program: bytes) -> dict[str, Any]:
-        """Runs an agent for a single task and returns the agent's reply once the agent has exited. `do` is the task,
-        either `probe` or `clean`. Raises like `open`."""
+        """Runs an agent for a single task and returns the agent's reply once the agent has exited.
+
+        `do` is the task, either `probe` or `clean`. Raises the same errors as `open`.
+        """
         try:
             answer = self.open({"do": do}, program)
             if not self._exited():

@@ -13,8 +13,10 @@ from splitbrain.harness.clusters.linux.agent import bundle
 _HERE = Path(__file__).parents[1]
 
 CLUSTERS = ("process", "ssh")
-"""The packages of `harness.clusters` that only an SSH agent needs. They are uploaded together with the files that all
-agents share."""
+"""The subpackages of `harness.clusters` that only an SSH agent needs.
+
+They are uploaded together with the files that all agents share.
+"""
 
 _BOOT = """
 import sys

@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _SCARCE = ("memory", "cpu")
-"""Capabilities that require a separate machine for each node."""
+"""The capabilities that are available only if each node has its own machine."""
 
 _OF_DISKS = frozenset({"power-loss", "aimed-faults", *(f"disk-{kind}" for kind in IMPAIRMENTS)})
 """The disk faults that work only if the supervisor tracks each node's files from the start of the run."""

@@ -1,4 +1,4 @@
-"""Commands that run on simulated nodes, next to the nodes' programs."""
+"""Runs one-off commands on simulated nodes, alongside the nodes' programs."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from splitbrain.harness.contracts.errors import NodeError, check_nodes
 from splitbrain.harness.contracts.system import KILLED, NOT_FOUND, Command, Finished
 
 PREFIX = "command:"
-"""The prefix of a command's name. The supervisor does not count such programs in the state of a node."""
+"""The name prefix that marks a program as a command. The supervisor ignores commands when it reports a node's state."""
 
 POLL_S_MIN, POLL_S_MAX = 0.002, 0.05
 POLL_SHARE = 0.25
-"""The interval at which a command is polled, as a fraction of the time for which it has run."""
+"""The polling interval for a running command, as a fraction of the command's run time so far."""
 
 LAUNCH_POLLS = 1000
-"""The number of milliseconds that a command to be killed may still take to launch."""
+"""The maximum time, in milliseconds, to wait for a command to finish launching so that it can be killed."""
 
 
 class Commands:

@@ -40,7 +40,7 @@ def environment(path: str = PATH) -> dict[str, str]:
 
 
 def own_modules() -> str:
-    """Returns the PYTHONPATH of the tested programs: the downloaded modules, and the user's own PYTHONPATH."""
+    """Returns the PYTHONPATH for the programs under test: the downloaded modules and the user's own PYTHONPATH."""
     downloaded = [entry for entry in sys.path if Path(entry).is_relative_to(cache())]
     return os.environ.get(OWN_MODULES, os.pathsep.join(filter(None, [*downloaded, os.environ.get("PYTHONPATH")])))
 

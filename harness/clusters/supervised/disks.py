@@ -20,10 +20,10 @@ from splitbrain.harness.contracts.simulated_disks import Aim
 from splitbrain.harness.images import node_roots
 
 POLL_S = 0.01
-"""The interval at which an aimed fault asks whether a node has met its event."""
+"""The polling interval while a fault waits for its trigger event, such as a sync, on a node."""
 
 _DETAILS = ("kept_bytes", "kept_names", "torn_pages", "reordered", "reverted", "files")
-"""The parts of the supervisor's reply to a power loss that are evidence unless they are empty."""
+"""The fields of the supervisor's power loss reply that are copied to the fault's evidence if they are not empty."""
 
 
 class Disks:
@@ -131,5 +131,5 @@ class Disks:
 
 
 def _directories(node: Node) -> Mapping[str, Path]:
-    """Returns the host directories of a node's disk, by the prefix with which their files are reported."""
+    """Returns the host directories that hold a node's disk, keyed by the path prefix used to report their files."""
     return node_roots.disk_of(node.data.parent / "images", node.name) if node.described.container else {"": node.data}

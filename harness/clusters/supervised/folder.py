@@ -30,7 +30,7 @@ def taken() -> Iterator[Path]:
         used = {record.run for record in ledger.records()}.union(ledger.scratch_names(f"{KIND}-*"))
         name = next((name for name in map(_name, range(FOLDERS_MAX)) if name not in used), None)
         if name is None:
-            raise ClusterError(f"there are {FOLDERS_MAX:,} simulations on this machine already")
+            raise ClusterError(f"this machine has reached the limit of {FOLDERS_MAX:,} concurrent simulations")
         record = ledger.Record(name, KIND, str(Identity.own()))
         ledger.write(record)
     try:

@@ -1,4 +1,4 @@
-"""The arguments, variables and working directory with which a program starts on a simulated node."""
+"""Builds the arguments, environment and working directory of a program on a simulated node."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.target import Daemon
 
 
 def launch(node: Node, daemon: Daemon, path: str, view: View) -> dict[str, Any]:
-    """Returns the fields `argv`, `env` and `directory` of the supervisor's start command, with the node's paths."""
+    """Returns `argv`, `env` and `directory` for the supervisor's start command, with paths as the node sees them."""
     if node.described.container is not None:
         return {"argv": daemon.argv, "env": dict(daemon.env), "directory": daemon.directory or "/"}
     fields = host_launch(node, daemon, path)
@@ -26,7 +26,7 @@ def launch(node: Node, daemon: Daemon, path: str, view: View) -> dict[str, Any]:
 
 
 def host_launch(node: Node, daemon: Daemon, path: str) -> dict[str, Any]:
-    """Returns the same fields as `launch` for a program of the host, with the host's paths."""
+    """Returns `argv`, `env` and `directory` for a program installed on the host, with untranslated host paths."""
     directory, program = daemon.directory or str(node.data), daemon.argv[0]
     if "/" in program:
         program = str(Path(directory, program))
@@ -37,7 +37,7 @@ def host_launch(node: Node, daemon: Daemon, path: str) -> dict[str, Any]:
 
 
 def _variables(program: str, path: str) -> dict[str, str]:
-    """Returns a program's variables. Only splitbrain's own interpreter learns where splitbrain is installed."""
+    """Returns a program's environment. Only splitbrain's own Python interpreter gets splitbrain on its PYTHONPATH."""
     env = environment(path)
     if program != sys.executable:
         del env["PYTHONPATH"]

@@ -1,4 +1,4 @@
-"""The file systems of simulated nodes, as fields of the supervisor's configuration."""
+"""Lays out the file systems of simulated nodes for the supervisor's configuration."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from splitbrain.harness.images import node_roots
 
 
 def lay_out(home: Path, nodes: Sequence[Node], path: str, *, disks: bool, folders: Iterable[Path] = ()) -> list[Node]:
-    """Creates the nodes' directories and the view in `home`, and returns the nodes with their mounts.
+    """Creates the nodes' directories in `home`, saves their `View` there, and returns the nodes with their mounts.
 
     `path` is the nodes' PATH variable, and `folders` are host paths that later commands may name. If `disks` is
     true, the nodes' disks are simulated. Raises `ClusterError`, or `Unsupported` if an image cannot be mounted here.

@@ -1,4 +1,4 @@
-"""What a simulation of real programs can do on this machine."""
+"""Detects whether this machine can simulate real programs, and how well it can isolate them."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ _APPARMOR = Path("/proc/sys/kernel/apparmor_restrict_unprivileged_userns")
 
 @dataclass(frozen=True, slots=True)
 class Support:
-    """The result of a test simulation.
+    """This machine's support for simulating real programs, as found by a test simulation.
 
-    `refusal` says why simulations cannot run, or is None. `isolated` is whether each node can have its own namespaces.
-    `leaks` lists the ways in which this machine can influence a history.
+    `refusal` is the reason why simulations cannot run, or is None. `isolated` is whether each node can have its own
+    namespaces. `leaks` lists the ways in which this machine can influence a history.
     """
 
     refusal: str | None = None
@@ -29,7 +29,7 @@ class Support:
 
 @cache
 def support() -> Support:
-    """Runs a test simulation, once per process."""
+    """Returns this machine's support for simulating real programs. Runs a test simulation on the first call."""
     try:
         isolated, leaks = _core.supervisor_support()
     except RuntimeError as problem:
@@ -38,14 +38,14 @@ def support() -> Support:
 
 
 def namespaces_remedy() -> str:
-    """Returns advice on how to allow the namespaces that a simulation uses."""
+    """Returns instructions for enabling the Linux namespaces that a simulation needs."""
     if _APPARMOR.exists() and _APPARMOR.read_text(encoding="ascii").strip() == "1" and not Path("/.dockerenv").exists():
         return f"to allow namespaces, run `sudo sysctl kernel.{_APPARMOR.name}=0`"
     return f"allow user namespaces; in a Docker container, add `{DOCKER_FLAGS}`"
 
 
 def describe(leaks: Iterable[str]) -> str:
-    """Returns the leaks as one sentence, followed by the remedy if one is known."""
+    """Joins the entries of `Support.leaks` into one sentence, and appends a remedy if one is known."""
     leaks = list(leaks)
     is_confined = any(leak.startswith(("namespaces", "address space")) for leak in leaks)
     return "; ".join([*leaks, namespaces_remedy()] if is_confined else leaks)

@@ -17,8 +17,10 @@ Link = tuple[str, str]
 
 @dataclass(frozen=True, slots=True)
 class _Cut:
-    """A partition and the links that it blocks. `does` and `did` are the verbs that start the keys of the partition's
-    evidence, such as "drops" and "dropped"."""
+    """A partition and the links that it blocks.
+
+    `does` and `did` are key prefixes for its evidence, such as "drops" and "dropped".
+    """
 
     links: Sequence[Link]
     does: str
@@ -95,7 +97,7 @@ class Network:
 
 
 def _links(found: Mapping[str, Any] | None, links: Sequence[Link]) -> Sequence[Link]:
-    """Returns the members of `links` that the supervisor's response `found` confirms as affected by the fault."""
+    """Returns the `links` that the fault affects, according to the supervisor's response `found`."""
     reported = {(source, dest) for source, dest, *_ in (found or {}).get("links", links)}
     return [link for link in links if link in reported]
 

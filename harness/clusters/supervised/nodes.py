@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.contracts.target import Daemon
 
 HARNESS = "harness"
-"""The name of both the node and the program that run the harness inside the simulation."""
+"""The node name and program name under which the harness runs inside the simulation."""
 
 HARNESS_ADDRESS = "10.0.0.253"
 
@@ -27,7 +27,7 @@ TAIL_LINES = 10
 
 RESERVED_ADDRESSES = (HARNESS_ADDRESS, ADDRESS[0])
 RESERVED_NAMES = (HARNESS, "clients", "logs", "run")
-"""The names that the simulation's own node and directories have."""
+"""The names that a user's node cannot have, because the simulation uses them for its own node and directories."""
 
 
 def addresses(nodes: Sequence[str]) -> dict[str, str]:
@@ -45,7 +45,7 @@ def addresses_of(system: System) -> dict[str, str]:
     for node in system.nodes:
         if node.name in RESERVED_NAMES or node.address in RESERVED_ADDRESSES:
             reserved = f"name {node.name}" if node.name in RESERVED_NAMES else f"address {node.address}"
-            raise Unsupported(f"the simulator reserves the {reserved}: give the node another one")
+            raise Unsupported(f"the simulator reserves the {reserved}: change it in the node's definition")
         if (address := node.address or next(free, None)) is None:
             raise Unsupported(f"the subnet {system.subnet} has no address left for {node.name}")
         found[node.name] = address
@@ -86,7 +86,7 @@ class Node:
 
     @property
     def sdk(self) -> Path:
-        """The directory in which the node's programs report assertions."""
+        """The directory to which the node's programs write assertion results."""
         return self.logs / logs.SDK
 
     def program(self, daemon: Daemon) -> str:
@@ -103,8 +103,10 @@ class Node:
         sdk_output.prepare(self.sdk)
 
     def write_files(self, files: Mapping[str, str]) -> None:
-        """Writes those of `files` that do not exist in the data directory yet. Each new file is synced, so that it
-        survives a power loss. Raises `ClusterError` if writing fails."""
+        """Writes `files` to the data directory, skipping any that already exist.
+
+        Each new file is synced, so that it survives a power loss. Raises `ClusterError` if writing fails.
+        """
         for path, text in files.items():
             try:
                 self._write(self.data / path, text)

@@ -30,7 +30,7 @@ START_S_MAX = 30.0
 
 POLL_S = 0.01
 POLL_SHARE = 0.05
-"""The interval at which a slowly starting node is polled, as a fraction of the time since the start began."""
+"""The polling interval for a node that is slow to start, as a fraction of the time spent waiting so far."""
 
 ACCEPT_S_MAX = 1.0
 

@@ -1,4 +1,4 @@
-"""Messages that name the features of Linux that the simulator refused to a program."""
+"""Builds messages about the Linux features that a program requested and the simulator does not support."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 
 def by_program(programs: Iterable[Mapping[str, Any]]) -> dict[str, list[str]]:
-    """Returns the refused features of each program that has any. `programs` is the supervisor's list of programs."""
+    """Maps each program to the features that the simulator refused it. `programs` comes from the supervisor."""
     return {program["name"]: list(program["refused"]) for program in programs if program.get("refused")}
 
 
@@ -27,5 +27,5 @@ def explain(refused: Mapping[str, Iterable[str]], node: str | None = None) -> st
 
 
 def with_refusals(message: str, programs: Iterable[Mapping[str, Any]], node: str) -> str:
-    """Returns a message about the failure of a node, followed by the features that were refused to its programs."""
+    """Appends to a node's failure message the features that the simulator refused to the node's programs."""
     return "; ".join(filter(None, (message, explain(by_program(programs), node))))

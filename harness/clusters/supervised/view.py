@@ -1,4 +1,4 @@
-"""The paths at which simulated nodes see the host's files.
+"""Maps the host's files to fixed paths inside simulated nodes.
 
 A path is stored in a program's memory, where it can change the order of a hash table or the time of a garbage
 collection. Nodes therefore see fixed paths, whatever the user, the installation and the simulation's directory.
@@ -15,32 +15,36 @@ from pathlib import Path
 from typing import Any
 
 FILE = "view.json"
-"""The file in the simulation's directory that holds the view."""
+"""The name of the file in the simulation's directory that stores the `View`."""
 
 TOP = "/splitbrain.d"
-"""The directory that holds the fixed paths. It is not `/splitbrain`, where a container may have the user's checkout."""
+"""The parent of all fixed paths inside a node.
+
+`/splitbrain` is avoided because a container may keep a checkout there.
+"""
 
 DATA, SDK, CACHE = f"{TOP}/data", f"{TOP}/sdk", f"{TOP}/cache"
 FILES = f"{TOP}/files"
-"""The directory whose numbered entries are the host directories that the nodes' commands name."""
+"""Host directories that occur in a node's command lines appear in this directory, named 0, 1 and so on."""
 
 TEMPORARY = ("/tmp", "/var/tmp")
-"""The directories that are private to each node."""
+"""The temporary directories, of which each node has a private copy."""
 
 _SYSTEM = ("/bin", "/dev", "/etc", "/lib", "/lib64", "/nix", "/proc", "/run", "/sbin", "/snap", "/sys", "/usr", "/var")
-"""The directories whose paths are the same on all machines."""
+"""System directories, which need no translation because their paths are the same on all machines."""
 
 _PATH = re.compile(r"""(?<![\w.])/[^\s:,;='"`()<>|&]+""")
 _COMPILED = (b"\x7fELF", b"PK\x03\x04")
-"""The first bytes of an executable and of a Java archive."""
+"""The magic numbers of ELF executables and Java archives."""
 
 
 @dataclass(frozen=True, slots=True)
 class View:
     """A translation from host paths to node paths.
 
-    `own` maps each node's own directories, and `paths` maps the directories that all nodes share. `mounts` provides the
-    latter, in the supervisor's format. Without namespaces (`isolated` is false), nodes see the host's paths.
+    `own` maps each node's own directories, and `paths` maps the directories that all nodes share. `mounts` lists the
+    shared directories' mounts, in the supervisor's format. Without namespaces (`isolated` is false), nodes see the
+    host's paths.
     """
 
     isolated: bool = False
@@ -50,9 +54,9 @@ class View:
 
     @classmethod
     def of(cls, own: Mapping[str, str], texts: Iterable[str], *, cache: Path, visible: Iterable[str] = ()) -> View:
-        """Creates the view for nodes whose arguments, variables and files are `texts`.
+        """Creates a view of the host paths that occur in `texts`: the nodes' arguments, variables and file contents.
 
-        `cache` is the directory of downloaded programs. The paths in `visible` only need to stay accessible.
+        `cache` is the directory of downloaded programs. The paths in `visible` stay accessible, but are not translated.
         """
         texts = map(cls(True, own).inside, dict.fromkeys(texts))
         named = list(dict.fromkeys(path for text in texts for path in _named_paths(text)))
@@ -86,7 +90,7 @@ class View:
         return re.sub(rf"(?:{'|'.join(starts)})(?![\w.-]|/\.\.)", lambda match: places[match[0]], text)
 
     def outside(self, path: str) -> str:
-        """Returns the host path of a file that all nodes share."""
+        """Translates the path of a shared file from inside a node back to the host path."""
         for host, seen in self.paths.items():
             if Path(path).is_relative_to(seen):
                 return host + path.removeprefix(seen)
@@ -98,7 +102,10 @@ def _exists(path: str | Path) -> bool:
 
 
 def _named_paths(text: str) -> list[Path]:
-    """Returns what may be absolute paths in `text`. A path with spaces is found if it ends the text or a list item."""
+    """Returns the substrings of `text` that look like absolute paths.
+
+    A path that contains spaces is found only at the end of the text or of a list item.
+    """
     items = (item.rpartition("=")[2] for item in text.split(":") if " " in item)
     spaced = [item for item in items if item.startswith("/") and _exists(item)]
     for item in spaced:
@@ -107,7 +114,7 @@ def _named_paths(text: str) -> list[Path]:
 
 
 def _keep_visible(paths: Sequence[Path]) -> list[dict[str, str]]:
-    """Returns the mounts that keep those of `paths` accessible that are in the host's temporary directories."""
+    """Returns mounts for the `paths` in the host's temporary directories, which a node's private /tmp would hide."""
     tops = {
         str(Path(temporary, path.relative_to(temporary).parts[0]))
         for given in paths
@@ -119,7 +126,7 @@ def _keep_visible(paths: Sequence[Path]) -> list[dict[str, str]]:
 
 
 def _roots(paths: Sequence[Path]) -> dict[Path, list[Path]]:
-    """Groups the paths that differ between installations by the directory to relocate, in order of appearance."""
+    """Groups installation-specific paths by the directory that will get a fixed path, in order of appearance."""
     roots: dict[Path, list[Path]] = {}
     for path in paths:
         if not _exists(path) or any(map(path.is_relative_to, _SYSTEM)):
@@ -132,7 +139,9 @@ def _roots(paths: Sequence[Path]) -> dict[Path, list[Path]]:
 
 
 def _is_self_contained(root: Path, files: Sequence[Path]) -> bool:
-    """Returns whether a directory can be mounted elsewhere. Otherwise it needs a link, which reveals its real path.
+    """Returns whether a directory still works when mounted at another path.
+
+    If not, the directory is reached through a symbolic link, which reveals its real path.
 
     Scripts often refer to their parent directories, which a mount would hide.
     """

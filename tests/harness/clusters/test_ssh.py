@@ -235,7 +235,7 @@ def test_a_key_that_opens_nothing_and_a_machine_that_is_not_there(rig: Rig, tmp_
 @pytest.mark.slow
 def test_wrong_addresses_are_found_before_anything_starts(rig: Rig) -> None:
     wrong = [machine.address for machine in rig.machines.values()][::-1]
-    with pytest.raises(ClusterError, match="set 'addresses' to those by which the nodes reach one another"):
+    with pytest.raises(ClusterError, match="set 'addresses' to the addresses at which the nodes reach each other"):
         on_cluster(cluster(rig, addresses=wrong), _nothing)
     with pytest.raises(UsageError, match="3 nodes but 2 machines"):
         cluster(rig, hosts=rig.hosts()[:2])

@@ -100,7 +100,7 @@ def test_a_file_of_machines(tmp_path: Path) -> None:
     ("text", "says"),
     [
         ("a\nops:hunter2@b\n", r":2: .*without a password"),
-        ("a b c\n", r":1: expected a machine"),
+        ("a b c\n", r":1: expected user@host:port, optionally followed"),
         ("a 198.18.0.1\nb\n", "an address for every machine, or for none"),
     ],
 )

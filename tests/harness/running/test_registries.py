@@ -59,7 +59,7 @@ def test_a_package_is_brought_once_and_its_programs_are_preferred(
 def test_a_package_that_is_not_what_it_should_be_is_not_used(tmp_path: Path, registry: tuple[Path, Package]) -> None:
     _, package = registry
     other = package.model_copy(update={"sha256": "0" * 64})
-    with pytest.raises(HarnessError, match=r"was rejected: it has the sha256 .*, not 0000"):
+    with pytest.raises(HarnessError, match=r"was rejected: its SHA-256 hash is .*, expected 0000"):
         fetching.fetch(other, tmp_path / "cache")
     assert not [path for path in (tmp_path / "cache" / "pypi").iterdir() if path.is_dir()]
     with (

@@ -1,4 +1,4 @@
-"""The controller's side of commands and exits, for clusters whose nodes are managed by agents."""
+"""The base class for clusters that run commands and collect process exits through agents on their nodes."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from splitbrain.harness.contracts.system import Command, Exit, Finished
 
 
 class Callee(Protocol):
-    """An agent, or an object that handles the same requests in this process."""
+    """An agent, or an in-process object with the same request interface."""
 
     async def call(self, do: str, /, *arguments: Any) -> Any: ...
 
 
 class AgentCluster(RealCluster):
-    """A real cluster that runs commands and learns of exits through the agents of its nodes."""
+    """A real cluster that asks its nodes' agents to run commands and to report process exits."""
 
     def __init__(self, nodes: Sequence[str], run_id: str) -> None:
         super().__init__(nodes, run_id)

@@ -12,8 +12,7 @@ FAULTS: Mapping[str, tuple[tuple[str, ...], str]] = {
     "limits": (("limit",), "lift"),
     "disks": (("impair",), "repair"),
 }
-"""The fault methods of each capability, as a pair: the names of the methods that inject a fault, and the name of the
-method that heals the fault."""
+"""Maps each capability to a pair: the names of the methods that inject faults, and the method that heals them."""
 
 STEP_S_MAX = 20.0
 

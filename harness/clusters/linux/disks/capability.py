@@ -26,8 +26,10 @@ from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.renamed import renamed_attributes
 
 HANGS_S = 0.2
-"""The time to wait for a test write. The write counts as hung if, after this time, the writing process is still in
-uninterruptible sleep."""
+"""The time to wait for a test write to a frozen file system.
+
+The write counts as hung if, after this time, the writing process is still in uninterruptible sleep.
+"""
 
 OF_A_VOLUME = frozenset({"disk-full", "disk-read-only", "disk-hang", "power-loss"})
 """The capabilities that require a dedicated file system (`Volume`). That file system must be created before the node's
@@ -94,8 +96,10 @@ class Disks:
     # Called by `Services`
 
     def allowed_failure(self, node: str) -> str | None:
-        """Returns a description of the disk fault that allows a node to crash or fail to start. Returns None if the
-        node's disk is healthy."""
+        """Describes the disk fault that would explain why a node crashes or fails to start.
+
+        Returns None if the node's disk is healthy.
+        """
         state = self._states[node]
         if state.trouble is not None:
             return f"its disk is impaired by {state.trouble.fault} ({state.trouble.impairment.kind})"

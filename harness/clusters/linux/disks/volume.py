@@ -214,7 +214,7 @@ def wait_released(directory: Path) -> None:
     deadline = time.monotonic() + BUSY_S
     while held := [backing for backing in kernel.loops().values() if Path(backing).is_relative_to(directory)]:
         if time.monotonic() >= deadline:
-            raise ClusterError(f"{held[0]} is still mounted")
+            raise ClusterError(f"the disk image {held[0]} is still mounted")
         time.sleep(0.01)
 
 
