@@ -13,7 +13,7 @@ import warnings  # noqa: F401 - `execvpe` imports this, which fails once the roo
 def main() -> int:
     """Replaces this process with the program. On failure, returns the exit status that a shell would report."""
     request = json.loads(sys.argv[1])
-    for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # by Python
+    for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores these, and the program would inherit that
         signal.signal(ignored, signal.SIG_DFL)
     try:
         os.chroot(request["root"])

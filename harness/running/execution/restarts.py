@@ -96,7 +96,7 @@ class Restarts:
             async with self._in_force.restarting(node):
                 if not self._in_force.held(node):
                     self._waiting.remove(node)
-                    with suppress(HarnessError):  # a crash at the start is the next exit
+                    with suppress(HarnessError):  # a crash during startup is handled as the node's next exit
                         await self._processes.start([node])
                         self.restarted.add(node)
                     return

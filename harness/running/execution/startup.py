@@ -116,7 +116,7 @@ class Startup:
 
     async def _await_completion(self, node: str) -> None:
         if not isinstance(self._cluster, ReportsExits) or self._cluster.processes is None:
-            raise Unsupported(f"cluster {self._cluster.name} cannot tell when {node} has completed")
+            raise Unsupported(f"cluster {self._cluster.name} cannot detect when {node} has completed")
         while not (self._has_finished(node) and not (await self._cluster.processes.alive())[node]):
             if not self._left_s():
                 raise NodeError(f"{node} did not complete {self._within()}")

@@ -78,7 +78,7 @@ def compare_executions(experiment: Experiment, run: RunFolder, progress: Progres
     is a simulation of real programs, and the errors of `simulate`.
     """
     if not issubclass(experiment.cluster_class, SupervisedCluster):
-        raise Unsupported("only real programs in the simulator have a trace of system calls")
+        raise Unsupported("system calls can be traced only for real programs in the simulator")
     admit(experiment)
     if not run.trace.exists():
         _trace(experiment, run.trace, progress)
