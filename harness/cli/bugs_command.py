@@ -80,7 +80,7 @@ def reproduce_command(
 
     NAME is a name from `splitbrain bugs`, or a YAML file that describes another bug. Packages are downloaded from their
     public registries, verified and cached. The exit code is 0 if the bug occurred and the fixed version passed, 1 if
-    not, and 3 if the runs were inconclusive.
+    the bug did not occur or the fixed version failed, and 3 if the runs were inconclusive.
     """
     from splitbrain.harness.batch.parallel import processors
     from splitbrain.harness.batch.published import catalog

@@ -59,10 +59,10 @@ from splitbrain.harness.cli.repeated_options import CommaList
 @click.option(
     "--interval",
     metavar="DURATION",
-    help="Mean duration of a fault, and of the pause before the next one.  [default: paced by the recovery]",
+    help="Mean duration of a fault, and of the pause before the next one.  [default: adapts to the recovery time]",
 )
 @bug_option
-@click.option("--from-seed", type=click.IntRange(0), help="First seed.  [default: the one after the last run, or 1]")
+@click.option("--from-seed", type=click.IntRange(0), help="First seed.  [default: the last seed used plus 1, or 1]")
 @click.option("--name", help="Name of the campaign, to continue it later.  [default: the names of its targets]")
 @click.option(
     "--blind", is_flag=True, help="Generate every run at random, instead of mutating runs that found new behaviour."
@@ -77,9 +77,9 @@ from splitbrain.harness.cli.repeated_options import CommaList
 def command(targets: tuple[str, ...], runs_root: Path, as_json: bool, **given: Any) -> int:
     """Test TARGETs with new seeds and random combinations of workloads and faults.
 
-    Reports each distinct failure once, and the confidence in each claim. Every run is recorded, and failing runs are
-    saved. Running the command again with the same name continues after the last seed. The exit code covers only the
-    runs of the current invocation.
+    The summary lists each distinct failure once, and gives the statistical confidence in each claim. Every run is
+    recorded, and failing runs are saved. Running the command again with the same name continues after the last seed.
+    The exit code covers only the runs of the current invocation.
 
     \b
     Examples:

@@ -27,7 +27,6 @@ class CampaignProgress(Ticker):
         self._status = "starting"
 
     def watch(self, ended: Sequence[Run], plans: Sequence[Plan]) -> None:
-        """Updates the progress line from the finished runs and the plans in progress."""
         count = Counter(run.verdict for run in ended)
         verdicts = ", ".join(f"{count[verdict]} {verdict.value}" for verdict in reversed(Verdict) if count[verdict])
         distinct = len(findings(ended))

@@ -15,17 +15,18 @@ from splitbrain.harness.contracts.errors import UsageError
 Column = Mapping[str, Any]
 
 TARGETS_ACROSS_MAX = 4
-"""The maximum number of targets that are shown as columns. If there are more, each target is shown as a row."""
+"""The maximum number of targets for a table with one column per target. More targets get one row each."""
 
 BEGIN, END = "<!-- compare: table -->", "<!-- compare: end -->"
 
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """One metric of the table: its long label (`words`), short label (`head`) and cell formatter (`answer`).
+    """One metric of the comparison table.
 
-    When targets are shown as rows, the metrics are split into a consistency table and an availability table. `part`
-    names the table for this metric. If `part` is None, neither table shows the metric.
+    `words` is the long label, `head` is the short label, and `answer` formats a cell. With one row per target, the
+    output is split into a "consistency" table and an "availability" table. `part` names the table that shows this
+    metric, or is None if neither does.
     """
 
     words: str
@@ -70,7 +71,7 @@ def across(columns: Mapping[str, Column]) -> list[list[str]]:
 
 
 def unmeasured(columns: Mapping[str, Column]) -> list[tuple[str, str, str]]:
-    """Returns (metric names, target names, reason) for the metrics that were not measured, grouped by reason."""
+    """Lists the metrics that could not be measured, as one (metric names, target names, reason) tuple per reason."""
     grouped: dict[tuple[str, str], list[str]] = {}
     for target, column in columns.items():
         cells: dict[str, list[str]] = {}
@@ -82,10 +83,10 @@ def unmeasured(columns: Mapping[str, Column]) -> list[tuple[str, str, str]]:
 
 
 def heads(columns: Mapping[str, Column], *parts: str) -> list[str]:
-    """Returns the column headings of the table that `down` builds, which has one row per target."""
-    asked = [one.head for one in QUESTIONS if one.part in parts]
+    """Returns the column headings for the table layout with one row per target (see `down`)."""
+    metrics = [one.head for one in QUESTIONS if one.part in parts]
     refusals = [f"{noun} not served" for noun in _of_all(columns, "refusals", "availability" in parts)]
-    return ["target", *asked, *refusals, *_of_all(columns, "figures", "consistency" in parts), "claims"]
+    return ["target", *metrics, *refusals, *_of_all(columns, "figures", "consistency" in parts), "claims"]
 
 
 def down(columns: Mapping[str, Column], *parts: str) -> list[list[str]]:
@@ -105,18 +106,18 @@ def down(columns: Mapping[str, Column], *parts: str) -> list[list[str]]:
 
 
 def _named(columns: Mapping[str, Column], field: str) -> list[str]:
-    """Returns the distinct counter names in all targets' results. `field` is "refusals" or "figures"."""
+    """Returns the distinct names of the counters that any target reports under `field` ("refusals" or "figures")."""
     return list(dict.fromkeys(name for column in columns.values() for name in column[field]))
 
 
-def _of_all(columns: Mapping[str, Column], field: str, asked: bool) -> list[str]:
-    """Returns the counter names in `field` ("refusals" or "figures") of the targets' results.
+def _of_all(columns: Mapping[str, Column], field: str, wanted: bool) -> list[str]:
+    """Returns the names of the counters under `field` that get a table column.
 
-    Returns an empty list if `asked` is false. The list is also empty if the targets ran different workloads, because
-    most cells would then have no value.
+    The list is empty if `wanted` is false. It is also empty if the targets ran different workloads, because most cells
+    would then have no value.
     """
     one_workload = len({column["workload"] for column in columns.values()}) == 1
-    return _named(columns, field) if asked and one_workload else []
+    return _named(columns, field) if wanted and one_workload else []
 
 
 def markdown(columns: Mapping[str, Column], caption: str) -> str:
@@ -137,7 +138,7 @@ def write_markdown(file: Path, columns: Mapping[str, Column], caption: str) -> N
             before, found, rest = file.read_text(encoding="utf-8").partition(f"{BEGIN}\n")
             _, closed, after = rest.partition(f"{END}\n")
             if not (found and closed):
-                raise UsageError(f"{file} has no table markers: add the lines {BEGIN} and {END}")
+                raise UsageError(f"cannot find where to put the table in {file}: add the lines {BEGIN} and {END}")
             text = before + text + after
     except (OSError, UnicodeError) as problem:
         raise UsageError(f"--markdown {file}: {problem}") from problem

@@ -1,4 +1,4 @@
-"""The implementation of `splitbrain check`, which checks a run against its plan or a history against a model."""
+"""The implementation of `splitbrain check`, which rechecks a saved run or checks a history file against a model."""
 
 from __future__ import annotations
 
@@ -29,16 +29,16 @@ from splitbrain.harness.running.run_directory import RunFolder
 
 
 def require_run(path: Path, given: dict[str, Any]) -> None:
-    """Raises `UsageError` if `path` is not part of a run, or if an option that needs `--model` was given."""
+    """Raises `UsageError` unless `path` belongs to a saved run. Also rejects options that require `--model`."""
     if not is_run(path):
         raise UsageError(
-            f"{path} is not a run: name the model to check the history against, for example --model cas-register"
+            f"{path} is not a run directory: name the model to check the history against, such as --model cas-register"
         )
     used = [name for name, value in given.items() if value and name != "budget"]
     if used:
         raise UsageError(
-            f"--{used[0].removesuffix('s').replace('_', '-')} needs --model: without it {path} is checked against its "
-            "own plan"
+            f"--{used[0].removesuffix('s').replace('_', '-')} needs --model; without --model, the run {path} is "
+            "checked against the claims in its plan"
         )
 
 
@@ -54,7 +54,7 @@ def check_run(path: Path, as_json: bool) -> int:
 
 
 def check_file(path: Path, model: str, as_json: bool, **given: Any) -> int:
-    """Checks a history against a model; returns the exit code. `given` are the other options of the command."""
+    """Checks a history against a model, and returns the exit code. `given` holds the other command-line options."""
     failed_cas = [f"failed_cas={given['failed_cas']}"] if given["failed_cas"] else []
     options = options_of([*given["options"], *failed_cas], _declared(model))
     checker = checker_for(model, given["level"], options)
@@ -72,9 +72,9 @@ def check_file(path: Path, model: str, as_json: bool, **given: Any) -> int:
     began = time.monotonic()
     budget = replace(budget, seconds=max(0.0, budget.seconds - (began - opened)))  # reading the file uses the budget
     if given["lenient"]:
-        result, given_up = lenient.check(checker, history, budget=budget)
+        result, ignored = lenient.check(checker, history, budget=budget)
     else:
-        result, given_up = _strictly(checker, file, whole, history, budget), None
+        result, ignored = _strictly(checker, file, whole, history, budget), None
     document = {
         "verdict": result.verdict.value,
         "model": result.model,
@@ -86,7 +86,7 @@ def check_file(path: Path, model: str, as_json: bool, **given: Any) -> int:
         "independent": whole is not recorded,
         "truncated": whole.truncated,
         "notes": notes,
-        "lenient": given_up.to_json() if given_up else None,
+        "lenient": ignored.to_json() if ignored else None,
         "stats": dict(result.stats),
     }
     report = None
@@ -98,14 +98,14 @@ def check_file(path: Path, model: str, as_json: bool, **given: Any) -> int:
         echo(json.dumps(document))
     else:
         with saving():
-            _show(document, result, whole, given_up)
+            _show(document, result, whole, ignored)
         if report:
             show.console().print(f"  {show.plain(report)}", style="dim")
     return result.verdict.exit_code
 
 
 def _declared(model: str) -> tuple[Option, ...]:
-    """Returns the options of a model, or () for an unknown model. `checker_for` reports unknown models later."""
+    """Returns the options that a model accepts. An unknown model has none; `checker_for` rejects its name later."""
     try:
         return () if ":" in model else models.options_of(model)
     except UnknownName:
@@ -132,7 +132,7 @@ def _strictly(checker: Checker, file: Path, whole: History, history: History, bu
         raise HistoryError(message + hint, event=refusal.event, line=refusal.line) from refusal
 
 
-def _show(document: dict[str, Any], result: Result, history: History, given_up: Concessions | None) -> None:
+def _show(document: dict[str, Any], result: Result, history: History, ignored: Concessions | None) -> None:
     out = show.console()
     out.print(f"{show.verdict(result.verdict.value)}  {document['ops']} ops, {show.plain(result.model)}: ", end="")
     out.print(f"{show.plain(result.why)} ({document['seconds']:.3f} s)")
@@ -142,7 +142,7 @@ def _show(document: dict[str, Any], result: Result, history: History, given_up: 
         out.print(f"  values are tuples of a key and a value: {len(history.keys()):,} independent keys")
     if document["truncated"]:
         out.print("  the end of the file is missing: it was read up to the last complete batch")
-    for problem in given_up.problems[:5] if given_up else ():
+    for problem in ignored.problems[:5] if ignored else ():
         where = f"line {problem.line}: " if problem.line and not problem.message.startswith("line ") else ""
         out.print(f"  skipped: {where}{show.plain(problem.message)}", style="yellow")
     for anomaly in result.anomalies[:5]:
@@ -163,4 +163,4 @@ def _budget(text: str) -> Budget:
     try:
         return Budget(duration_s(seconds), size_bytes(memory) if memory else Budget().memory_bytes)
     except UsageError as problem:
-        raise UsageError(f"--budget: {problem}; expected a time and a size, such as 60s,4GB") from None
+        raise UsageError(f"--budget: {problem}; expected a time and a memory size, such as 60s,4GB") from None

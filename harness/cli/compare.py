@@ -32,7 +32,7 @@ def compare(
     as_json: bool,
     **given: Any,
 ) -> int:
-    """Compares `targets` and returns the exit code. With `every`, compares all targets that run in the simulator.
+    """Compares `targets` and returns the exit code. If `every` is true, compares all targets that can be simulated.
 
     `given` holds the command's plan options.
     """
@@ -65,7 +65,7 @@ def compare(
 
 
 def _verdict(column: Mapping[str, Any]) -> Verdict:
-    """Returns a verdict on whether a target could be measured. Consistency violations are ignored.
+    """Returns a verdict that reflects only whether a target could be measured, not whether it was consistent.
 
     The verdict is an error if the harness failed, a pass if the target served any request, and otherwise inconclusive.
     """

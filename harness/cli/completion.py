@@ -15,11 +15,11 @@ from click.shell_completion import CompletionItem
 Complete = Callable[[Context, Parameter, str], list[CompletionItem]]
 
 RUNS_MAX = 100
-"""The limit on run directories offered as completions, most recent first."""
+"""The maximum number of run directories that shell completion offers. The most recent runs come first."""
 
 
 def names(kind: str) -> Complete:
-    """Returns a function that completes plugin names of the given kind.
+    """Returns a shell completion function for the plugin names of the given kind.
 
     If `kind` is "targets" and no plugin matches, the function completes file names.
     """
@@ -47,7 +47,7 @@ def names_with_commas(kind: str) -> Complete:
 
 
 def bugs(context: Context, parameter: Parameter, incomplete: str) -> list[CompletionItem]:
-    """Completes the bugs that can be planted in the target named on the command line."""
+    """Completes the value of `--bug` with the planted bugs of the target on the command line."""
     from splitbrain.harness.contracts import plugins
 
     # When an option still lacks its value, click leaves the positional arguments unparsed in `args`.

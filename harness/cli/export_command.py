@@ -37,11 +37,11 @@ if TYPE_CHECKING:
     metavar="FILE",
     multiple=True,
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="Include this file although it seems to hold a secret, such as a key that is only for tests. Repeatable.",
+    help="Include this file even if it appears to contain a secret, such as a test key. Repeatable.",
 )
 @json_option
 def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, ...], as_json: bool) -> int:
-    """Write RUN to one file, which `splitbrain replay FILE` replays on another machine.
+    """Pack RUN into one file, so that `splitbrain replay FILE` can replay the run on another machine.
 
     The file holds the plan, the history, the logs, and the target's own scripts and data files. Files that seem to
     hold secrets are left out.
@@ -52,7 +52,7 @@ def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, 
 
     folder = RunFolder.find(run)
     if output and output.exists() and not output.is_file():
-        raise UsageError(f"{output} is not a regular file")
+        raise UsageError(f"cannot export to {output}: the path exists and is not a regular file")
     place = folder.path.resolve()
     written = export(folder, output or Path(f"{place.parent.name}-{place.name}.zip"), programs=programs, public=public)
     echo(json.dumps(written.to_json() | {"exit_code": 0}) if as_json else "\n".join(_lines(written)))

@@ -23,16 +23,18 @@ if TYPE_CHECKING:
     type=click.IntRange(0),
     default=100,
     show_default=True,
-    help="Maximum number of runs for shrinking each failure; 0 reports the runs as they are.",
+    help="Maximum number of runs for shrinking each failure; 0 disables shrinking.",
 )
-@click.option("--budget", metavar="DURATION", default="2m", show_default=True, help="Time for shrinking each failure.")
+@click.option(
+    "--budget", metavar="DURATION", default="2m", show_default=True, help="Time limit for shrinking each failure."
+)
 @runs_option
 @json_option
 def command(campaign: str | None, tries: int, budget: str, runs_root: Path, as_json: bool) -> int:
-    """Shrink each distinct failure of CAMPAIGN, and write a short Markdown report of it.
+    """Shrink each distinct failure that CAMPAIGN found, and write a short Markdown report for each.
 
-    A report has the versions, the faults in plain words, the evidence and the commands that replay the failure.
-    CAMPAIGN is the campaign that ran last by default. The exit code is 1 if the campaign has a failure.
+    A report lists the software versions, the faults, the evidence and the commands that replay the failure. CAMPAIGN
+    defaults to the most recent campaign. The exit code is 1 if the campaign found a failure.
 
     \b
     Examples:
@@ -60,23 +62,25 @@ def command(campaign: str | None, tries: int, budget: str, runs_root: Path, as_j
 
 
 def _record(runs_root: Path, name: str | None) -> tuple[str, Record]:
-    """Reads the record of the named campaign, or of the one that ran last. Raises `UsageError`."""
+    """Returns the name and record of a campaign, by default the most recent. Raises `UsageError` if none is found."""
     from splitbrain.harness.batch.campaign import record
     from splitbrain.harness.contracts.errors import UsageError
     from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 
     files = {file.parent.name: file for file in (runs_root / record.FOLDER).glob(f"*/{record.FILE}") if file.is_file()}
     if not files:
-        raise UsageError(f"{runs_root} has no campaign: start one with splitbrain campaign, or use --runs")
+        raise UsageError(
+            f"{runs_root} has no campaign: start one with `splitbrain campaign`, or set the directory with --runs"
+        )
     name = name or max(files, key=lambda one: files[one].stat().st_mtime)
     if name not in files:
-        raise UsageError(f"{runs_root} has no campaign {name!r}: {did_you_mean(name, files)}it has {listed(files)}")
+        raise UsageError(f"{runs_root} has no campaign {name!r}: {did_you_mean(name, files)}available: {listed(files)}")
     with files[name].open("rb") as file:
         return name, record.Record.read(record.lines(file), str(files[name]))
 
 
 def _report(finding: Finding, runs_root: Path, tries: int, budget_s: float) -> dict[str, Any]:
-    """Shrinks and reports one failure. A failure that cannot be reported does not prevent the others."""
+    """Shrinks one failure and writes its report. Errors are returned, so that the other failures still get reports."""
     from splitbrain.harness.batch import shrink
     from splitbrain.harness.batch.campaign import write_up
     from splitbrain.harness.batch.parallel import processors

@@ -30,7 +30,7 @@ _OUTPUTS = ("junit", "sarif", "markdown")
 def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **given: Any) -> int:
     """Checks the claims in a file and returns the exit code. Raises `UsageError` for an invalid file."""
     if given["update_baseline"] and given["baseline"] is None:
-        raise UsageError("--update-baseline needs --baseline FILE, the file to write")
+        raise UsageError("--update-baseline needs --baseline FILE to name the file to update")
     budget_s = float("inf") if budget is None else duration_s(budget)
     cases = _admitted(path, given["only"])
     accepted = baseline.load(given["baseline"]) if given["baseline"] and _reads_baseline(given) else []
@@ -65,7 +65,7 @@ def _reads_baseline(given: dict[str, Any]) -> bool:
 
 
 def _admitted(path: Path, only: tuple[str, ...]) -> list[Case]:
-    """Returns the cases to run. Raises `UsageError` if the file is invalid or a case cannot run on this machine."""
+    """Returns the test cases of a claims file. Raises `UsageError` if a case is invalid or cannot run here."""
     cases = claims_file.load(path)
     if unknown := sorted(set(only) - {case.claim for case in cases}):
         known = {case.claim for case in cases}
@@ -83,7 +83,7 @@ def _admitted(path: Path, only: tuple[str, ...]) -> list[Case]:
 
 
 def _remembered(memory: Path) -> dict[str, int]:
-    """Returns the seeds that caused violations the last time that the gate ran, read from the file `memory`.
+    """Returns the seeds that caused violations, read from `memory`, the result file of the previous gate.
 
     The seeds are only a hint, so an unreadable file is ignored.
     """

@@ -1,4 +1,4 @@
-"""The progress line of a gate."""
+"""The progress line of `splitbrain gate`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from splitbrain.harness.running.planning.plan import Plan
 
 
 class GateProgress(Ticker):
-    """A context manager that shows a gate's decided claims, current runs and remaining runs."""
+    """A progress line for `splitbrain gate` that counts the decided claims, active runs and remaining runs."""
 
     def __init__(self, budget_s: float) -> None:
         super().__init__()
@@ -22,7 +22,6 @@ class GateProgress(Ticker):
         self._status = "starting"
 
     def watch(self, standings: Sequence[CaseStatus], plans: Sequence[Plan]) -> None:
-        """Updates the progress line from the status of each case and the plans in progress."""
         count = Counter(standing.verdict for standing in standings if not standing.wants)
         settled = ", ".join(f"{count[verdict]} {verdict.value}" for verdict in reversed(Verdict) if count[verdict])
         runs = sum(standing.tried for standing in standings)

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def show_answer(found: dict[str, Any]) -> None:
-    """Prints the cases, the counterexamples, the state of each baseline entry, and the totals."""
+    """Prints the result of each test case, the counterexamples, the status of each known violation, and the totals."""
     out = show.console()
     width = max(len(case["name"]) for case in found["cases"])
     place = max(len(_where(case)) for case in found["cases"])

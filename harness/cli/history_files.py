@@ -1,4 +1,4 @@
-"""Helpers that locate a run's history file and report any corrections made when the file was read."""
+"""Helpers that locate a run's history file and print notes about how the file was read."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ def history_of(path: Path) -> Path:
 def model_and_level(path: Path, model: str | None, level: str | None) -> tuple[str | None, str | None]:
     """Returns the model and the consistency level to check.
 
-    If a Maelstrom or etcd test wrote the history, that test supplies a missing `model` or `level`. The function then
-    prints a note.
+    For the results of a Maelstrom or etcd test, a missing `model` or `level` is taken from the test's own settings, and
+    a note is printed.
     """
     from splitbrain.harness.running.planning.stored_tests import WORKLOADS, StoredTest
 
@@ -45,7 +45,6 @@ def notes(history: History) -> list[str]:
 
 
 def tell(path: Path, notes: list[str]) -> None:
-    """Prints notes on standard error."""
     from splitbrain.harness.cli.output import echo
     from splitbrain.harness.cli.show import bare
 

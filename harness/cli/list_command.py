@@ -101,7 +101,7 @@ def _bugs(target: str | None, as_json: bool) -> None:
 
 
 def _columns(rows: Iterable[tuple[str, str]]) -> None:
-    """Prints one unwrapped line per name, so that the output can be searched."""
+    """Prints one line per name without wrapping, so that the output works with grep."""
     known = list(rows)
     first = max((len(name) for name, _ in known), default=0)
     for name, text in known:

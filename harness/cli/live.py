@@ -30,7 +30,7 @@ class Overview(Ticker):
         self._seen: dict[str, None] = {}
 
     def hear(self, name: str, news: tuple[str, float]) -> None:
-        """Records the progress of a run. `news` is (phase, seconds into the run), with 0 seconds if unknown."""
+        """Records the progress of a run. `news` holds the run's phase and its elapsed seconds (0 if unknown)."""
         self._running[name] = news
         self._seen[name] = None
 
@@ -61,7 +61,7 @@ class Live(Ticker):
         self._watch: Standings | None = None
         self._began = time.monotonic()
         self.event: Callable[[Operation], None] | None = self._count
-        """The callback for every event of the history."""
+        """The callback that the harness calls for every event that it records."""
 
     def phase(self, name: str) -> None:
         """Records the run's current phase, such as "creating", "load", "heal" or "checking"."""
@@ -125,7 +125,7 @@ class _Replaying(Ticker):
 
 
 def _left(elapsed_s: float, done: float) -> str:
-    """Formats an estimate of the remaining wall-clock time. `done` is the fraction of the run that has completed.
+    """Formats an estimate of a run's remaining wall-clock time. `done` is the completed fraction of the run.
 
     The estimate is extrapolated from `elapsed_s`, because virtual time has no fixed speed.
     """

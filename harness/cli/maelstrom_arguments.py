@@ -1,4 +1,4 @@
-"""Argument parsing for `maelstrom test`, which keeps mistyped options from reaching the node program."""
+"""Argument parsing for `maelstrom test`. Mistyped options are rejected instead of passed to the node program."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _WORD = re.compile(r"(?P<lead>\W*)(?P<name>[^\s=]*)")
 
 
 class PassesArguments(click.Command):
-    """A command whose `args` are passed to another program.
+    """A click command that passes its extra arguments (`args`) to another program.
 
     Arguments after `--` are always passed. As in Maelstrom, other positional arguments are also passed, unless they
     look like a mistake. The command prints a note if it passes an argument that the user may not have meant for the
@@ -38,7 +38,7 @@ class PassesArguments(click.Command):
         return rest
 
     def _hint(self, word: str) -> str:
-        """Returns a correction for an argument that looks like a mistake, or an empty string."""
+        """Returns a suggested correction if the argument looks mistyped, and otherwise an empty string."""
         if option := self._option(word):
             return f"write {option}"
         if set(word.strip(",").split(",")) <= set(FAULTS):
@@ -48,7 +48,7 @@ class PassesArguments(click.Command):
         return ""
 
     def _option(self, word: str) -> str | None:
-        """Returns the long option that an argument names, ignoring leading punctuation, or None."""
+        """Returns the long option whose name equals the argument without its leading punctuation, or None."""
         match = _WORD.match(word)
         assert match is not None, "the pattern matches the empty string"
         option = "--" + re.sub(r"[\W_]", "-", match["name"]).lower()

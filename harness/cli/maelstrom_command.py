@@ -57,9 +57,9 @@ def command() -> None:
     "--nodes", "-n", "--node", multiple=True, callback=_names, metavar="NAMES", help="Nodes by name, such as n1,n2,n3."
 )
 @click.option("--time-limit", type=float, default=60, show_default=True, help="Seconds of load.")
-@click.option("--rate", type=float, default=5, show_default=True, help="Requests per second in total, or 0.")
+@click.option("--rate", type=float, default=5, show_default=True, help="Total requests per second; 0 sends none.")
 @click.option("--concurrency", default="1n", show_default=True, help="Number of clients; 4n means four per node.")
-@click.option("--latency", type=float, help="Mean latency between nodes, in ms; by default 0, see --seeds.")
+@click.option("--latency", type=float, help="Mean latency between nodes, in ms.  [default: 0; varied by --seeds]")
 @click.option("--latency-dist", type=click.Choice(DISTRIBUTIONS), default="constant", show_default=True)
 @click.option(
     "--nemesis",

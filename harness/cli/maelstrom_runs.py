@@ -25,7 +25,7 @@ from splitbrain.harness.running.run import Outcome, decide
 
 @dataclass(frozen=True, slots=True)
 class Logs:
-    """The logs to print for a run: the nodes' standard error (`errors`) and the network `messages`."""
+    """Flags that select the logs to print: `errors` for the nodes' standard error, `messages` for network traffic."""
 
     errors: bool
     messages: bool
@@ -33,7 +33,7 @@ class Logs:
 
 @dataclass(frozen=True, slots=True)
 class _Retained:
-    """The data that outlives a run's directory: notes, log lines, and the path of the copy in Maelstrom's `store`."""
+    """The results that are kept after a run's directory is deleted. `stored` is the copy in Maelstrom's `store`."""
 
     notes: Sequence[str]
     logged: Sequence[str]
@@ -66,7 +66,6 @@ _NO_LOGS = Logs(errors=False, messages=False)
 
 
 def one(plan: Plan, root: Path, logs: Logs, as_json: bool, store: Store | None = None) -> int:
-    """Executes one run; returns its exit code."""
     experiment = resolve(plan)
     with Live(plan) as live:
         outcome = decide(experiment, root, live)

@@ -60,7 +60,7 @@ _ENVIRONMENT_ERRORS = {
     errno.EMFILE,
     errno.ENFILE,
 }
-"""Errors that are reported without a traceback because the environment caused them, such as a full disk."""
+"""The exception types that indicate a problem in the environment, such as a full disk. They print no traceback."""
 
 
 class _LazyGroup(click.Group):
@@ -80,7 +80,7 @@ class _LazyGroup(click.Group):
             formatter.write_dl(list(_COMMANDS.items()))
 
     def resolve_command(self, ctx: click.Context, args: list[str]) -> Any:
-        """Finds the command, and rejects arguments that click would silently misread."""
+        """Looks up the subcommand, and rejects arguments that click would silently misinterpret."""
         if ctx.resilient_parsing:  # shell completion
             return super().resolve_command(ctx, args)
         refuse_typographic_dashes(args)

@@ -58,7 +58,7 @@ def target(name: str | None, language: str, client: str, own: str | None, compos
 
     if compose is not None:
         if own is not None:
-            raise click.UsageError("--from and --command both say how to start the system: give one of them")
+            raise click.UsageError("--from and --command cannot be combined: each specifies how to start the system")
         is_chosen = click.get_current_context().get_parameter_source("client") is not ParameterSource.DEFAULT
         echo(write_for_compose(Path(name or "fault-test"), compose, language, client if is_chosen else None))
     elif name is None:

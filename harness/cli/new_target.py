@@ -113,8 +113,11 @@ def write(folder: Path, language: str, client: str, own: str | None) -> str:
 
 
 def write_for_compose(folder: Path, compose: Path, language: str, client: str | None) -> str:
-    """Like `write`, but for the system in a compose file, which is not changed. Without a kind of `client`, the
-    client is only a comment. Raises `PlanError` if the compose file is invalid."""
+    """Creates a test project for the system in a compose file, and returns instructions for the next steps.
+
+    The compose file is not changed. If `client` is None, the client settings are commented out. Raises `PlanError` if
+    the compose file is invalid.
+    """
     ports = plugins.load("definitions", target_files.COMPOSE).outline(compose)
     role = next((role for role in reversed(ports) if ports[role]), list(ports)[-1])
     described, sources, builds = _client(language, client or "http")
@@ -128,7 +131,7 @@ def write_for_compose(folder: Path, compose: Path, language: str, client: str | 
 
 
 def _client(language: str, kind: str) -> tuple[str, dict[str, str], list[str]]:
-    """Returns the `client` field, the template of each source file, and the build commands."""
+    """Returns the YAML of the target file's `client` field, the client's source templates and its build commands."""
     if kind == "python":
         return "client:\n  python: client.py:Client\n", {"client.py": "python/class_client.py"}, []
     if kind == "json-lines":

@@ -129,7 +129,7 @@ _PLAN_OPTIONS = (
 
 
 def plan_options(command: Command) -> Command:
-    """Adds the options that make up a plan."""
+    """Adds the command-line options that describe a test plan to a click command."""
     for option in reversed(_PLAN_OPTIONS):
         command = option(command)
     return command

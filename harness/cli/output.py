@@ -28,7 +28,7 @@ _PLAIN = {"✓": "+", "✗": "x", "·": "-", "–": "-", "…": "..."}
 """ASCII replacements for the symbols that splitbrain prints. Other unencodable characters are escaped."""
 
 _READER_CLOSED = {errno.EPIPE, errno.ECONNRESET}
-"""Errors that mean the reader closed the stream, which is not a failure."""
+"""The write errors that occur when the reader has closed the stream. They do not count as failures."""
 
 
 class _Sink(FileIO):
@@ -61,14 +61,14 @@ class _Sink(FileIO):
 
 
 _sinks: list[_Sink] = []
-"""Standard output and standard error, after `secure` has replaced them."""
+"""The wrappers that `secure` installed for standard output and standard error."""
 
 _unsaved: list[str] = []
-"""The errors that `saving` suppressed."""
+"""The errors that occurred while reports were being written (see `saving`)."""
 
 
 def secure() -> None:
-    """Replaces the standard streams.
+    """Replaces standard output and standard error with streams that never raise an exception.
 
     A closed stream is reopened on /dev/null. Otherwise, a file opened later could receive the stream's descriptor.
     """
@@ -140,7 +140,7 @@ def saving() -> Iterator[None]:
 
 
 def settled(code: int) -> int:
-    """Returns the final exit code, turning a pass or an inconclusive result into an error if output was lost."""
+    """Returns the final exit code. A pass or an inconclusive result becomes an error if output was lost."""
     with suppress(ValueError):
         sys.stdout.flush()
     if _sinks and _sinks[0].lacks:

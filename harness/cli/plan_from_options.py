@@ -15,7 +15,7 @@ from splitbrain.harness.running.planning.plugin_types import EXPECTATION
 
 
 def machines_from(given: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns the ssh cluster's options from the command line, if any. Raises `UsageError`."""
+    """Returns the ssh cluster's settings from the command line. Raises `UsageError` if they conflict."""
     named: dict[str, Any] = {}
     if given["hosts"] is not None and given["hosts_file"] is not None:
         raise UsageError("--hosts and --hosts-file cannot be combined")
@@ -46,7 +46,9 @@ def plan_from(target: str | None, plan_file: Path | None, given: dict[str, Any],
     if target is not None:
         overrides["target"] = described if given["bug"] is None else {"name": target, "bug": given["bug"]}
     elif given["bug"] is not None:
-        raise UsageError("--bug needs a TARGET on the command line; in a plan, write target: {name: ..., bug: ...}")
+        raise UsageError(
+            "--bug needs a TARGET on the command line; in a plan file, write `target: {name: ..., bug: ...}`"
+        )
     if given.get("stop_on_violation") is not None:
         overrides["stop_on_violation"] = given["stop_on_violation"]
     if given["expect"]:
@@ -100,7 +102,8 @@ def _inline_yaml(text: str) -> Any:
         return documents.parse(text, "--expect", EXPECTATION).value
     except PlanError as problem:
         raise UsageError(
-            f"--expect {text!r} is neither a name nor inline YAML such as {{availability: {{min: 0.99}}}} ({problem})"
+            f"invalid --expect {text!r} ({problem}); "
+            "expected a name, or inline YAML such as {availability: {min: 0.99}}"
         ) from None
 
 
@@ -115,7 +118,7 @@ def options_of(words: Iterable[str], declared: Iterable[Option] = ()) -> dict[st
         try:
             read = documents.parse(value, name, types.get(name, Any)).value
         except PlanError as problem:
-            raise UsageError(f"--option {word!r}: the value is not YAML ({problem})") from None
+            raise UsageError(f"--option {word!r}: the value is not valid YAML ({problem})") from None
         if repr(options.setdefault(name, read)) != repr(read):
             raise UsageError(f"--option {name} is given twice, as {options[name]!r} and as {read!r}: give only one")
     return options

@@ -20,7 +20,7 @@ from splitbrain.harness.contracts.target import Bug
 from splitbrain.harness.contracts.verdict import Verdict
 
 Group = tuple[str, str | int]
-"""A target's name, paired with either a bug name or a trial index."""
+"""A key that groups self-test results: a target's name, and either a bug name or a trial index."""
 
 
 class Progress(Ticker):
@@ -42,11 +42,11 @@ class Progress(Ticker):
         self._watched = sys.stderr.isatty()
 
     def shown(self) -> Self:
-        """Returns `self`, so that `with progress.shown():` from version 0.1.0 keeps working."""
+        """Returns `self`. Exists so that code written for version 0.1.0 can still use `with progress.shown():`."""
         return self
 
     def take(self, result: BugSearch | CleanRun | Lost) -> None:
-        """Counts a result. A crash, a missed bug or a run that did not pass is printed immediately."""
+        """Counts one self-test result. Crashes, missed bugs and runs that did not pass are printed immediately."""
         self._done += 1
         if problem := _problem(result):
             self._wrong += 1

@@ -9,7 +9,7 @@ import click
 
 
 class CommaList(click.Option):
-    """An option whose value is a comma-separated list: `--nemesis a --nemesis b` is `--nemesis a,b`."""
+    """An option that takes a comma-separated list. Repeats add up: `--nemesis a --nemesis b` equals `--nemesis a,b`."""
 
     def add_to_parser(self, parser: Any, ctx: click.Context) -> None:
         parser.add_option(obj=self, opts=self.opts, dest=self.name, action="append")
@@ -24,7 +24,7 @@ class CommaList(click.Option):
 
 
 def refuse_conflicts(command: click.Command, words: Sequence[str], context: click.Context) -> None:
-    """Raises `click.UsageError` if a single-valued option of the command or its subcommand gets different values.
+    """Raises `click.UsageError` if a single-valued option is repeated with different values. Also checks subcommands.
 
     All other errors are left to the command's own parser.
     """
@@ -56,7 +56,7 @@ def refuse_conflicts(command: click.Command, words: Sequence[str], context: clic
 
 
 def _occurrences(option: click.Option, name: str, collected: Any) -> Iterator[tuple[object, str]]:
-    """Yields (value, text as typed) for each use of the option spelled `name`. Ignores repeatable options."""
+    """Yields (value, original text) for each occurrence of the option `name`, unless the option is repeatable."""
     if not collected or option.multiple or option.count or isinstance(option, CommaList):
         return
     if option.is_flag:

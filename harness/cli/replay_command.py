@@ -53,8 +53,8 @@ def command(
 ) -> int:
     """Replay RUN with the same plan and seed, and compare the two histories.
 
-    RUN is a run directory, or a file that `splitbrain export` wrote. Replaying a file runs the programs that it names
-    or contains, with your permissions.
+    RUN is a run directory, or a file that `splitbrain export` wrote. Replaying an exported file executes the programs
+    that the file names or contains, with your permissions.
 
     Simulated runs are deterministic, so a different history is an error (exit code 4). On real clusters the timing
     varies, so the histories may differ.
@@ -66,7 +66,7 @@ def command(
     if trace and until is not None:
         raise click.UsageError("--trace and --until cannot be combined")
     if cores and until is None:
-        raise click.UsageError("--core needs --until, the time at which to save the core files")
+        raise click.UsageError("--core needs --until to set the time at which the core files are saved")
     at_s = None if until is None else duration_s(until)
     folder = _import(run, runs_root) if importing.is_export(run) else RunFolder.find(run)
     with importing.as_recorded(folder):
@@ -81,7 +81,7 @@ def _import(file: Path, runs_root: Path) -> RunFolder:
     imported = importing.unpack(file, runs_root)
     echo(f"unpacked {file} into {imported.run.path}", err=True)
     for path in imported.missing:
-        echo(f"warning: the run used {path}, which is not in the file, there or in the current directory", err=True)
+        echo(f"warning: the run used {path}, which is missing from both the exported file and this machine", err=True)
     return imported.run
 
 

@@ -95,7 +95,7 @@ def command(
         targets, seeds_max=seeds_max, clean_seeds=clean_seeds, repeats=repeat, only_bugs=bugs, nodes=nodes
     )
     if repeat and (skipped := selftest.unreachable(targets, nodes)):
-        echo(f"note: skipped {', '.join(skipped)}: TCP delivers no message twice", err=True)
+        echo(f"note: skipped {', '.join(skipped)}: TCP never duplicates messages", err=True)
     results = []
     with Progress(tasks) as progress, closing(perform(tasks, jobs or processors())) as performed:
         for result in performed:

@@ -34,7 +34,7 @@ LINE_MAX = 160
 """The length limit for a printed network message. The message file contains a longer excerpt."""
 
 TAIL = 300
-"""The number of characters kept from the end of a truncated text. These characters count towards `SHOWN_MAX`."""
+"""The number of trailing characters that are kept when a long text is shortened. They count towards `SHOWN_MAX`."""
 
 NEVER_HIT_MAX = 30
 
@@ -42,7 +42,6 @@ _MARKS = {"pass": "✓", "fail": "✗", "inconclusive": "?", "error": "!"}
 
 
 def console() -> Console:
-    """Returns a Rich console for standard output."""
     return Console(highlight=False, soft_wrap=True, emoji=False)
 
 
@@ -52,12 +51,12 @@ def verdict(name: str) -> str:
 
 
 def plain(text: object) -> str:
-    """Returns untrusted text with Rich markup and control characters escaped, truncated to `SHOWN_MAX`."""
+    """Escapes Rich markup and control characters in untrusted text, and truncates the text to `SHOWN_MAX`."""
     return escape(bare(text))
 
 
 def bare(text: object) -> str:
-    """Returns untrusted text with control characters escaped, truncated to `SHOWN_MAX`. Does not escape markup."""
+    """Escapes control characters, but not Rich markup, in untrusted text, and truncates the text to `SHOWN_MAX`."""
     whole = str(text)
     if len(whole) > SHOWN_MAX:
         left_out = len(whole) - SHOWN_MAX
@@ -108,7 +107,7 @@ def _outcome(result: Outcome) -> None:
 
 
 def never_hit(out: Console, missed: Sequence[Mapping[str, str]]) -> None:
-    """Prints the assertions and test commands that no run of a gate or campaign hit (see `Property.to_json`)."""
+    """Prints the assertions and test commands that never succeeded in any run (see `Property.to_json`)."""
     for one in missed[:NEVER_HIT_MAX]:
         out.print(f"never hit: {plain(Property(one['kind'], one['message'], one['location']))}")
     if len(missed) > NEVER_HIT_MAX:
@@ -138,7 +137,7 @@ def _shortened(line: str) -> str:
 
 
 def tested(plan: Plan) -> str:
-    """Returns the target's name and any planted bug, so that a failure is not blamed on the unmodified target."""
+    """Returns the target's name for display. Any planted bug is named too, so that the real target is not blamed."""
     bug = plan.target.options.get("bug")
     return f"{plan.target.name} with the planted bug {bug}" if bug else plan.target.name
 

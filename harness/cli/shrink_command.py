@@ -19,12 +19,12 @@ if TYPE_CHECKING:
     from splitbrain.harness.running.run import Outcome
 
 REPEATS, REPEATS_MAX = 3, 100
-"""The default and maximum number of runs per plan on a real cluster."""
+"""The default and the upper limit for `--repeat`, the number of times that each plan is run on a real cluster."""
 
 
 @click.command("shrink")
 @click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
-@click.option("--claim", metavar="ID", help="Violated claim to shrink for.  [default: the first]")
+@click.option("--claim", metavar="ID", help="Claim that the smaller run must violate.  [default: the first violated]")
 @click.option("--tries", type=click.IntRange(1), default=200, show_default=True, help="Maximum number of runs.")
 @click.option(
     "--budget", metavar="DURATION", default="5m", show_default=True, help="Start no more runs after this time."
@@ -83,10 +83,11 @@ def command(
         smallest = shrinking.shrink(plan, failing, limits, clients)
     outcome, failed = _confirmed(smallest, repeats, runs_root)
     if not failed:
-        how = f"in {repeats} runs" if is_real else "when it was replayed"
+        how = f"in {repeats} runs" if is_real else "in a replay"
         advice = "" if is_real else "; use splitbrain replay to check whether the history is the same"
         raise HarnessError(
-            f"{run} did not violate {plan.expect[0]!r} {how}: {outcome.folder.path} is {outcome.verdict}{advice}"
+            f"cannot shrink {run}: the violation of {plan.expect[0]!r} did not recur {how} "
+            f"(the verdict of {outcome.folder.path} is {outcome.verdict}){advice}"
         )
     if as_json:
         echo(json.dumps(outcome.to_json() | {"shrunk": _document(plan, smallest, limits, failed)}))
@@ -99,9 +100,9 @@ def command(
 
 
 def _confirmed(plan: Plan, repeats: int, runs_root: Path) -> tuple[Outcome, int]:
-    """Runs a plan `repeats` times and keeps one run. Returns that run and the number of failed runs.
+    """Runs a plan `repeats` times. Returns the one run that is kept, and the number of runs that failed.
 
-    The function keeps the first failed run, or the first run if none failed.
+    The kept run is the first that failed, or the very first if none failed.
     """
     from splitbrain.harness.cli.live import Live
     from splitbrain.harness.contracts.verdict import Verdict

@@ -16,7 +16,6 @@ class ShrinkProgress(Ticker):
         self._plan: Plan | None = None
 
     def tell(self, plan: Plan) -> None:
-        """Records the plan that is being tried."""
         self._plan = plan
 
     def line(self) -> str:

@@ -1,4 +1,4 @@
-"""Handling of arguments that click would misread or reject: typographic dashes and integers with an exponent."""
+"""Handling of typographic dashes and of integers such as `1e3`, which click would misinterpret or reject."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import click
 from splitbrain.harness.contracts.units import number_in
 
 _OTHER_DASHES = "\N{MINUS SIGN}\N{SOFT HYPHEN}\N{HYPHEN BULLET}\N{MODIFIER LETTER MINUS SIGN}"
-"""Dashes that are not in Unicode's category of dash punctuation."""
+"""Dash-like characters that Unicode does not classify as dash punctuation."""
 
 
 def refuse_typographic_dashes(words: Sequence[str]) -> None:
@@ -23,11 +23,13 @@ def refuse_typographic_dashes(words: Sequence[str]) -> None:
             dash = f"{unicodedata.name(dashes[0]).lower()} (U+{ord(dashes[0]):04X})"
             meant = "".join("-" if _is_dash(char) else char for char in name).lstrip("-")
             hyphens = "-" if len(meant) == 1 else "--"
-            raise click.UsageError(f"{word!r} contains the character {dash}: type {hyphens}{meant} with ASCII hyphens")
+            raise click.UsageError(
+                f"{word!r} contains a non-ASCII dash, {dash}: type {hyphens}{meant} with ASCII hyphens"
+            )
 
 
 def with_plain_integers(command: click.Command, words: Sequence[str]) -> list[str]:
-    """Returns the arguments with exponents expanded in integer options, so that `--seeds 1e3` is `--seeds 1000`."""
+    """Rewrites exponent notation in the values of integer options, so that `--seeds 1e3` becomes `--seeds 1000`."""
     names = set(_integer_options(command))
     plain = list(words)
     for place, word in enumerate(_before_separator(words)):

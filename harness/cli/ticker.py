@@ -30,7 +30,7 @@ class Ticker(ABC):
     """
 
     plain = True
-    """True if the line is printed periodically when standard error is not a terminal."""
+    """Whether to print the progress line periodically when standard error is not a terminal."""
 
     def __init__(self) -> None:
         self._over = threading.Event()
@@ -39,7 +39,6 @@ class Ticker(ABC):
 
     @cached_property
     def console(self) -> Console:
-        """The Rich console for standard error."""
         from rich.console import Console
 
         return Console(stderr=True, markup=False, highlight=False, emoji=False, soft_wrap=True)
