@@ -72,19 +72,21 @@ class Checker(Protocol):
 
 @runtime_checkable
 class HasFigures(Protocol):
-    """A checker that quantifies the harm of violations, so that targets can be compared. Lower numbers are better."""
+    """A checker that counts the damage that violations caused, so that targets can be compared. Lower is better."""
 
     figures: Mapping[str, str]
-    """A map from a label for reports, such as "units oversold", to the key of that number in `Result.stats`."""
+    """Maps each label shown in reports, such as "units oversold", to the key in `Result.stats` that holds its count."""
 
 
 @runtime_checkable
 class HasMeasures(Protocol):
-    """A checker that supplies some of the standard measures by which targets are compared."""
+    """A checker that reports standard metrics, such as staleness, for `splitbrain compare`."""
 
     measures: Mapping[str, Sequence[str]]
-    """The location of each measure in `Result.stats`, as a path of nested keys. The measures are `staleness_ms`,
-    `convergence_s`, `lost_writes` and `recovery_s`. See `harness.batch.comparison`."""
+    """Maps each metric's name to the path of nested keys under which `Result.stats` holds its value.
+
+    The metrics are `staleness_ms`, `convergence_s`, `lost_writes` and `recovery_s` (see `harness.batch.comparison`).
+    """
 
 
 @runtime_checkable
@@ -92,7 +94,7 @@ class ReadsLogs(Protocol):
     """A checker that also reads the logs of the nodes."""
 
     def with_logs(self, folder: Path) -> Checker:
-        """Returns a checker that reads the logs in `folder`, unless this checker's options already name other logs.
+        """Returns a checker that reads the node logs in `folder`. Logs named in the checker's options take precedence.
 
         `folder` has one subdirectory per node. The folder might not exist.
         """

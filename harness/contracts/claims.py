@@ -1,4 +1,4 @@
-"""Claims: the guarantees that a target makes, each with the faults that the guarantee must withstand.
+"""Claims: the guarantees that a target makes. Each claim also lists the faults under which it must hold.
 
 A claim names a checker (`linearizable`), a checker with options (`{availability: {min: 0.99, side: majority}}`) or a
 workload invariant. A negated claim (`{not: linearizable}`) expects a violation.
@@ -53,8 +53,7 @@ class Expectation:
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """A guarantee that the property `expect` holds for `workload`, even under the fault families listed in
-    `nemeses`."""
+    """A guarantee that the property `expect` holds for `workload` under the kinds of fault listed in `nemeses`."""
 
     id: str
     expect: Expectation

@@ -25,7 +25,7 @@ class Failed(Exception):
 
 
 class Indeterminate(Exception):
-    """An error after which the operation may or may not have taken effect. `error` is JSON stored in the history."""
+    """An error after which the operation may or may not have taken effect. The history records `error` as JSON."""
 
     def __init__(self, error: Any) -> None:
         super().__init__(error)

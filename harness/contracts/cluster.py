@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 PACKETS = ("delay", "loss", "duplicate", "reorder", "rate")
-"""The packet faults that a `Shape` can cause. `delay` includes jitter."""
+"""The kinds of packet fault that a `Shape` can describe. `delay` includes jitter."""
 
 IMPAIRMENTS = ("full", "read-only", "hang", "slow", "error")
 """The kinds of temporary disk fault. See `Impairment`."""
@@ -47,8 +47,7 @@ CAPABILITIES = (
 kernel may support packet loss but not delay."""
 
 Drops = Mapping[str, Iterable[str]]
-"""A partition, called a grudge in Jepsen. Each key is a node, and the value lists the senders that cannot reach that
-node."""
+"""A network partition (a "grudge" in Jepsen). Maps each node to the nodes whose packets cannot reach it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +63,7 @@ class Shape:
 
 
 def combine(shapes: Iterable[Shape]) -> Shape:
-    """Returns the combined effect of packet faults that are active together.
+    """Combines several packet faults that are active at the same time into one `Shape`.
 
     Delays and jitter are added. Probabilities are combined as independent events. The lowest rate limit applies.
     """
@@ -103,7 +102,7 @@ class Corruption:
 
     `kind` is `flip`, `truncate`, `snapshot` or `restore`. `flip` selects each chunk with `probability` and inverts one
     bit in each selected chunk. `truncate` removes the last `chunk_bytes` of a file. `snapshot` saves some chunks, and
-    `restore` writes the saved chunks back. That pair imitates a disk that lost later writes.
+    `restore` writes the saved chunks back. Together, `snapshot` and `restore` imitate a disk that lost later writes.
 
     `seed` determines the damaged locations. At least one location is always chosen (see `harness.clusters.damage`).
     """
@@ -128,11 +127,11 @@ class Network(Protocol):
         ...
 
     async def shape(self, fault: str, nodes: Sequence[str], shape: Shape) -> Mapping[str, Evidence]:
-        """Applies `shape` to all traffic from `nodes` to other nodes."""
+        """Applies the packet faults in `shape` to all traffic from `nodes` to other nodes."""
         ...
 
     async def mend(self, fault: str) -> Mapping[str, Evidence]:
-        """Heals a fault and returns its effects, such as `{"dropped_packets": 12}`. Ignores unknown ids."""
+        """Heals a fault and returns its counters, such as `{"dropped_packets": 12}`. Ignores unknown fault ids."""
         ...
 
 
@@ -146,10 +145,11 @@ class Processes(Protocol):
         """Starts the nodes that are not running, and waits until they respond.
 
         Raises `NodeError` if a node does not start. A node with a faulty or corrupted disk is allowed to fail, and gets
-        evidence with the status `indeterminate` instead. Each node's failure begins a line with the node's name.
+        evidence with the status `indeterminate` instead. In the error message, each node's failure starts on a new line
+        with the node's name.
 
-        Only programs with a port are waited for. If a program without a port exits, the start still succeeds, and
-        `ReportsExits` reports the exit.
+        The method waits only for programs that have a port. If a program without a port exits, the start still
+        succeeds, and `ReportsExits` reports the exit.
         """
         ...
 
@@ -158,8 +158,10 @@ class Processes(Protocol):
     async def resume(self, nodes: Sequence[str]) -> Mapping[str, Evidence]: ...
 
     async def alive(self) -> Mapping[str, bool]:
-        """Returns whether each node's service is alive. A paused service counts as alive, and the commands of
-        `RunsCommands` do not count. The call is cheap enough for polling."""
+        """Returns, for each node, whether its service is running or paused.
+
+        Commands started through `RunsCommands` are ignored. The call is cheap enough for polling.
+        """
         ...
 
 
@@ -172,8 +174,8 @@ class Clocks(Protocol):
         ...
 
     async def drift(self, node: str, ppm: int) -> Evidence:
-        """Makes the node's clock drift by `ppm` parts per million until the next `skew`. For example, 100,000 is 10%
-        fast, and negative values are slow."""
+        """Makes the node's clock drift by `ppm` parts per million until `skew` is next called. For example, 100,000
+        makes the clock run 10% fast, and a negative value makes it run slow."""
         ...
 
     async def offsets(self) -> Mapping[str, float]:
@@ -192,7 +194,7 @@ class Limits(Protocol):
         ...
 
     async def lift(self, fault: str) -> Mapping[str, Evidence]:
-        """Heals a fault and returns its effects, such as `{"throttled_ms": 812}`. Ignores unknown ids."""
+        """Heals a fault and returns its counters, such as `{"throttled_ms": 812}`. Ignores unknown fault ids."""
         ...
 
 
@@ -208,7 +210,7 @@ class Disks(Protocol):
         ...
 
     async def repair(self, fault: str) -> Mapping[str, Evidence]:
-        """Heals a fault, without restarting a service that the fault crashed. Ignores unknown ids."""
+        """Heals a disk fault, but does not restart a crashed service. Ignores unknown fault ids."""
         ...
 
     async def lose_power(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
@@ -268,8 +270,8 @@ class Cluster(Protocol):
     def probe(cls) -> Mapping[str, str | None]:
         """Tests which features of the cluster work on this machine.
 
-        The keys of the result are "available" and the `CAPABILITIES`. A value is None if the feature works, or else the
-        reason why not.
+        The keys of the result are "available" and the `CAPABILITIES`. A value is None if the feature works, and
+        otherwise the reason why it does not.
         """
         ...
 
@@ -280,7 +282,7 @@ class Cluster(Protocol):
         ...
 
     def run(self, main: Callable[[], Awaitable[T]]) -> T:
-        """Runs `main` to completion on the cluster's event loop. That loop is either a virtual-time loop or uvloop."""
+        """Runs `main` to completion on the cluster's event loop (virtual time in the simulator, else uvloop)."""
         ...
 
     def now(self) -> int:
@@ -343,7 +345,7 @@ class RunsCommands(Protocol):
     """A cluster that can run commands on its nodes, next to the nodes' programs."""
 
     def place(self, node: str) -> Place:
-        """Returns the addresses and the data directory that were passed to `CommandService.daemons` for the node."""
+        """Returns the node addresses and the data directory that `CommandService.daemons` received for `node`."""
         ...
 
     async def execute(self, node: str, command: Command) -> Finished:
@@ -360,20 +362,20 @@ class ReportsExits(Protocol):
     """A cluster that notices when the programs of its nodes exit."""
 
     async def exits(self, since: int = 0) -> Sequence[Exit]:
-        """Returns the exits that splitbrain did not cause, oldest first, leaving out the first `since` of the run.
+        """Returns the program exits that splitbrain did not cause, oldest first. Skips the first `since` such exits.
 
-        The result includes exits during a start, and exits of programs that have been restarted since. The call is
-        cheap enough for polling.
+        Exits during startup are included, as are those of programs that were later restarted. The call is cheap enough
+        for polling.
         """
         ...
 
 
 @runtime_checkable
 class HasKinds(Protocol):
-    """A cluster class that delegates some kinds of target to other cluster classes."""
+    """A cluster class that selects another cluster class to run the target, depending on the kind of target."""
 
     def kind_for(self, target: Deployable, options: Mapping[str, Any]) -> type[Cluster]:
-        """Returns the class that runs the target. Implemented as a class method."""
+        """Returns the cluster class that runs `target`. Implemented as a class method."""
         ...
 
     def kinds(self) -> Mapping[str, type[Cluster]]:
@@ -384,11 +386,10 @@ class HasKinds(Protocol):
 
 @runtime_checkable
 class GuessesLeader(Protocol):
-    """A cluster that sees every message between its nodes."""
+    """A cluster that can guess the current leader from the messages between its nodes."""
 
     def likely_leader(self) -> str | None:
-        """Returns the node that most recently sent messages in the pattern typical of a leader, or None if no node
-        did."""
+        """Guesses the leader: returns the last node whose messages looked like a leader's, or None if there is none."""
         ...
 
 
@@ -407,11 +408,10 @@ class SupervisedCluster(Protocol):
         needs: frozenset[str],
         variables: Mapping[str, str],
     ) -> Mapping[str, Any]:
-        """Returns the configuration of a simulation in the directory `home`.
+        """Returns the configuration for a simulation whose files are in the directory `home`.
 
-        The simulation runs the command `harness` with the environment `variables`.
-
-        `needs` lists the capabilities that the run will use. Raises `Unsupported` if a program is not installed.
+        `harness` is the command line of the harness, and `variables` is its environment. `needs` lists the capabilities
+        that the run will use. Raises `Unsupported` if a program is not installed.
         """
         ...
 

@@ -1,4 +1,4 @@
-"""A target's own test commands: executables that generate load or check the system, and whose exit codes are claims."""
+"""A target's own test commands: executables that generate load or check the system. Each must exit with 0."""
 
 from __future__ import annotations
 
@@ -14,8 +14,11 @@ WORKLOAD = "commands"
 TIMEOUT_S = 120.0
 
 Kind = Literal["first", "parallel", "serial", "singleton", "anytime", "eventually", "finally", "check"]
-"""The rule by which a command is scheduled. `check` commands all run after the final reads of any workload. The other
-kinds belong to the workload `commands`, and follow the rules of Antithesis' test templates (docs/test-commands.md)."""
+"""The scheduling rule of a test command.
+
+`check` commands run after the final reads of any workload. The other kinds run only in the `commands` workload, and
+follow the rules of Antithesis test templates (docs/test-commands.md).
+"""
 
 DRIVERS: tuple[Kind, ...] = ("parallel", "serial", "singleton")
 
@@ -24,7 +27,7 @@ DRIVERS: tuple[Kind, ...] = ("parallel", "serial", "singleton")
 class SuiteCommand:
     """A test command.
 
-    Each start of the command is on one of `nodes`. `template` names the test template to which the command belongs, if
+    Each execution takes place on one of `nodes`. `template` names the test template to which the command belongs, if
     any. An exit with a status in `indeterminate` is neither a success nor a violation.
     """
 
@@ -40,9 +43,9 @@ class SuiteCommand:
 class CommandSuite:
     """The test commands of a target.
 
-    If `awaits_setup` is true, nothing starts until a program reports that the setup is complete. `timeout_s` limits
-    each of three waits: for the setup and the first command, for the commands that outlast the load, and for the final
-    commands.
+    If `awaits_setup` is true, nothing starts until a program reports that the setup is complete. `timeout_s` applies
+    separately to three stages: the setup with the first command, the commands still running after the load, and the
+    final commands.
     """
 
     commands: tuple[SuiteCommand, ...] = ()
@@ -55,14 +58,14 @@ class HasCommandSuite(Protocol):
     """A target with test commands."""
 
     def command_suite(self, nodes: Sequence[str]) -> CommandSuite:
-        """Returns the commands for a cluster of `nodes`. Raises `UsageError` if they cannot run there."""
+        """Returns the test commands for `nodes`. Raises `UsageError` if a command cannot run on those nodes."""
         ...
 
 
 @runtime_checkable
 class ReadsSdkOutput(Protocol):
-    """A cluster that collects what its nodes' programs report through the Antithesis SDKs."""
+    """A cluster that collects the assertions and other messages that programs emit through the Antithesis SDKs."""
 
     async def reports(self, last: bool = False) -> Mapping[str, Sequence[Mapping[str, Any]]]:
-        """Returns each node's new messages (see `harness.clusters.linux.sdk_output.Reader.read`)."""
+        """Returns each node's SDK messages since the previous call (see `harness.clusters.linux.sdk_output.Reader`)."""
         ...

@@ -22,7 +22,7 @@ class _Columns(Protocol):
 
 
 def data_frame(history: _Columns) -> pandas.DataFrame:
-    """See `History.to_pandas`."""
+    """Converts a history to a data frame with one row per event (see `History.to_pandas`)."""
     import numpy as np
     import pandas as pd
 

@@ -85,7 +85,7 @@ class NodeError(HarnessError):
 
 
 class HealError(HarnessError):
-    """A failure to heal the faults at the end of a run. The cluster has been removed nevertheless."""
+    """A failure to heal the faults at the end of a run. The cluster is still destroyed."""
 
 
 class RecordingError(HarnessError):

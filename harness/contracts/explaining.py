@@ -1,4 +1,4 @@
-"""A guard for code that explains a verdict, so that an exception in that code does not change the verdict."""
+"""A context manager that keeps a bug in reporting code from changing a verdict."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from splitbrain.harness.contracts.errors import SplitbrainError
 
 @contextmanager
 def explaining(step: str, failed: Callable[[str], object]) -> Iterator[None]:
-    """Catches any exception in the block except KeyboardInterrupt, and calls `failed` with an error message that starts
+    """Catches any exception in the block except KeyboardInterrupt. Calls `failed` with an error message that starts
     with `step`."""
     try:
         yield

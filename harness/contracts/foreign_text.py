@@ -8,7 +8,8 @@ import unicodedata
 _NOT_ASCII = re.compile(r"[^ -~]")
 
 _COMMAND = re.compile(r"(?<!\S):(?=:[A-Za-z][\w-]*(?:::| .*?::))|(?<=#)#(?=(?:vso|teamcity)?\[)")
-"""A pattern that finds CI runner commands. Escaping the one matched character disables the command.
+"""A pattern that finds text which a CI runner would execute as a command. It matches one character of each command, and
+escaping that character disables the command.
 
 GitHub interprets `##[name]` anywhere, and `::name::` at the start of a line. The pattern matches `::name::` at the
 start of any word, because line wrapping can move a word to the start of a line. Azure Pipelines uses `##vso[`, and
@@ -17,11 +18,11 @@ TeamCity uses `##teamcity[`.
 
 
 def printable(text: object, *, keep: str = "") -> str:
-    """Returns the text with control characters, invisible characters (such as bidirectional overrides) and CI commands
-    escaped: `\\x1b`, `\\u202e`, `\\u003a:error::`.
+    """Escapes control characters, invisible characters (such as bidirectional overrides) and CI runner commands.
 
-    `keep` lists control characters to leave unchanged. The result is one line unless `keep` includes a newline.
-    Escaping the result again changes nothing. Escaped output of `json.dumps` still parses to the same value.
+    Examples of the escapes are `\\x1b`, `\\u202e` and `\\u003a:error::`. `keep` lists control characters to leave
+    unchanged. The result is one line unless `keep` includes a newline. Escaping the result again changes nothing.
+    Escaped output of `json.dumps` still parses to the same value.
     """
     visible = _NOT_ASCII.sub(lambda found: found[0] if found[0] in keep else _visible(found[0]), str(text))
     return _COMMAND.sub(lambda found: f"\\u{ord(found[0]):04x}", visible)

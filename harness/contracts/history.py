@@ -30,8 +30,7 @@ if TYPE_CHECKING:
     import pandas
 
 PROBLEMS_MAX = 100
-"""The maximum number of problems that are listed. The limit keeps the output short if every line of a file is
-invalid."""
+"""The maximum number of problems reported for one history. Keeps the output short if every line is invalid."""
 
 _ROWS_AT_ONCE = 4096
 _ANSWERS = (Type.OK.value, Type.FAIL.value)
@@ -41,10 +40,10 @@ _operation: partial[Operation] = partial(tuple.__new__, Operation)
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """A structural problem of a history, found at one event. `line` is the 1-based line in a text file.
+    """A structural defect in a history, such as a completion without an invocation.
 
-    A problem is `fatal` if invocations and completions cannot be matched. Decreasing times are not fatal (see
-    `History.in_order`).
+    `line` is the event's 1-based line in a text file. A problem is `fatal` if invocations and completions cannot be
+    matched. Decreasing times are not fatal (see `History.in_order`).
     """
 
     event: int
@@ -60,7 +59,7 @@ class Problem:
 
 @dataclass(frozen=True, slots=True)
 class Ordered:
-    """The result of `History.in_order`.
+    """A history sorted by `History.in_order`, with a description of what was corrected.
 
     `note` describes how the order of events was corrected, if at all. If times decrease by too much to correct, the
     events keep their recorded order and `problem` is set.
@@ -115,8 +114,8 @@ class History:
 
     @property
     def notes(self) -> list[str]:
-        """Returns one message for each kind of correction that the reader made. A message names the first affected
-        line, if known."""
+        """Returns one message for each kind of correction that was made while the file was read. A message names the
+        first affected line, if known."""
         return [message if line is None else f"line {line}: {message}" for line, message in self.core.notes]
 
     @property
@@ -144,7 +143,7 @@ class History:
         return f"<History of {len(self)} events{', truncated' if self.truncated else ''}>"
 
     def pairs(self) -> Iterator[tuple[Operation, Operation | None]]:
-        """Yields each invocation with its completion (None if there is none), in invocation order.
+        """Yields (invocation, completion) pairs in invocation order. A missing completion is None.
 
         Completions without an invocation, such as nemesis markers, are omitted.
         """
@@ -159,7 +158,7 @@ class History:
         return self.core.completion(row)
 
     def invocation(self, row: int) -> int | None:
-        """Returns the row of the invocation that `row` completes, or None."""
+        """Returns the row of the invocation that belongs to the completion in `row`, or None."""
         return self.core.invocation(row)
 
     def types(self) -> memoryview[int]:
@@ -232,7 +231,8 @@ class History:
         return Ordered(History(core) if core else self, note, _problem(*problem) if problem else None)
 
     def mended(self) -> tuple[History, list[int], list[int]]:
-        """Returns a history without fatal problems, the omitted events, and the invocations that were made incomplete.
+        """Repairs unmatched events. Returns the repaired history, the dropped events, and the invocations whose
+        completions were discarded.
 
         A completion without an invocation is omitted. If a process invokes a second operation while the first is open,
         the completions of that process cannot be matched. The open operation and all later operations of the process
@@ -249,7 +249,7 @@ class History:
         self.core.write(os.fspath(path), format)
 
     def text(self, format: str) -> Iterator[bytes]:
-        """Yields, in chunks, the bytes that `write` produces for a text format."""
+        """Serializes the history in a text format, and yields the bytes in chunks."""
         yield self.core.header(format)
         for start in range(0, len(self), _ROWS_AT_ONCE):
             yield self.core.render(format, start, start + _ROWS_AT_ONCE)

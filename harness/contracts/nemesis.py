@@ -20,7 +20,10 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.target import Target
 
 ROLES = "roles"
-"""The key under which a fault's parameters list the nodes of each role, if the target has roles or spares nodes."""
+"""The key in a fault's parameters that lists the nodes of each role.
+
+The key is present only if the target has roles, or has nodes that are exempt from faults.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +50,7 @@ class FaultImpact:
 
 
 Toll = FaultImpact
-"""The former name of `FaultImpact`, which remains part of the public API."""
+"""The former name of `FaultImpact`. Both names are part of the public API."""
 
 
 class Nemesis(Protocol):
@@ -69,12 +72,14 @@ class Nemesis(Protocol):
     interval_s: float
 
     def draw(self, random: random.Random) -> Mapping[str, Any]:
-        """Generates the JSON parameters of the next fault. Must be pure, apart from its use of `random`."""
+        """Generates the JSON parameters of the next fault. Must have no side effects other than advancing `random`."""
         ...
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        """Returns the nodes and links that a fault with the parameters `draw` may take down in the worst case. `draw`
-        has the same form as in `inject`. Must be pure."""
+        """Returns the nodes and links that a fault with the parameters `draw` may take down in the worst case.
+
+        `draw` has the same form as in `inject`. This method must have no side effects.
+        """
         ...
 
     async def setup(self, cluster: Cluster) -> None:
@@ -100,12 +105,12 @@ class Nemesis(Protocol):
 
 
 class TooFewNodes(UsageError):
-    """The error for a cluster that is too small for a fault family. If a plan asks for `all` nemeses, a family that
-    raises this error is left out."""
+    """The error raised if a cluster has too few nodes for a kind of fault. If a plan requests `all` nemeses, such a
+    nemesis is omitted instead."""
 
 
 class AlwaysSkipped(TooFewNodes):
-    """The error for a nemesis that could run but would skip every fault, because the cluster has too few nodes."""
+    """The error raised if a cluster is so small that the nemesis would skip every fault."""
 
 
 @runtime_checkable
@@ -130,8 +135,11 @@ class MeetsTarget(Protocol):
 
 @runtime_checkable
 class CutsLinks(Protocol):
-    """A nemesis that can isolate the nodes that it aims at from the nodes of other roles."""
+    """A nemesis that can cut off the nodes of one role from the nodes of other roles."""
 
     def isolate_from(self, others: Sequence[str]) -> None:
-        """Receives the nodes that are neither aimed at nor spared, before the run starts."""
+        """Sets the nodes from which the targeted nodes are cut off. Called before the run starts.
+
+        `others` excludes the nodes that are exempt from faults.
+        """
         ...

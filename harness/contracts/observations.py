@@ -1,4 +1,4 @@
-"""Events that record what the nodes did by themselves: exits of programs, and assertions in their code.
+"""History events for program exits that splitbrain did not cause, and for assertions in the nodes' code.
 
 Each of these events is a marker of type `info` on a negative process, without an invocation. Its `node` is the node
 concerned, and its value is one of these JSON objects:
@@ -34,22 +34,22 @@ EXIT, ASSERTION, SDK, COMMANDS, COMMAND = "exit", "assertion", "sdk", "commands"
 
 NO_CRASH, ASSERTIONS, EXIT_CODES = "no-crash", "assertions", "exit-codes"
 DEFAULT_CLAIMS = (NO_CRASH, ASSERTIONS, EXIT_CODES)
-"""The claims that every target has unless it drops them. Each is named after its checker."""
+"""The claims that apply to every target unless the target disables them. Each claim has the name of its checker."""
 
 CRASH, FAILED_RESTART = "crash", "failed-restart"
-"""The types of the anomalies of `no-crash`."""
+"""The anomaly types that the `no-crash` checker reports."""
 
 MUST_BE_HIT = ("always", "sometimes", "reachable", COMMAND)
-"""The kinds of property that some run of a campaign or gate must satisfy."""
+"""The kinds of assertion and test command that must be satisfied in at least one run of a campaign or gate."""
 
 
 def markers(history: History, f: str) -> Iterator[Operation]:
-    """Returns the markers with the function `f`, in order."""
+    """Returns the history's `info` events that the harness recorded under the function name `f`, in order."""
     return (op for op in nemesis_ops(history) if op.f == f and op.type is Type.INFO and isinstance(op.value, Mapping))
 
 
 def commands(history: History) -> Iterator[tuple[Operation, Operation | None]]:
-    """Yields the invocation of each test command with its completion, if it has one."""
+    """Yields an (invocation, completion) pair for each test command. A missing completion is None."""
     column, texts = history.core.codes("f")
     if COMMAND not in texts:
         return
@@ -61,7 +61,7 @@ def commands(history: History) -> Iterator[tuple[Operation, Operation | None]]:
 
 
 def violates(assertion: Mapping[str, Any]) -> bool:
-    """Returns whether the value of an assertion marker is a violation by itself."""
+    """Returns whether a recorded assertion failed: an `always` condition was false, or unreachable code was reached."""
     kind = assertion.get("kind")
     is_false = kind in ("always", "always-or-unreachable") and not assertion.get("condition")
     return bool(assertion.get("hit")) and (kind == "unreachable" or is_false)
@@ -69,9 +69,10 @@ def violates(assertion: Mapping[str, Any]) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Property:
-    """The assertions that share a kind and a message, or the property that a test command exits with 0.
+    """A condition that a test tracks: either an assertion, or the success of a test command.
 
-    `hit` is true if the assertion was reached, and for `sometimes` only if it was also true.
+    Assertions with the same kind and message count as one property. `hit` is true if the assertion was reached or the
+    command exited with 0. A `sometimes` assertion is hit only if its condition was also true.
     """
 
     kind: str
@@ -82,11 +83,11 @@ class Property:
 
     @property
     def is_missed(self) -> bool:
-        """Whether the property must be hit, and was not."""
+        """Whether the property must be satisfied at least once but never was."""
         return self.kind in MUST_BE_HIT and not self.hit
 
     def merged(self, other: Property) -> Property:
-        """Merges this observation with another one of the same property."""
+        """Combines two observations of the same property. The result is hit or violated if either observation is."""
         location = self.location or other.location
         return replace(self, location=location, hit=self.hit or other.hit, violated=self.violated or other.violated)
 
@@ -99,13 +100,13 @@ class Property:
 
 
 class Properties:
-    """A set of properties, combined over one run or many."""
+    """The assertions and test commands that were observed in one or more runs."""
 
     def __init__(self) -> None:
         self._known: dict[tuple[str, str], Property] = {}
 
     def add(self, *observed: Property) -> None:
-        """Adds observations."""
+        """Adds properties, merging each with any earlier observation of the same property."""
         for one in observed:
             key = one.kind, one.message
             self._known[key] = self._known.get(key, one).merged(one)
@@ -115,7 +116,6 @@ class Properties:
 
     @property
     def missed(self) -> list[Property]:
-        """The properties that must be hit, and were not."""
         return [one for one in self if one.is_missed]
 
 
@@ -130,7 +130,7 @@ def assertions(history: History) -> Properties:
 
 
 def properties(history: History) -> Properties:
-    """Returns the assertions of a run, and a property for each test command of the target."""
+    """Returns the outcome of each assertion and each test command in a run."""
     found = assertions(history)
     for op in markers(history, COMMANDS):
         found.add(*(Property(COMMAND, str(name)) for name in op.value.get("all", ())))

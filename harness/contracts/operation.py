@@ -13,7 +13,7 @@ from enum import IntEnum
 from typing import Any, NamedTuple
 
 NEMESIS = -1
-"""The process number of the first nemesis, also used for phase markers. Every negative process is a nemesis."""
+"""The process number of the first nemesis, and of the events that mark phases. All nemeses have negative numbers."""
 
 PHASE = "phase"
 """The function name (`f`) of the events that mark the phases of a run. The value of such an event is "load", "heal",
@@ -25,7 +25,7 @@ REPLICAS = "replicas"
 
 
 class Type(IntEnum):
-    """The type of an event. The values are those of the `type` column."""
+    """The type of an event. The integer values are stored in the history's `type` column."""
 
     INVOKE = 0
     OK = 1

@@ -29,9 +29,10 @@ R = TypeVar("R")
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """The values that an option accepts. Error messages read "<option> <verb> <expected>, not <value>".
+    """The set of values that an option accepts, and the wording of the error for any other value.
 
-    `fits` returns whether a value is valid. To give a more specific message, `fits` may instead raise `UsageError`.
+    Error messages read "<option> <verb> <expected>, not <value>". `fits` returns whether a value is valid. To give a
+    more specific message, `fits` may instead raise `UsageError`.
     """
 
     expected: str
@@ -52,7 +53,7 @@ REQUIRED: Final = inspect.Parameter.empty
 """The value of `default` that marks an option as required."""
 
 _TYPE_BY_DEFAULT: Mapping[type, Any] = {bool: bool, int: int, float: float, str: str | float}
-"""The types that options without an annotation accept, keyed by the type of the option's default value."""
+"""The accepted values of an option that has no annotation, looked up by the type of the option's default."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -68,8 +68,8 @@ def _installed() -> dict[str, dict[str, EntryPoint]]:
 
 
 def spelled(kind: str, name: str) -> str:
-    """Returns the installed name that matches `name`, treating hyphens and underscores as equal. Returns `name` if
-    nothing matches."""
+    """Returns the installed plugin name that equals `name`, treating hyphens and underscores as the same character.
+    Returns `name` itself if nothing matches."""
     points = _points(kind)
     alike = {each.replace("_", "-"): each for each in points}
     return name if name in points else alike.get(name.replace("_", "-"), name)

@@ -16,8 +16,10 @@ T = TypeVar("T")
 
 
 class Streams:
-    """The random streams of one seed. Each call of `stream` with the same name returns a new generator of the same
-    sequence."""
+    """A factory of named random number generators, all derived from one seed.
+
+    Calling `stream` twice with the same name gives two generators that produce the same sequence.
+    """
 
     def __init__(self, seed: int) -> None:
         self.seed = seed
@@ -29,10 +31,10 @@ class Streams:
 
 
 def dealt(name: str, cards: Sequence[T], turn: int) -> T:
-    """Returns the card for a turn, counted from 1, from a deck that is shuffled again whenever it is used up.
+    """Returns item number `turn` (counted from 1) of an endless sequence of shuffles of `cards`.
 
-    Consecutive turns thus get every card equally often, which independent choices do not guarantee. Decks with
-    different names are shuffled independently.
+    Consecutive turns thus get every item equally often, which independent random choices do not guarantee. Each `name`
+    has its own independent sequence.
     """
     deck, place = divmod(turn - 1, len(cards))
     return Streams(deck).stream(f"deck/{name}").sample(cards, len(cards))[place]

@@ -24,14 +24,14 @@ _JSON_NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][-+]?[0-9]+)?")
 
 @dataclass(frozen=True, slots=True)
 class Scalar:
-    """The source text and inferred value of a scalar that YAML does not read as a string."""
+    """A YAML scalar that is not a string, stored both as its source text and as the value that YAML inferred."""
 
     text: str
     value: Any = field(compare=False)
 
 
 class Numeral:
-    """A number whose `str` is its source text."""
+    """A number that remembers how it was written: `str` returns the original text, such as `1.10`."""
 
     text: str
 
@@ -54,8 +54,8 @@ class _Float(Numeral, float):
 
 @dataclass(frozen=True, slots=True)
 class ReadAs:
-    """An `Annotated` marker for a field whose expected type depends on the value given. `choose` takes the unconverted
-    value and returns the type."""
+    """An `Annotated` marker for a field that accepts several types. A function chooses the type from the given
+    value."""
 
     choose: Callable[[Any], Any]
 
@@ -73,8 +73,8 @@ class JsonText:
 
 
 class DuplicateKey(ValueError):
-    """The error for a mapping that has the same key twice, in different spellings. `location` is the path to the second
-    key."""
+    """The error raised if two keys of a mapping are spelled differently but convert to the same value. `location` is
+    the path to the second key."""
 
     def __init__(self, first: object, second: object, location: tuple[str | int, ...]) -> None:
         super().__init__(f"{_text(second)!r} is given twice: it is the same key as {_text(first)!r}")
@@ -140,7 +140,7 @@ def _is_sequence(expected: Any) -> bool:
 
 
 def _unlisted(types: list[Any]) -> Any:
-    """Returns the type to assume for a container's items if `types` does not specify an item type."""
+    """Returns the default type for the items of a container, used if `types` specifies no item type."""
     return JsonText if JsonText in types else str if types == [str] else Any
 
 

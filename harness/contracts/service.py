@@ -56,7 +56,7 @@ class Daemon:
 
 
 NOBODY = 65534
-"""The user id that an unprivileged program sees."""
+"""The user ID under which an unprivileged program appears to run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,11 +118,11 @@ class Deployable(Protocol):
 
 
 def has_system(target: Deployable) -> bool:
-    """Returns whether the target describes a `System`, whose nodes the harness starts itself."""
+    """Returns whether the target describes a `System`. If so, the harness starts the nodes instead of the cluster."""
     return getattr(getattr(target, "service", None), "system", None) is not None
 
 
 def system_of(target: Deployable, nodes: Sequence[str]) -> System:
-    """Returns the system that the target forms on `nodes`. If the target describes none, all nodes are equal."""
+    """Returns the target's `System` for the given nodes. By default, all nodes have the same role and settings."""
     describe = getattr(getattr(target, "service", None), "system", None) or System.of_equals
     return describe(nodes)

@@ -1,4 +1,7 @@
-"""Faults that need a simulator which sees every system call: total power losses, and faults aimed at events."""
+"""Faults that only the simulator for real programs can inject, because they need to intercept system calls.
+
+One fault discards all unsynced data. The others are triggered by an event, such as a sync.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ from typing import Protocol, runtime_checkable
 from splitbrain.harness.contracts.faults import Evidence
 
 AIMED_FAULTS = "aimed-faults"
-"""The capability that a nemesis needs in order to aim at events."""
+"""The cluster capability that a nemesis needs to trigger a fault at an event, such as a sync."""
 
 EVENTS = {
     "before-sync": "just before {node} synced {file}",
@@ -20,19 +23,19 @@ EVENTS = {
     "unsynced-send": "just after {node} sent a message to another node, with unsynced data in {file}",
     "unsynced-reply": "just after {node} replied to a client, with unsynced data in {file}",
 }
-"""The events at which a fault can be aimed, each with the words that describe an occurrence."""
+"""The events that can trigger a fault. Each value is a template that describes one occurrence of the event."""
 
 
 @dataclass(frozen=True, slots=True)
 class Aim:
-    """How a fault waits for its event.
+    """The event that triggers a fault, and the timing of the wait for that event.
 
     Attributes:
         event: One of `EVENTS`.
-        patience_s: The longest wait.
-        selective_s: The time at the beginning of the wait during which only events at seldom-used files count.
-        grace_s: The time that the other nodes have to meet the event once one node has met it.
-        sync_delay_s: The time that is added to each sync during the wait, by node.
+        patience_s: The maximum time to wait for the event.
+        selective_s: The initial part of the wait, during which events on frequently used files are ignored.
+        grace_s: The extra time to wait for other nodes after the event has occurred on the first node.
+        sync_delay_s: For each node, the delay that is added to every sync during the wait.
     """
 
     event: str
@@ -44,15 +47,15 @@ class Aim:
 
 @runtime_checkable
 class SimulatedDisks(Protocol):
-    """Disks that know which changes are durable."""
+    """Simulated disks that track which changes have been synced."""
 
     async def lose_all_unsynced(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
-        """Does what `Disks.lose_power` does, but keeps none of the unsynced changes."""
+        """Simulates a power loss like `Disks.lose_power`, but always discards every unsynced change."""
         ...
 
     async def pause_at(self, fault: str, nodes: Sequence[str], aim: Aim) -> Mapping[str, str]:
-        """Waits until one of the nodes meets an event, and returns the file at which each node met it.
+        """Waits for the event in `aim`, and pauses each of `nodes` at the moment when the event occurs on that node.
 
-        Those nodes were paused at that very moment, and stay paused. The result is empty if the wait timed out.
+        Returns the file involved in the event for each paused node. The result is empty if the wait timed out.
         """
         ...

@@ -1,7 +1,7 @@
-"""The model of a system whose nodes have roles. Target files and compose files are both read into this model.
+"""A description of a system whose nodes have roles. Both target files and compose files are converted to it.
 
-A `System` describes the nodes: their names, files, start order, and the faults that they are spared. The programs of
-each node come from `CommandService.daemons`, because they depend on addresses and paths that the cluster chooses.
+A `System` describes the nodes: their names, files, start order, and the faults from which they are exempt. The programs
+of each node come from `CommandService.daemons`, because they depend on addresses and paths that the cluster chooses.
 
 Clusters provide names, addresses, images and mounts. The harness applies the start order, health checks, setup steps
 and restart policies in the same way on every cluster (`harness.running.execution.startup`).
@@ -14,16 +14,16 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 ALL_FAULTS = "all"
-"""The entry of `SystemNode.spared` that stands for every fault family."""
+"""The value in `SystemNode.spared` that exempts a node from every kind of fault."""
 
 READY_S = 120.0
-"""The default time within which a system must be ready."""
+"""The default timeout for a system to become ready."""
 
 NOT_FOUND, KILLED = 127, 137
-"""The exit statuses of a program that does not exist, and of a program that SIGKILL ended."""
+"""The exit statuses for a program that was not found (127) and for a program killed by SIGKILL (137)."""
 
 Condition = Literal["started", "healthy", "completed"]
-"""The state of a node that another node waits for.
+"""The state that a node must reach before the nodes that depend on it are started.
 
 A node has `started` once its programs run and accept connections on their ports. It is `healthy` once its health check
 has also succeeded, if it has one. It has `completed` once its programs have exited with status 0.
@@ -32,15 +32,17 @@ has also succeeded, if it has one. It has `completed` once its programs have exi
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """The values that a cluster chose for a node: the address of every node, and this node's data directory as the
-    node's programs see it."""
+    """The addresses and the data directory that the cluster assigned for a node.
+
+    `addresses` covers all nodes. `data` is the path that this node's programs see.
+    """
 
     node: str
     addresses: Mapping[str, str]
     data: str
 
     def data_of(self, node: str) -> str:
-        """Returns another node's data directory. A cluster uses either one path on all nodes, or `.../NODE/data`."""
+        """Returns another node's data directory. The path is either the same on all nodes or ends in `/NODE/data`."""
         own = f"/{self.node}/data"
         return f"{self.data.removesuffix(own)}/{node}/data" if self.data.endswith(own) else self.data
 
@@ -50,8 +52,8 @@ class Command:
     """A program that runs to completion on a node, without a shell.
 
     The command inherits the environment, user and working directory of the node's first program. `env` adds to that
-    environment, and `user` and `directory` replace the others (see `Daemon`). The command is killed after `timeout_s`.
-    If `log` is set, the whole output is appended to `<log>.log` in the node's logs.
+    environment, and `user` and `directory` replace the inherited values (see `Daemon`). The command is killed after
+    `timeout_s`. If `log` is set, the whole output is appended to `<log>.log` in the node's logs.
     """
 
     argv: tuple[str, ...]
@@ -63,7 +65,7 @@ class Command:
 
 
 PlacedCommand = Command | Callable[[Place], Command]
-"""A command, or a function that builds the command from the addresses and paths that the cluster chose."""
+"""A command, or a function that builds a command once the cluster has assigned addresses and paths."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +85,7 @@ class Finished:
 
 @dataclass(frozen=True, slots=True)
 class Exit:
-    """The exit of a node's program that splitbrain did not cause.
+    """A record that a node's program exited without being stopped by splitbrain.
 
     `status` is as in `Finished`, or None if it is unknown. `log` holds up to 32 KiB from the end of the program's
     log. `at_ns` is the time on the cluster's clock at which the exit was noticed. `SystemNode.expects` tells whether
@@ -114,21 +116,24 @@ class HealthCheck:
 
 @dataclass(frozen=True, slots=True)
 class Restart:
-    """The exits after which a node is started again: `no` exit, an exit `on-failure`, or `always`. The node is
-    restarted at most `limit` times, or without limit if that is None."""
+    """A node's restart policy.
+
+    `when` is `no` (never restart), `on-failure` (restart after a nonzero exit status) or `always`. `limit` is the
+    maximum number of restarts, or None for no limit.
+    """
 
     when: Literal["no", "on-failure", "always"] = "no"
     limit: int | None = None
 
     def follows(self, status: int | None, restarts: int = 0) -> bool:
-        """Returns whether a node that has been restarted `restarts` times is restarted after an exit with `status`."""
+        """Returns whether to restart a node that exited with `status` after `restarts` earlier restarts."""
         applies = self.when == "always" or (self.when == "on-failure" and status != 0)
         return applies and (self.limit is None or restarts < self.limit)
 
 
 @dataclass(frozen=True, slots=True)
 class Mount:
-    """A directory or file at the path `at` in a container.
+    """A directory or file that is mounted at the path `at` in a container.
 
     Mounts with the same `volume` share their contents, also between nodes. The volume starts as a copy of the host path
     `source`, if any, and nothing is ever written to `source`. A `temporary` mount is in memory, like tmpfs.
@@ -143,11 +148,13 @@ class Mount:
 
 @dataclass(frozen=True, slots=True)
 class Container:
-    """The root file system of a node, and the settings of a container engine. `image` is the image's ID,
-    `source` is the reference by which the image was fetched, and `groups` holds supplementary group IDs.
+    """The container image, mounts and engine settings of a node.
 
-    The programs of such a node get exactly the environment that their `Daemon` lists, and are searched for in the
-    image. The node stops when one of its programs exits.
+    `image` is the image's ID, `source` is the reference by which the image was fetched, and `groups` holds
+    supplementary group IDs.
+
+    The node's programs are looked up in the image, and get exactly the environment that their `Daemon` lists. The node
+    stops when one of its programs exits.
     """
 
     image: str
@@ -198,21 +205,21 @@ class SystemNode:
         return tuple(dict.fromkeys((self.hostname or self.name, self.name, *self.aliases)))
 
     def is_spared(self, family: str) -> bool:
-        """Returns whether faults of the family must leave the node alone."""
+        """Returns whether the node is exempt from the given kind of fault."""
         return self.one_shot or not self.spared.isdisjoint((family, ALL_FAULTS))
 
     def finishes(self, status: int | None) -> bool:
-        """Returns whether an exit with `status` is the regular end of the node's work."""
+        """Returns whether exiting with `status` means that the node has finished normally."""
         return status == 0 and (self.one_shot or self.may_finish)
 
     def expects(self, status: int | None) -> bool:
-        """Returns whether an exit with `status` is a regular end, or is covered by the restart policy."""
+        """Returns whether an exit with `status` is expected: a normal finish, or one that triggers a restart."""
         return self.finishes(status) or self.restart.follows(status)
 
 
 @dataclass(frozen=True, slots=True)
 class SetupStep:
-    """A command that must succeed once on `node`, after every node is healthy and before the load.
+    """A command that runs on `node` once all nodes are healthy. It must succeed before the load starts.
 
     With `retry`, a failed command is repeated until `System.ready_timeout_s` has passed.
     """
@@ -243,17 +250,16 @@ class System:
 
     @property
     def names(self) -> list[str]:
-        """The names of all nodes."""
         return [node.name for node in self.nodes]
 
     @property
     def serving(self) -> list[str]:
-        """The nodes to which clients are bound, or all nodes if none serves clients."""
+        """The nodes that accept client requests. If no node is marked as serving clients, all nodes are used."""
         return [node.name for node in self.nodes if node.serves_clients and not node.one_shot] or self.names
 
     @property
     def roles(self) -> dict[str, list[str]]:
-        """The nodes of each role, without one-shot nodes."""
+        """The nodes of each role. Nodes that run once and then exit (`one_shot`) are omitted."""
         roles: dict[str, list[str]] = {}
         for node in self.nodes:
             if not node.one_shot:
@@ -269,5 +275,4 @@ class System:
         return [node.name for node in self.nodes if node.name in names or node.role in names]
 
     def host_names(self) -> dict[str, Sequence[str]]:
-        """Returns the host names of each node (see `SystemNode.names`)."""
         return {node.name: node.names for node in self.nodes}

@@ -43,8 +43,8 @@ class Replicated(Protocol):
     """A target whose nodes each hold a replica of the same data."""
 
     async def replica(self, cluster: Cluster, node: str) -> Mapping[str, str] | None:
-        """Returns the node's local data as strings by key, without contacting other nodes. Returns None if the node
-        does not respond."""
+        """Returns the node's local copy of the data as a map from keys to strings, without contacting other nodes.
+        Returns None if the node does not respond."""
         ...
 
 
@@ -92,7 +92,7 @@ class Bug:
 
 @dataclass(frozen=True, slots=True)
 class Trial:
-    """A default test of a target.
+    """A combination of workload and faults with which a target is tested by default.
 
     A trial consists of a workload, fault families (`nemeses`), other plan fields (`fields`) and target options
     (`options`). The options are chosen to provoke rare situations.
@@ -109,16 +109,15 @@ class Trial:
     turns: int = 1
 
     def has(self, seed: int) -> bool:
-        """Returns whether the trial runs for `seed`."""
         return seed % self.turns == self.turn
 
     def plan(self, target: str, seed: int, **options: Any) -> dict[str, Any]:
         """Returns the plan fields for one seed. `options` holds target options that override the trial's own
         options."""
         options = {**self.options, **options}
-        asked: Any = {"name": target, **options} if options else target
+        entry: Any = {"name": target, **options} if options else target
         return {
-            "target": asked,
+            "target": entry,
             "workload": self.workload,
             "nemeses": list(self.nemeses),
             "seed": seed,
@@ -127,12 +126,11 @@ class Trial:
 
 
 def optional(target: Target, member: str) -> Any:
-    """Returns an optional member of a target, or an empty tuple if the target lacks it.
+    """Returns an optional attribute of a target, or an empty tuple if the target does not define it.
 
-    The optional members are `trials`, `bugs`, `membership`, `nodes_needed` (a fixed node count), `node_names` (fixed
-    names, one for each of `nodes_needed`) and `recovery_s` (the approximate recovery time after a fault).
-    Campaigns scale their faults to `recovery_s`, and also run the target with each mapping of options in the optional
-    `variants`.
+    The optional attributes are `trials`, `bugs`, `membership`, `nodes_needed` (a fixed node count), `node_names` (fixed
+    names, one for each of `nodes_needed`) and `recovery_s` (the approximate recovery time after a fault). Campaigns
+    scale their faults to `recovery_s`. They also test each set of target options in the optional attribute `variants`.
     """
     return getattr(target, member, ())
 
@@ -156,7 +154,7 @@ class Target(Protocol):
 
     @property
     def trials(self) -> Sequence[Trial]:
-        """Returns the default tests, which `splitbrain selftest` runs. The target's claims must cover each test."""
+        """Returns the default tests for `splitbrain selftest`. At least one claim must apply to each test."""
         ...
 
     @property

@@ -21,7 +21,7 @@ class Workload(Protocol):
     """The data type that checkers assume for the history, such as `cas-register` or `list-append`."""
 
     expectations: ClassVar[Sequence[str]]
-    """The names of the checkers and invariants that claims about this workload may use."""
+    """The names of the checkers and invariants that can be used in claims about this workload."""
 
     def generator(self) -> Generator:
         """Returns the generator for the main phase of the run. The generator is endless, and the harness adds the time
@@ -33,5 +33,5 @@ class Workload(Protocol):
         ...
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
-        """Returns the options that this workload adds for a checker, such as `{"model": "cas-register"}`."""
+        """Returns the options that this workload passes to a checker, such as `{"model": "cas-register"}`."""
         ...

@@ -8,23 +8,23 @@ from typing import Any
 from splitbrain.harness.contracts.faults.evidence import Evidence
 
 CUTS = frozenset({"partition"})
-"""The fault families that cut links. The history records the cut links of such a fault in `resolved["drops"]`."""
+"""The kinds of fault that cut network links. The history lists the cut links in `resolved["drops"]`."""
 
 SHAPES = frozenset({"packet"})
-"""Fault families that alter packets and report counters named `..._packets`."""
+"""The kinds of fault that alter packets. Their evidence includes counters named `..._packets`."""
 
 _HAPPENED = {"loss": "lost_packets", "duplicate": "duplicated_packets", "reorder": "reordered_packets"}
 
 SCARCITIES = frozenset({"limits"})
-"""Fault families that have an effect only if a service reaches a resource limit."""
+"""The kinds of fault that have an effect only if a service reaches a resource limit."""
 
 _SHORTAGE = frozenset({"throttled_ms", "limit_hits", "oom_kills"})
 
 STOPS = frozenset({"kill", "pause", "power", "corruption", "membership"})
-"""Fault families that stop a node's service or remove the node from the cluster."""
+"""The kinds of fault that stop a node's service or remove the node from the cluster."""
 
 RESTARTS = frozenset({"kill", "power", "corruption"})
-"""Fault families after which the service restarts from the data on its disk."""
+"""The kinds of fault that make a service restart from the data on its disk."""
 
 
 def why_never_bit(family: str, resolved: Mapping[str, Any], healed: Mapping[str, Evidence]) -> str:
@@ -65,8 +65,8 @@ def _counted(healed: Mapping[str, Evidence], counts: Callable[[str], bool]) -> f
 def _shaped(healed: Mapping[str, Evidence], shape: Mapping[str, Any]) -> float | None:
     """Returns the number of packets that a packet fault lost, duplicated or reordered.
 
-    Only the effects that `shape` asks for are counted. If the evidence has no counter for those effects, returns the
-    sum of all packet counters.
+    Only the effects that are enabled in `shape` are counted. If the evidence has no counter for those effects, returns
+    the sum of all packet counters.
     """
     own = {_HAPPENED[name] for name in shape if name in _HAPPENED}
     happened = _counted(healed, own.__contains__)

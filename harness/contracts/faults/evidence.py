@@ -33,5 +33,4 @@ class Evidence:
             raise ValueError("the evidence of an applied fault must include a measurement")
 
     def to_json(self) -> dict[str, Any]:
-        """Returns the JSON form stored in the history."""
         return {"status": self.status.value, "measured": dict(self.measured)} | ({"why": self.why} if self.why else {})

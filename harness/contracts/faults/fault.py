@@ -10,7 +10,7 @@ from splitbrain.harness.contracts.faults.evidence import Evidence, Status
 
 
 def family_of(id: str) -> str:
-    """Returns the family of a fault id, such as `partition` for `partition-2`."""
+    """Returns the kind of fault (its family) from a fault id, such as `partition` from `partition-2`."""
     return id.rpartition("-")[0]
 
 
@@ -61,7 +61,7 @@ class FaultSpan:
 
     @property
     def applied(self) -> bool:
-        """Returns whether the fault took effect. Only such faults count toward the coverage of a fault family."""
+        """Returns whether the fault took effect. A fault that did not is ignored when coverage is computed."""
         return self.status is Status.APPLIED
 
     def may_hold_at(self, time_ns: int) -> bool:

@@ -12,8 +12,7 @@ if TYPE_CHECKING:
 
 
 def phases(history: History) -> dict[str, Operation]:
-    """Returns the event that marks the start of each phase of the run, in order. The keys are "load", "heal", "settle",
-    "final" and "end"."""
+    """Maps each phase of the run to the event that marks its start. The phases are in chronological order."""
     marks: dict[str, Operation] = {}
     for op in nemesis_ops(history):
         if op.f == PHASE and isinstance(op.value, str):

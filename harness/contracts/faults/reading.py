@@ -1,4 +1,4 @@
-"""Reconstruction of fault spans from the nemesis events of a history."""
+"""Reconstruction of each fault's start, end and evidence from the nemesis events of a history."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def _invoked(drafts: dict[str, _Draft], step: str, family: str, fault: str, op: 
 
 @dataclass(slots=True)
 class _Draft:
-    """A fault span under construction."""
+    """The start, end and evidence of one fault, collected while the history is being read."""
 
     id: str
     family: str

@@ -16,7 +16,7 @@ def once(generator: Liftable) -> Generator:
 def limit(count: int, generator: Liftable) -> Generator:
     """Limits `generator` to at most `count` operations."""
     if count < 0:
-        raise UsageError(f"limit: the count must not be negative: {count}")
+        raise UsageError(f"limit: the count must not be negative, got {count}")
     return Limit(count, lift(generator)) if count else NOTHING
 
 
@@ -41,7 +41,7 @@ def time_limit(seconds: float, generator: Liftable) -> Generator:
     operation ready sooner. If `generator` is exhausted before the limit, the returned generator ends at once.
     """
     if not seconds >= 0:
-        raise UsageError(f"time_limit: the time must not be negative: {seconds}")
+        raise UsageError(f"time_limit: the time must not be negative, got {seconds}")
     return TimeLimit(round(seconds * 1e9), -1, lift(generator))
 
 
@@ -51,27 +51,25 @@ def until_ok(generator: Liftable) -> Generator:
 
 
 def process_limit(count: int, generator: Liftable) -> Generator:
-    """Runs `generator` until more than `count` distinct processes have run on the generator's threads.
+    """Runs `generator` until its threads have used more than `count` distinct process numbers.
 
     Each poll counts the current processes of all threads that the generator may use. A thread starts a new process
     after each indeterminate operation. The limit therefore bounds the number of indeterminate operations, and thus the
     cost of the checker's search.
     """
     if count < 0:
-        raise UsageError(f"process_limit: the count must not be negative: {count}")
+        raise UsageError(f"process_limit: the count must not be negative, got {count}")
     return ProcessLimit(count, None, frozenset(), lift(generator))
 
 
 def _counted(name: str, times: int | None) -> Generator | None:
     if times is not None and times < 0:
-        raise UsageError(f"{name}: the number of times must not be negative: {times}")
+        raise UsageError(f"{name}: the number of repetitions must not be negative, got {times}")
     return NOTHING if times == 0 else None
 
 
 @node
 class Limit(Generator):
-    """State of `limit`."""
-
     left: int
     child: Generator
 
@@ -90,8 +88,8 @@ class Limit(Generator):
 
 @node
 class Repeat(Generator):
-    """State of `repeat`. `origin` is the generator to repeat, and `child` is the generator to poll next. The two differ
-    only while `child` is waiting."""
+    """The generator that implements `repeat`. `origin` is the generator to repeat, and `child` is the generator to poll
+    next. They differ only while `child` is waiting."""
 
     origin: Generator
     child: Generator
@@ -115,7 +113,7 @@ class Repeat(Generator):
 
 @node
 class Cycle(Generator):
-    """State of `cycle`. `fruitful` is true once the current cycle has yielded an operation."""
+    """The generator that implements `cycle`. `fruitful` is true once the current round has yielded an operation."""
 
     origin: Generator
     child: Generator
@@ -144,7 +142,7 @@ class Cycle(Generator):
 
 @node
 class TimeLimit(Generator):
-    """State of `time_limit`. `cutoff` is -1 before the first poll."""
+    """The generator that implements `time_limit`. `cutoff` is the deadline, or -1 before the first poll."""
 
     limit_ns: int
     cutoff: int
@@ -170,7 +168,7 @@ class TimeLimit(Generator):
 
 @node
 class UntilOk(Generator):
-    """State of `until_ok`. `mine` holds the processes that are running an operation of the child generator."""
+    """The generator that implements `until_ok`. `mine` holds the processes that are busy with `child`'s operations."""
 
     child: Generator
     mine: frozenset[int]
@@ -197,8 +195,10 @@ class UntilOk(Generator):
 
 @node
 class ProcessLimit(Generator):
-    """State of `process_limit`. `seen` holds every process counted so far. `crew` is the context's `Crew` at the last
-    poll."""
+    """The generator that implements `process_limit`.
+
+    `seen` holds every process counted so far. `crew` is the assignment of processes to threads at the last poll.
+    """
 
     count: int
     crew: Crew | None
@@ -207,7 +207,7 @@ class ProcessLimit(Generator):
 
     def op(self, ctx: Context) -> Answer:
         seen = self.seen
-        if ctx.crew is not self.crew:  # only a crash replaces the crew
+        if ctx.crew is not self.crew:  # processes change only after an indeterminate operation
             seen = seen.union(map(ctx.process, members(ctx.threads)))
         if len(seen) > self.count:
             return None, None

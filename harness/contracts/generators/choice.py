@@ -39,7 +39,7 @@ def weighted(*choices: tuple[int, Liftable]) -> Generator:
     with weight 0 is omitted."""
     for weight, _ in choices:
         if weight < 0 or weight != int(weight):
-            raise UsageError(f"weighted: weights must be non-negative integers: {weight}")
+            raise UsageError(f"weighted: weights must be non-negative integers, got {weight}")
     taken = [(int(weight), lift(generator)) for weight, generator in choices if weight]
     return Mix(tuple(accumulate(weight for weight, _ in taken)), tuple(generator for _, generator in taken))
 
@@ -53,13 +53,13 @@ def any(*generators: Liftable) -> Generator:
 
 
 def flip_flop(first: Liftable, second: Liftable) -> Generator:
-    """Takes operations alternately from `first` and `second`. Ends when the generator that is due next is exhausted."""
+    """Takes operations alternately from `first` and `second`. Ends as soon as either is exhausted on its turn."""
     return FlipFlop(lift(first), lift(second))
 
 
 @node
 class Any(Generator):
-    """State of `any`. Polling starts at a random child, so that a busy child cannot starve the others.
+    """The generator that implements `any`. Polling starts at a random child, so that no child can starve the others.
 
     `scopes[i]` is the mask of the threads whose events child `i` receives. Most children are restricted to a few
     threads. Passing every event to half a dozen children would double the cost of an operation.
@@ -70,7 +70,7 @@ class Any(Generator):
 
     @classmethod
     def of(cls, children: tuple[Generator, ...]) -> Any:
-        """Creates the state, and determines the threads whose events each child receives."""
+        """Combines the child generators, and determines the threads whose events each child receives."""
         return cls(children, tuple(child.threads if isinstance(child, On) else EVERYONE for child in children))
 
     def op(self, ctx: Context) -> Answer:
@@ -115,7 +115,7 @@ class Any(Generator):
 
 @node
 class Mix(Generator):
-    """State of `mix` and `weighted`. `sums` holds the cumulative weights of the children."""
+    """The generator that implements `mix` and `weighted`. `sums` holds the cumulative weights of the children."""
 
     sums: tuple[int, ...]
     children: tuple[Generator, ...]
@@ -140,7 +140,7 @@ class Mix(Generator):
         return [after - before for before, after in pairwise((0, *self.sums))]
 
     def _ask_others(self, ctx: Context, place: int, op: Operation | Pending | None, child: Generator | None) -> Answer:
-        """Polls the other children in random order. Called if the child chosen first is waiting or exhausted."""
+        """Polls the remaining child generators in random order, after the first choice has yielded no operation."""
         states: list[Generator | None] = [*self.children]
         states[place] = child
         weights = self._weights()
@@ -171,7 +171,7 @@ def _mix(weights: list[int], states: list[Generator | None]) -> Mix | None:
 
 @node
 class FlipFlop(Generator):
-    """State of `flip_flop`. `now` is the generator that supplies the next operation."""
+    """The generator that implements `flip_flop`. `now` is the child that supplies the next operation."""
 
     now: Generator
     then: Generator
@@ -190,6 +190,6 @@ class FlipFlop(Generator):
 
 
 def _updated(children: tuple[Generator, ...], ctx: Context, event: Operation) -> tuple[Generator, ...]:
-    """Passes an event to the children. Returns the original tuple if no child changed."""
+    """Passes an event to each child generator and returns the updated children, or the same tuple if none changed."""
     updated = tuple([child.update(ctx, event) for child in children])
     return children if all(map(is_, updated, children)) else updated

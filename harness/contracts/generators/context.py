@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Operation, Type
 
 NEVER = (1 << 63) - 1
-"""A time in nanoseconds that is never reached."""
+"""A timestamp in nanoseconds that is so large that no run reaches it."""
 
 _INVOKE = Type.INVOKE
 _new = tuple.__new__
@@ -39,7 +39,7 @@ class Crew:
         """Creates the threads of a run. The client threads run `processes`, by default 0, 1, 2 and so on."""
         names = tuple(nemeses)
         if concurrency < 0:
-            raise UsageError(f"concurrency must not be negative: {concurrency}")
+            raise UsageError(f"concurrency must not be negative, got {concurrency}")
         running = tuple(range(concurrency)) if processes is None else tuple(processes)
         if len(running) != concurrency or any(p < 0 or p % concurrency != i for i, p in enumerate(running)):
             raise UsageError(f"each process number must equal its thread's number modulo {concurrency}, got {running}")
@@ -47,12 +47,10 @@ class Crew:
 
     @property
     def threads(self) -> int:
-        """Returns the mask of all threads."""
         return (1 << len(self.processes)) - 1
 
     @property
     def clients(self) -> int:
-        """Returns the mask of the client threads."""
         return (1 << self.concurrency) - 1
 
     def nemesis(self, which: int | str) -> int:
@@ -68,8 +66,7 @@ class Crew:
         return process % self.concurrency if process >= 0 else self.concurrency - 1 - process
 
     def reincarnate(self, thread: int) -> Crew:
-        """Returns a copy in which the client thread `thread` runs a new process. Called after an indeterminate
-        operation."""
+        """Returns a copy in which `thread` has a new process number, as required after an indeterminate operation."""
         running = self.processes
         successor = running[thread] + self.concurrency
         return Crew(self.concurrency, self.nemeses, (*running[:thread], successor, *running[thread + 1 :]))
@@ -98,7 +95,6 @@ class Context:
         return cls(time, crew.threads, crew.threads, random, crew)
 
     def only(self, threads: int) -> Context:
-        """Returns a copy of the context that is restricted to `threads`."""
         return Context(self.time, self.free & threads, self.threads & threads, self.random, self.crew)
 
     @property
@@ -112,7 +108,6 @@ class Context:
         return self.threads & ~self.crew.clients
 
     def process(self, thread: int) -> int:
-        """Returns the current process of `thread`."""
         return self.crew.processes[thread]
 
     def thread(self, process: int) -> int:
@@ -124,7 +119,7 @@ class Context:
         thread runs `process`."""
         thread, running = self.crew.thread(process), self.crew.processes
         if thread >= len(running) or running[thread] != process:
-            raise UsageError(f"an operation names process {process}, which is not running on any thread")
+            raise UsageError(f"an operation is assigned to process {process}, but no thread runs that process")
         return bool(self.free >> thread & 1)
 
     def assign(self, op: Operation) -> Operation:
@@ -138,7 +133,7 @@ class Context:
 
 
 def pick(threads: int, random: _random.Random) -> int:
-    """Returns a random thread from a non-empty mask.
+    """Returns a randomly chosen thread from a non-empty bit mask of threads.
 
     The result is the first set bit at or above a random position. This needs only one random number, however many
     threads there are. A thread that follows many unset bits is more likely, but every thread can be chosen. The

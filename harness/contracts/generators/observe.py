@@ -9,8 +9,11 @@ from splitbrain.harness.contracts.generators.protocol import NOTHING, Answer, Ge
 from splitbrain.harness.contracts.operation import Operation, Type
 
 LOG = "log"
-"""The function name (`f`) of an operation that carries a log message. Such an operation has the type `info` and needs
-no thread. The interpreter logs the message and does not record the operation in the history."""
+"""The function name (`f`) of a pseudo-operation that only carries a log message.
+
+Such an operation has the type `info` and needs no thread. The interpreter logs the message instead of recording the
+operation in the history.
+"""
 
 Handler = Callable[[Generator, Context, Operation], Liftable]
 """A function that takes a generator, the context and an event, and returns the generator to continue with."""
@@ -38,8 +41,6 @@ def trace(name: str, generator: Liftable, write: Callable[[str], object]) -> Gen
 
 @node
 class OnUpdate(Generator):
-    """State of `on_update`."""
-
     handler: Handler
     child: Generator
 
@@ -60,8 +61,6 @@ class OnUpdate(Generator):
 
 @node
 class Trace(Generator):
-    """State of `trace`."""
-
     name: str
     child: Generator
     write: Callable[[str], object]

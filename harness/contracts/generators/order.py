@@ -23,13 +23,13 @@ def phases(*generators: Liftable) -> Generator:
 
 
 def synchronize(generator: Liftable) -> Generator:
-    """Waits until all usable threads are free, and then runs `generator`."""
+    """Waits until all threads available to `generator` are idle, and then runs `generator`."""
     return Synchronize(lift(generator))
 
 
 @node
 class Synchronize(Generator):
-    """State of `synchronize` while some thread is busy. Once all threads are free, `child` replaces this state."""
+    """The generator that implements `synchronize`. It continues as `child` once all threads are idle."""
 
     child: Generator
 

@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.generators.table import Table
 from splitbrain.harness.contracts.operation import Operation
 
 Naps: TypeAlias = "tuple[tuple[int, int], ...]"
-"""The sleeping groups, as sorted pairs of wake-up time and group."""
+"""The thread groups that are waiting, as a sorted sequence of (wake-up time, group) pairs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,8 +33,10 @@ class Layout:
 
 @dataclass(frozen=True, slots=True)
 class Supply:
-    """A source of new generators for groups whose generator is exhausted. The next generator is `make(keys[place])`.
-    The default supply is empty."""
+    """A source of replacement generators, used when a thread group has exhausted its generator.
+
+    The next generator is `make(keys[place])`. The default supply is empty.
+    """
 
     keys: Sequence[str | int] = ()
     make: Callable[[str | int], Generator] = lambda _: NOTHING
@@ -49,7 +51,7 @@ class Supply:
 
 @node
 class Divided(Generator):
-    """The state of a `Partition` before the first poll, when the available threads are not yet known."""
+    """A `Partition` that has not been polled yet. Its threads are divided into groups at the first poll."""
 
     divide: Callable[[int, int], Layout]
     populate: Callable[[Layout], Sequence[Generator]]
@@ -107,7 +109,7 @@ class Partition(Generator):
         return Pending(naps[0][0]) if naps else PENDING, Partition(layout, children, live, naps, asleep, supply)
 
     def _woken(self, time: int) -> tuple[Naps, int]:
-        """Returns the wake-up times and the thread mask of the groups that still sleep at `time`."""
+        """Returns the wake-up times and the thread mask of the groups that are still waiting at `time`."""
         naps, asleep = self.naps, self.asleep
         if naps and naps[0][0] <= time:
             over = bisect(naps, time, key=lambda nap: nap[0])

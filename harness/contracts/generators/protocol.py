@@ -15,9 +15,9 @@ _T = TypeVar("_T")
 
 @dataclass_transform(frozen_default=True)
 def node(cls: type[_T]) -> type[_T]:
-    """Declares a generator state as a slotted dataclass. The class is frozen only for the type checker.
+    """Declares a generator class as a dataclass with slots. Only the type checker treats the class as frozen.
 
-    Each operation creates one state per combinator. A dataclass frozen at run time assigns its fields through
+    Each operation creates one object per combinator. A dataclass frozen at run time assigns its fields through
     `object.__setattr__`, which triples the cost of construction. Construction would then take a third of the time of an
     operation.
     """
@@ -26,13 +26,13 @@ def node(cls: type[_T]) -> type[_T]:
 
 @node
 class Pending:
-    """A request to be polled again after the next event, and no later than `until` (in nanoseconds)."""
+    """A generator's request to be polled again after the next event, or at the latest at `until` (in ns)."""
 
     until: int = NEVER
 
 
 PENDING = Pending()
-"""A request to be polled again after the next invocation or completion."""
+"""A generator's request to be polled again after the next invocation or completion."""
 
 Answer: TypeAlias = "tuple[Operation | Pending | None, Generator | None]"
 """The result of polling a generator: the action to take and the generator to continue with. If either element is None,
@@ -68,8 +68,6 @@ Liftable: TypeAlias = "Generator | Operation | Sequence[Any] | Callable[[Context
 
 @node
 class Nothing(Generator):
-    """The empty generator."""
-
     def op(self, ctx: Context) -> Answer:
         return None, None
 
@@ -79,8 +77,8 @@ NOTHING = Nothing()
 
 @node
 class Single(Generator):
-    """A generator that yields one operation, once the operation's `time` has come and a thread is free. If the
-    operation names a process, that process must be free."""
+    """A generator that yields a single operation as soon as the operation's `time` is reached and a thread is free. If
+    the operation names a process, that process must be free."""
 
     operation: Operation
 

@@ -20,7 +20,7 @@ from splitbrain.harness.contracts.generators.protocol import (
 from splitbrain.harness.contracts.operation import Operation, Type
 
 AWAKE = Pending(-1)
-"""The value of `On.rest` while the child generator is not waiting."""
+"""The placeholder in `On.rest` that means the child generator is not waiting."""
 
 Selector = Callable[[Crew], int]
 """A function that selects some of the threads of a run and returns their mask."""
@@ -32,8 +32,7 @@ def clients(generator: Liftable) -> Generator:
 
 
 def nemesis(which: int | str, generator: Liftable) -> Generator:
-    """Runs `generator` on the thread of one nemesis, with only that thread's events. `which` is the nemesis's position
-    or name.
+    """Runs `generator` on the thread of one nemesis. The generator receives only the events of that thread.
 
     Each nemesis has its own thread, so in `any(nemesis("partition", cuts), nemesis("kill", kills))` a slow partition
     does not delay kills.
@@ -42,9 +41,10 @@ def nemesis(which: int | str, generator: Liftable) -> Generator:
 
 
 def on(threads: Iterable[int] | Callable[[int], bool], generator: Liftable) -> Generator:
-    """Runs `generator` on selected threads, with only their events. `threads` holds thread numbers or is a predicate.
+    """Runs `generator` on selected threads, and passes it only the events of those threads.
 
-    Like `clients` and `nemesis`, raises `UsageError` on the first poll if no thread matches.
+    `threads` is a collection of thread numbers or a predicate on them. Like `clients` and `nemesis`, raises
+    `UsageError` on the first poll if no thread matches.
     """
     if callable(threads):
         wanted = threads
@@ -61,7 +61,7 @@ def reserve(*ranges: tuple[int, Liftable], default: Liftable = None) -> Generato
     there are too few threads.
     """
     if wrong := [count for count, _ in ranges if count < 1]:
-        raise UsageError(f"reserve: a range needs at least one thread: {wrong[0]}")
+        raise UsageError(f"reserve: each generator needs at least one thread, got {wrong[0]}")
     counts = tuple(count for count, _ in ranges)
     children = (*(lift(generator) for _, generator in ranges), lift(default))
     return Divided(lambda threads, size: _ranges(threads, size, counts), lambda _: children, Supply())
@@ -83,18 +83,18 @@ def each_process(generator: Liftable) -> Generator:
 def keyed(
     keys: Iterable[str | int], make: Callable[[str | int], Liftable], threads_per_key: int | None = None
 ) -> Generator:
-    """Runs a generator per key, on groups of `threads_per_key` threads (by default, one group of all threads).
+    """Divides the threads into groups of `threads_per_key`, and lets each group work on one key at a time.
 
-    Each group runs the generator `make(key)`, and the key is set on all of that generator's operations. When the
-    generator is exhausted, the group takes the next unused key. This keeps each key's history short enough for
-    expensive checkers.
+    By default, all threads form one group. Each group runs the generator `make(key)`, and the key is set on all of that
+    generator's operations. When the generator is exhausted, the group takes the next unused key. This keeps each key's
+    history short enough for expensive checkers.
 
     For a practically unlimited number of keys, pass a `range`. An iterable that is not a sequence is read in full. Use
     `clients(keyed(...))` to exclude nemesis threads. Raises `UsageError` on the first poll if the threads cannot be
     divided evenly.
     """
     if threads_per_key is not None and threads_per_key < 1:
-        raise UsageError(f"keyed: a key needs at least one thread: {threads_per_key}")
+        raise UsageError(f"keyed: each key needs at least one thread, got threads_per_key={threads_per_key}")
     sequence = keys if isinstance(keys, Sequence) else tuple(keys)
     return Divided(
         lambda threads, size: _groups(threads, size, threads_per_key or max(1, threads.bit_count())),
@@ -105,7 +105,7 @@ def keyed(
 
 @node
 class Route(Generator):
-    """State of `clients`, `nemesis` and `on` before the first poll, when the threads of the run are not yet known."""
+    """The generator that `clients`, `nemesis` and `on` return. It selects its threads when it is first polled."""
 
     name: str
     select: Selector
@@ -120,7 +120,7 @@ class Route(Generator):
 
 @node
 class On(Generator):
-    """A generator that is restricted to a set of threads and their events.
+    """A generator that runs `child` on a subset of the threads, and passes it only the events of those threads.
 
     `rest` caches the `Pending` result of a waiting `child`. That result stays valid until the requested time or the
     next event on `threads`. With half a dozen waiting nemeses and a busy load, the cache halves the cost of an
@@ -157,8 +157,10 @@ class On(Generator):
 
 @node
 class PerProcess(Generator):
-    """State of `each_process` on one thread. `child` generates the remaining operations of `process`. Each new process
-    starts again from `origin`."""
+    """The generator that implements `each_process` on one thread.
+
+    `child` generates the remaining operations of `process`. Each new process starts again from `origin`.
+    """
 
     origin: Generator
     child: Generator
@@ -210,7 +212,8 @@ def _groups(threads: int, size: int, width: int) -> Layout:
     count = threads.bit_count()
     if count % width:
         raise UsageError(
-            f"keyed: {count} threads cannot be divided into groups of {width}; use a multiple as the concurrency"
+            f"keyed: {count} threads cannot be divided into groups of {width}; "
+            f"set the concurrency to a multiple of {width}"
         )
     return _layout([width] * (count // width), threads, size)
 

@@ -17,7 +17,7 @@ from splitbrain.harness.contracts.generators.protocol import Generator, Liftable
 from splitbrain.harness.contracts.operation import Operation, Type
 
 LATENCY_NS = 10
-"""The duration of an operation under `perfect`, `perfect_info` and `imperfect`."""
+"""The duration of each operation that `perfect`, `perfect_info` or `imperfect` completes."""
 
 EVENTS_MAX = 1_000_000
 """The number of events after which `simulate` treats a generator as endless and raises an error."""
@@ -37,7 +37,7 @@ def perfect(op: Operation) -> Operation:
 
 
 def perfect_info(op: Operation) -> Operation:
-    """Completes an operation with `info` after `LATENCY_NS`, so every process ends after its first operation."""
+    """Completes an operation as indeterminate (`info`) after `LATENCY_NS`. Every process thus runs one operation."""
     return op._replace(type=Type.INFO, time=op.time + LATENCY_NS)
 
 
@@ -130,7 +130,7 @@ class _Simulation:
     def _pass_time(self, pending: Pending) -> None:
         if pending.until <= self._ctx.time:
             raise HarnessError(
-                f"simulate: at {self._ctx.time} ns, the generator asked to wait until {pending.until} ns, in the past"
+                f"simulate: the generator asked to wait until {pending.until} ns, but it is already {self._ctx.time} ns"
             )
         soonest = min(pending.until, self._open[0][0] if self._open else NEVER)
         if soonest == NEVER:

@@ -18,8 +18,6 @@ _LOW = _WIDTH - 1
 
 
 class Table(Generic[T]):
-    """An immutable array."""
-
     __slots__ = ("_rows",)
 
     def __init__(self, rows: tuple[tuple[T, ...], ...]) -> None:
@@ -34,7 +32,6 @@ class Table(Generic[T]):
         return self._rows[place >> _BITS][place & _LOW]
 
     def put(self, place: int, element: T) -> Table[T]:
-        """Returns a copy with `element` at index `place`."""
         rows, high, low = self._rows, place >> _BITS, place & _LOW
         row = rows[high]
         row = (*row[:low], element, *row[low + 1 :])

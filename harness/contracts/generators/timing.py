@@ -9,7 +9,7 @@ from splitbrain.harness.contracts.generators.protocol import Answer, Generator, 
 from splitbrain.harness.contracts.operation import Operation
 
 CATCH_UP_NS = 10_000_000
-"""The maximum lateness of an operation that `stagger` and `delay` make up for by shortening the next pause.
+"""The largest lag that `stagger` and `delay` compensate for by shortening the next pause.
 
 A busy event loop always polls slightly late, and uncorrected lateness would lower the rate. The limit prevents a burst
 of overdue operations after a long stall.
@@ -41,13 +41,13 @@ def sleep(seconds: float) -> Generator:
 
 def _interval(name: str, seconds: float) -> int:
     if not seconds >= 0:
-        raise UsageError(f"{name}: the time must not be negative: {seconds}")
+        raise UsageError(f"{name}: the time must not be negative, got {seconds}")
     return round(seconds * 1e9)
 
 
 @node
 class Delay(Generator):
-    """State of `delay`. `due` is the time of the next operation, or -1 before the first."""
+    """The generator that implements `delay`. `due` is the time of the next operation, or -1 before the first one."""
 
     interval_ns: int
     due: int
@@ -74,7 +74,7 @@ class Delay(Generator):
 
 @node
 class Stagger(Delay):
-    """State of `stagger`: a `Delay` with random pauses."""
+    """The generator that implements `stagger`: a `Delay` with random pauses."""
 
     def _pause_ns(self, ctx: Context) -> int:
         return int(ctx.random.random() * 2 * self.interval_ns)
@@ -82,7 +82,7 @@ class Stagger(Delay):
 
 @node
 class Sleep(Generator):
-    """State of `sleep`. `until` is -1 before the first poll."""
+    """The generator that implements `sleep`. `until` is the wake-up time, or -1 before the first poll."""
 
     duration_ns: int
     until: int
