@@ -1,1 +1,1 @@
-"""Judging of recorded histories: coverage, claims, and the operations that prove a violation."""
+"""Evaluation of recorded histories: verdicts on claims, fault coverage, and counterexamples."""

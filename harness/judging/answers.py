@@ -20,10 +20,10 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 OPEN = -1
-"""The completion time of an operation that never completed."""
+"""The placeholder that is stored as the completion time of an operation that never completed."""
 
 NO_NODE = -1
-"""The placeholder for the node of a worker that is not bound to any node."""
+"""The placeholder that is stored as the node of an operation whose worker is not bound to any node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +52,6 @@ class Answers:
         return len(self.index)
 
     def of(self, name: str) -> Answers:
-        """Returns the operations whose `f` is `name`."""
         return self.keeping(bytes(self.fs[f] == name for f in self.f))
 
     def decided_by(self, moments: Iterable[int]) -> Answers:
@@ -65,7 +64,7 @@ class Answers:
         return self.keeping(mine)
 
     def keeping(self, mine: bytes | bytearray) -> Answers:
-        """Returns the operations whose byte in the mask `mine` is nonzero."""
+        """Returns the operations selected by `mine`, a mask with one byte per operation."""
 
         def kept(column: array[int]) -> array[int]:
             return array("q", compress(column, mine))
@@ -121,8 +120,7 @@ def refused(error: Any) -> bool:
 
 
 def _compact(history: History, name: str, rows: Iterable[int]) -> tuple[array[int], list[str]]:
-    """Returns the text column `name` as a list of distinct texts and an index into that list for each of `rows`. The
-    result is `(indices, texts)`."""
+    """Dictionary-encodes the text column `name` for the given rows. Returns an index per row and the distinct texts."""
     column, texts = history.core.codes(name)
     codes = array("q", map(memoryview(column).__getitem__, rows))
     used = {code: place for place, code in enumerate(code for code in dict.fromkeys(codes) if code >= 0)}

@@ -13,8 +13,7 @@ if TYPE_CHECKING:
 CHARS_MAX = 300
 
 _KIND = ("type", "class", "code", "status")
-"""The fields by which errors are grouped. The field `message` is left out, because messages often contain a key or an
-address."""
+"""The fields by which errors are grouped. `message` is not used, because messages often contain a key or an address."""
 
 
 def most_common_error(history: History, f: str | None = None) -> str:

@@ -22,14 +22,12 @@ from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging.answers import Answers
 
 TRIED = 20
-"""A threshold for coverage. If a kind of operation is invoked at least this many times and never succeeds, the run
-lacks coverage."""
+"""The number of attempts after which an operation type that never succeeded makes the run inconclusive."""
 
 
 @dataclass(frozen=True, slots=True)
 class FamilyCoverage:
-    """The coverage of one fault family: the number of faults with each status, and the client operations during those
-    faults.
+    """Coverage counts for one kind of fault: the faults by status, and the client operations during those faults.
 
     A fault's window is the time during which the fault was active. `ops` counts the operations invoked inside the
     window of an applied fault. `ok_ops` counts those operations that also succeeded before the window ended. `whys`
@@ -60,7 +58,7 @@ class FamilyCoverage:
 
 @dataclass(frozen=True, slots=True)
 class Coverage:
-    """The coverage of a run: client operations in total and for each fault family in the plan.
+    """The coverage of a run: counts of client operations, in total and during each kind of fault in the plan.
 
     `vain` lists the kinds of operation that were tried often and never succeeded, each with its number of invocations.
     `errors` describes the most common error of each such kind. If no operation succeeded at all, `errors[None]`
@@ -106,7 +104,7 @@ class Coverage:
 
 
 def coverage(answers: Answers, spans: Sequence[FaultSpan], families: Collection[str]) -> Coverage:
-    """Computes the coverage of a run for the given fault families. Spans of other families are ignored."""
+    """Computes the coverage of a run for the kinds of fault in `families`. Other faults are ignored."""
     ok_ops = answers.outcome.count(Type.OK)
     return Coverage(
         len(answers),

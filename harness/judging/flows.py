@@ -1,4 +1,4 @@
-"""Flows: separate uses of one system, each with its own guarantees.
+"""Flows: groups of keys in one workload that are checked separately, each against its own guarantees.
 
 For example, a shop may guarantee that browsing is always available and that ordering never sells an item twice. No
 store can give both guarantees for both uses, so an expectation may be limited to one flow:
@@ -24,23 +24,21 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 OPTION = "flow"
-"""The option that limits any expectation to one flow."""
+"""The name of the option that restricts a check to one flow (a group of keys with a common prefix)."""
 
 _NAMES, _NAME_CHARS = 10, 40
-"""The maximum number and length of the flow names that an error message lists. The names come from an untrusted
-file."""
+"""Limits on the number and length of the flow names in an error message. The names come from an untrusted file."""
 
 
 @runtime_checkable
 class HasFlows(Protocol):
-    """A workload with several flows."""
+    """A workload whose keys are divided into named groups (flows) that can be checked separately."""
 
     flows: Sequence[str]
 
 
 def separate(options: Mapping[str, Any], workload: Any) -> tuple[str | None, dict[str, Any]]:
-    """Returns the value of the `flow` option (or None) and the remaining options. Raises `UsageError` if the workload
-    has no such flow."""
+    """Splits the `flow` option from a checker's options. Returns the flow (or None) and the remaining options."""
     left = dict(options)
     if OPTION not in left:
         return None, left
@@ -67,14 +65,14 @@ def select(history: History, flow: str | None) -> History:
 
 
 def only(history: History, flow: str) -> History:
-    """Returns the part of a history that belongs to `flow`, for use when the workload is unknown. The available flows
-    are inferred from the keys. Raises `UsageError` if `flow` has no operations."""
+    """Returns the part of a history that belongs to `flow`. Raises `UsageError` if the flow has no operations.
+
+    The available flows are inferred from the keys, so the workload need not be known.
+    """
     keys = history.keys()
     named = list(dict.fromkeys(key.partition("/")[0] for key in keys if "/" in key))
     if flow in named:
         return select(history, flow)
     shown = [f"{name!r:.{_NAME_CHARS}}" for name in named[:_NAMES]] + ["..."] * (len(named) > _NAMES)
-    there = f"the history has the flows {', '.join(shown)}" if named else "the history has no flows, so omit the option"
-    raise UsageError(
-        f"the history has no operation of flow {flow!r}, because no key begins with {flow + '/'!r}: {there}"
-    )
+    hint = f"the history has the flows {', '.join(shown)}" if named else "the history has no flows, so omit the option"
+    raise UsageError(f"unknown flow {flow!r}: no key begins with {flow + '/'!r}: {hint}")

@@ -86,7 +86,7 @@ J = TypeVar("J", bound=Judged)
 
 
 def violations(claims: Sequence[J]) -> list[tuple[J, Anomaly]]:
-    """Returns each distinct violation with its claim. Violations of failed claims come first."""
+    """Returns each distinct violation together with the claim whose check found it. Failed claims come first."""
     found: dict[tuple[str, str | None, tuple[int, ...]], tuple[J, Anomaly]] = {}
     for claim in sorted(claims, key=lambda claim: claim.verdict is not Verdict.FAIL):
         for anomaly in claim.anomalies:
@@ -140,8 +140,8 @@ def judge(
 
 @dataclass(frozen=True, slots=True)
 class _Scene:
-    """The events on which a claim is judged, and the coverage of those events. `history` is the whole history or one
-    flow."""
+    """The events against which a claim is checked, and their fault coverage. `history` is the whole history or the part
+    for one flow."""
 
     history: History
     tested: Coverage
@@ -170,7 +170,7 @@ def _options(expect: Expectation, workload: Workload) -> dict[str, Any]:
 def _checker(
     expect: Expectation, workload: Workload, lookup: Lookup, logs: Path | None = None
 ) -> tuple[str | None, Checker]:
-    """Returns the flow to judge and the checker. The flow is None if the whole history is judged."""
+    """Returns a claim's flow and checker. The flow is None if the claim covers the whole history."""
     try:
         factory = lookup(expect.name)
     except UnknownName as problem:

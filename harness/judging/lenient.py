@@ -28,8 +28,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 REFUSALS_MAX = 100
-"""The maximum number of operations that the checker may reject. Beyond that, the history is assumed not to fit the
-model."""
+"""The maximum number of invalid operations that a lenient check skips. A history with more is rejected."""
 
 
 @renamed_attributes(told="summary")
@@ -72,8 +71,8 @@ class Concessions:
                 ),
                 (
                     self.unanswered,
-                    "operation of a process with two open at once treated as never answered",
-                    "operations of processes with two open at once treated as never answered",
+                    "operation treated as indeterminate because its process had two operations open at once",
+                    "operations treated as indeterminate because their processes had two operations open at once",
                 ),
                 (
                     self.operations,
@@ -125,8 +124,11 @@ def check(checker: Checker, history: History, *, budget: Budget) -> tuple[Result
 
 
 def _refused(history: History, refusal: HistoryError) -> set[int]:
-    """Returns the rows of the operation that the checker rejected. If the model lacks that operation's function,
-    returns the rows of all operations with that function."""
+    """Returns the rows to drop after the checker has rejected an operation.
+
+    These are the rows of that operation. If the model does not support the operation's function, they are the rows of
+    all operations with that function.
+    """
     assert refusal.event is not None
     row = bisect_left(history.column("index"), refusal.event)
     rows = {row}

@@ -1,4 +1,4 @@
-"""Partition sides: the nodes that could reach a majority at each moment, derived from the faults of a run.
+"""Computes, from the faults of a run, which nodes could reach a majority at each moment.
 
 Availability is judged per side. The *neighbors* of a node are the running nodes with which it can communicate in both
 directions. A running node is on the majority side if the node and its neighbors form a majority of all nodes. Only
@@ -34,7 +34,7 @@ class Side(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Regime:
-    """An interval `[start_ns, end_ns)` between two consecutive times at which a fault began or ended.
+    """A time interval `[start_ns, end_ns)` during which no fault began or ended.
 
     `end_ns` is None for the last interval of a run. `faults` lists the ids of the faults that may be active.
     """
@@ -66,7 +66,6 @@ def regimes(spans: Sequence[FaultSpan], nodes: Sequence[str]) -> list[Regime]:
 
 
 def regime_at(timeline: Sequence[Regime], time_ns: int) -> Regime:
-    """Returns the interval that contains `time_ns`."""
     return timeline[max(0, bisect_right(timeline, time_ns, key=lambda regime: regime.start_ns) - 1)]
 
 
@@ -106,7 +105,7 @@ def sides(
 
 
 def cluster_nodes(bound: Sequence[str], spans: Sequence[FaultSpan]) -> list[str]:
-    """Returns the nodes that appear in a history, either as the node of a client or in a fault."""
+    """Returns the nodes that a history mentions, either in a client operation or in a fault."""
     names = set(bound)
     for span in spans:
         names.update(span.nodes, span.resolved.get("nodes", ()))

@@ -1,4 +1,4 @@
-"""Finds the nodes that did not start when a fault was healed."""
+"""Detection of nodes that failed to restart when a fault was healed."""
 
 from __future__ import annotations
 
@@ -15,12 +15,15 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 _RESTARTING = RESTARTS | {"disk", "limits"}
-"""The fault families whose healing restarts nodes from their own files."""
+"""The kinds of fault after which nodes are restarted from their existing data."""
 
 
 @dataclass(frozen=True, slots=True)
 class FailedStart:
-    """An attempt to start a node while healing `fault`. `text` is the node's part of the error of the event `event`."""
+    """A failed attempt to restart a node while `fault` was being healed.
+
+    `event` is the index of the history event with the error. `text` is the part of the error that concerns `node`.
+    """
 
     node: str
     fault: FaultSpan
@@ -31,7 +34,7 @@ class FailedStart:
 
 
 def failed_starts(history: History, faults: Sequence[FaultSpan]) -> Iterator[FailedStart]:
-    """Yields the failed starts in order."""
+    """Yields each failed attempt to restart a node, in history order."""
     healed = {index: fault for fault in faults if fault.family in _RESTARTING for index in fault.ops}
     invoked_ns: dict[int | None, int] = {}
     for op in nemesis_ops(history) if healed else ():
@@ -43,7 +46,10 @@ def failed_starts(history: History, faults: Sequence[FaultSpan]) -> Iterator[Fai
 
 
 def _by_node(error: Any, fault: FaultSpan) -> dict[str, str]:
-    """Splits the `NodeError` of `Processes.start`, in which each failure begins a line with the node's name."""
+    """Splits the message of a `NodeError` from `Processes.start` into one text per node.
+
+    In that message, each node's failure starts on a new line with the node's name.
+    """
     nodes = fault.resolved.get("nodes") or fault.nodes
     if not isinstance(error, Mapping) or error.get("class") != NodeError.__name__ or not nodes:
         return {}

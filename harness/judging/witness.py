@@ -21,9 +21,9 @@ VALUE_CHARS_MAX = 120
 
 
 def witness(history: History, anomaly: Anomaly) -> tuple[str, ...]:
-    """Returns one line for each operation of the anomaly. Skips indices outside the history.
+    """Formats each operation of the anomaly as one line. Event indices that are not in the history are skipped.
 
-    If the anomaly quotes the end of a log, those lines follow.
+    Any log lines that the anomaly quotes are appended.
     """
     rows = sorted(invocations_of(history, anomaly))
     lines = [_line(history, row) for row in rows[:OPS_MAX]]
@@ -38,7 +38,7 @@ def quoted_log(anomaly: Anomaly) -> list[str]:
 
 
 def invocations_of(history: History, anomaly: Anomaly) -> set[int]:
-    """Returns the rows in which the anomaly's operations were invoked. Skips indices outside the history."""
+    """Returns the history rows of the invocations of the anomaly's operations. Unknown event indices are skipped."""
     inside = (index for index in anomaly.ops if 0 <= index < len(history))
     rows = (index if history[index].type is Type.INVOKE else history.invocation(index) for index in inside)
     return {row for row in rows if row is not None}

@@ -67,7 +67,7 @@ def _node_class(text: str) -> Callable[..., Node]:
     try:
         loaded: Callable[..., Node] = getattr(import_module(module), name)
     except (ImportError, AttributeError, ValueError) as error:
-        raise argparse.ArgumentTypeError(f"cannot load {text!r}: {error}") from error
+        raise argparse.ArgumentTypeError(f"cannot load {text!r} as a node class: {error}") from error
     return loaded
 
 
@@ -90,7 +90,7 @@ def _options(text: str) -> dict[str, Any]:
     try:
         options = json.loads(text)
     except ValueError as error:
-        raise argparse.ArgumentTypeError(f"not JSON: {error}") from error
+        raise argparse.ArgumentTypeError(f"the options are not JSON: {error}") from error
     if not isinstance(options, dict):
         raise argparse.ArgumentTypeError("the options must be a JSON object")
     return options

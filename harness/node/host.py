@@ -76,8 +76,8 @@ class TimerHandle(Protocol):
 
 
 class Host(Protocol):
-    """The environment of a node from one start until the node stops. In the simulator, `random` has a different seed
-    for each node and each start."""
+    """The runtime services that a node uses between one start and the next stop. In the simulator, `random` has a
+    different seed for each node and each start."""
 
     name: str
     nodes: tuple[str, ...]

@@ -1,4 +1,4 @@
-"""A node under Maelstrom. Messages are lines on standard input and output. The first message, `init`, names the node.
+"""Runs a node under Maelstrom. Messages are lines on standard input and output, and the first (`init`) names the node.
 
 Protocol: https://github.com/jepsen-io/maelstrom/blob/main/doc/protocol.md
 """
@@ -49,7 +49,7 @@ class StdioHost:
 
 
 async def serve(node_class: Callable[..., Node], options: Mapping[str, Any], *, data: Path | None) -> int:
-    """Runs a node until standard input ends, and returns the exit code. Without `data`, its files are temporary."""
+    """Runs a node until standard input ends, and returns the exit code. `data` defaults to a temporary directory."""
     with tempfile.TemporaryDirectory(prefix="node-") as temporary:
         return await _serve(node_class, options, data or Path(temporary))
 

@@ -82,7 +82,7 @@ class Node:
             self.reply(source, body, reply)
 
     def on_node_status(self, source: str, body: Body) -> Body:
-        """Returns the node's name and clock readings. Every store answers this request."""
+        """Replies with the node's name and clock readings. Every bundled store supports this request."""
         return {
             "type": "node_status_ok",
             "name": self.name,
@@ -131,7 +131,6 @@ class Node:
         return task
 
     def log(self, text: str) -> None:
-        """Adds a line to this node's log."""
         self._host.log(text)
 
     # Called by the host

@@ -21,8 +21,8 @@ UNACKNOWLEDGED_MS_MAX = 1000
 """The time for which sent data may be unacknowledged before the connection is dropped (TCP_USER_TIMEOUT in tcp(7))."""
 
 DIAL_S_MAX = 0.5
-"""The timeout for connecting. The kernel would retransmit a SYN after one second, but this shorter timeout starts a new
-attempt first."""
+"""The timeout for connecting to a peer. It is shorter than the kernel's one-second SYN retransmission delay, so that a
+new attempt starts sooner."""
 
 BACKOFF_S_MIN = 0.02
 BACKOFF_S_MAX = 0.25

@@ -40,7 +40,6 @@ class Relay(asyncio.SubprocessProtocol):
         self._unread = b""
 
     def write(self, line: bytes) -> None:
-        """Writes a line to the program's standard input."""
         self._input.write(self._numbered(line))
 
     def take(self, line: bytes) -> None:
@@ -51,7 +50,7 @@ class Relay(asyncio.SubprocessProtocol):
             self._early.append(line)
 
     def speak_to(self, harness: asyncio.WriteTransport) -> None:
-        """Starts forwarding the program's output to the harness, beginning with any buffered output."""
+        """Starts forwarding the program's output to the harness. Any buffered output is sent first."""
         self._harness = harness
         harness.write(self._unread)
 

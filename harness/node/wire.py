@@ -66,8 +66,8 @@ class Numbering:
         self._last_id = 0
 
     def __call__(self, line: bytes) -> bytes:
-        """Returns the line with the next `id` added. An `id` that the sender set is replaced. The line must hold a
-        valid message."""
+        """Returns the line with its `id` field set to the next number, replacing any `id` from the sender. The line
+        must hold a valid message."""
         self._last_id += 1
         if b'"id"' in line and "id" in (message := _decode(line.decode())):
             return json.dumps({**message, "id": self._last_id}, separators=(",", ":")).encode("ascii") + b"\n"

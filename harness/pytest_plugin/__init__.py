@@ -65,7 +65,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 @pytest.fixture
 def seed(request: pytest.FixtureRequest) -> int:
-    """Returns the test's seed, which is one of the marker's `seeds`.
+    """Returns the seed of this test. A test runs once for each seed that the marker's `seeds` argument selects.
 
     If the marker has no `seeds` argument, returns the marker's `seed` argument, or 0 by default.
     """
@@ -87,14 +87,14 @@ def run_test(request: pytest.FixtureRequest, seed: int) -> RunTest:
 
 @pytest.fixture
 def cluster(request: pytest.FixtureRequest, seed: int) -> StartCluster:
-    """Starts a cluster for a scenario; see `harness.pytest_plugin.fixtures.StartCluster`."""
+    """Returns a function that starts a cluster and runs a scenario on it (see `fixtures.StartCluster`)."""
     from splitbrain.harness.pytest_plugin.fixtures import StartCluster
 
     return StartCluster(_plan(request, seed))
 
 
 def _plan(request: pytest.FixtureRequest, seed: int) -> dict[str, Any]:
-    """Returns the marker's plan fields with this test's seed."""
+    """Returns the plan fields from the test's `splitbrain` marker, with the test's seed added."""
     marker = request.node.get_closest_marker(MARKER)
     fields = dict(marker.kwargs) if marker else {}
     fields.pop("seeds", None)

@@ -22,7 +22,7 @@ from splitbrain.harness.running.planning.experiment import admit, resolve
 
 
 class ClaimsFile(pytest.File):
-    """A collector for a claims file. An invalid file causes a collection error, worded as by `splitbrain lint`."""
+    """A pytest collector for a claims file. An invalid file causes the same error message as in `splitbrain lint`."""
 
     def collect(self) -> Iterator[pytest.Item]:
         try:
@@ -34,11 +34,11 @@ class ClaimsFile(pytest.File):
 
 
 class ClaimFailed(Exception):
-    """The exception for a case that did not pass. Its message is shown to the user."""
+    """The exception raised if a test case from a claims file does not pass. Its message is shown to the user."""
 
 
 class ClaimItem(pytest.Item):
-    """A test item that executes all runs of one case."""
+    """A pytest item that executes all runs of one test case from a claims file."""
 
     def __init__(self, *, case: Case, **more: Any) -> None:
         super().__init__(**more)
@@ -74,7 +74,7 @@ class ClaimItem(pytest.Item):
         )
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], *more: Any, **still: Any) -> Any:
-        """Returns the message of a case that did not pass, omitting the traceback through the harness."""
+        """Returns the failure message of the test case, without a traceback of the harness's own code."""
         if isinstance(excinfo.value, ClaimFailed):
             return str(excinfo.value)
         return super().repr_failure(excinfo, *more, **still)

@@ -21,10 +21,10 @@ from splitbrain.harness.running.planning.experiment import clusters_of
 from splitbrain.harness.running.planning.nemesis_packages import ALL, PACKAGES
 
 KINDS = tuple(kind for kind in plugins.KINDS if kind not in ("reports", "outputs"))
-"""The plugin kinds that a plan can name."""
+"""The kinds of plugin that can be selected in a plan."""
 
 _GIVEN = {"clusters": ("nodes", "streams", "run_id"), "workloads": ("concurrency",)}
-"""The arguments that the harness passes to each kind of plugin. The values come from plan fields, not from options."""
+"""The arguments that the harness itself passes to each kind of plugin. Their values come from fields of the plan."""
 
 _COMMON = {
     ("targets", "bug"): "Plants one of the target's bugs, by name.",
@@ -79,7 +79,7 @@ class Entry:
 
 
 def names(kind: str) -> list[str]:
-    """Returns the names of the installed plugins of a kind. For nemeses, the names of nemesis packages follow."""
+    """Returns the names of the installed plugins of a kind. Nemesis packages are listed after the nemeses."""
     return plugins.names(kind) + ([*PACKAGES, ALL] if kind == "nemeses" else [])
 
 
@@ -116,7 +116,7 @@ def describe(kind: str, name: str) -> Entry:
 
 
 def _only_for(what: str, kind: str, factory: Callable[..., Any]) -> dict[str, Setting]:
-    """Returns the options of one variant of a plugin, each marked as applying only to that variant."""
+    """Returns the options of one variant of a plugin, and appends a note such as "Real programs only." to each."""
     text = docstrings.of(factory)
     settings = [_setting(kind, option, text) for option in option_signatures.options_of(factory)]
     return {

@@ -9,7 +9,7 @@ from splitbrain.harness.reference import wording
 from splitbrain.harness.reference.entries import Entry, Setting
 
 TERM_MAX = 28
-"""The maximum width of the name column in a list. After a longer name, the description starts on the next line."""
+"""The maximum width of the name column in a list. If a name is longer, its description starts on the next line."""
 
 
 def text(entry: Entry, width: int) -> str:

@@ -1,4 +1,4 @@
-"""Formats values for the reference, identically for a terminal and for Markdown."""
+"""Formatting of values for the plugin reference, shared by the terminal output and the Markdown pages."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def promises(claims: Sequence[Mapping[str, Any]]) -> list[tuple[str, list[tuple[
 
 
 def models(known: Mapping[str, Sequence[Mapping[str, Any]]]) -> list[tuple[str, list[Setting]]]:
-    """Returns data types with their options, grouping the types that have identical options."""
+    """Lists a checker's data types and their options. Data types with identical options share one entry."""
     found: dict[str, tuple[list[str], list[Setting]]] = {}
     for name, options in known.items():
         found.setdefault(repr(options), ([], [Setting(**option) for option in options]))[0].append(name)

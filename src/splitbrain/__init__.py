@@ -18,7 +18,7 @@ _install_old_names()
 
 @cache
 def _exports() -> dict[str, str]:
-    """Maps each public name to the module that the type stub imports it from."""
+    """Maps each public name to its defining module, according to the imports in `__init__.pyi`."""
     import ast
     from importlib.resources import files
 

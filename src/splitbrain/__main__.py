@@ -12,7 +12,6 @@ _SIMULATING = {"run", "compare", "gate", "campaign", "replay", "maelstrom", "sel
 
 
 def main() -> None:
-    """Runs the command line and exits."""
     if _SIMULATING.intersection(sys.argv[1:2]):
         pin_hashes()
     collect_rarely()

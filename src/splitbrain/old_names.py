@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 PACKAGE = "splitbrain"
 
 FOLDERS = frozenset({"harness", "checkers", "workloads", "nemeses", "targets", "reports"})
-"""The packages that version 0.1.0 offered without the prefix `splitbrain.`."""
+"""The top-level packages of version 0.1.0, which were imported without the prefix `splitbrain.`."""
 
 MOVED = {
     "checkers.second_judge": "checkers.unconfirmed",
@@ -169,7 +169,7 @@ MOVED = {
     "workloads.drawn": "workloads.stateless",
     "workloads.ending": "workloads.final_reads",
 }
-"""Old module name -> current name, both below `splitbrain`. The contents of a package move with it.
+"""Maps old module names to current names, both without the prefix `splitbrain.`. Submodules move with their package.
 
 Names are resolved from left to right, so a key begins with the current name of its parent package.
 """
@@ -265,11 +265,14 @@ RENAMED: dict[str, dict[str, str]] = {
     "reports.markdown": {"CHARS_MAX": "released:CHARS_MAX"},
     "reports.serve.respond": {"told": "reports.serve.respond:problem_page"},
 }
-"""Current module name -> attribute that it used to have -> current `module:attribute`, all below `splitbrain`."""
+"""The renamed attributes of each module, as `{current module: {old attribute: "module:attribute"}}`.
+
+Module names omit the prefix `splitbrain.`.
+"""
 
 
 def install() -> OldNames:
-    """Puts the finder first on `sys.meta_path`. Idempotent."""
+    """Installs the import finder for old names at the front of `sys.meta_path`. Idempotent."""
     finder = next((one for one in sys.meta_path if isinstance(one, OldNames)), None) or OldNames()
     others = [one for one in sys.meta_path if one is not finder and getattr(one, "__name__", "") != "AsksForOldNames"]
     sys.meta_path[:] = [finder, *others]
@@ -286,7 +289,7 @@ def today(name: str) -> str:
 
 
 def resolve(name: str) -> str:
-    """Returns the name of the module that importing `name` would give, or `name` itself if there is none."""
+    """Returns the real name of the module that `import name` would load, or `name` if no module is found."""
     from importlib.util import find_spec
 
     try:
@@ -299,7 +302,7 @@ def resolve(name: str) -> str:
 
 
 class OldNames:
-    """An import finder for old names.
+    """An import finder that resolves the module names of earlier releases.
 
     It must precede Python's own finders, which would load a second copy of a module from the package's directory or
     the working directory. A user's package named `harness`, `targets` and so on still takes precedence.
@@ -331,7 +334,7 @@ class OldNames:
 
 
 def _is_our_own(spec: ModuleSpec, name: str) -> bool:
-    """Returns whether `spec` is one of splitbrain's own directories, as it is when Python runs in a checkout."""
+    """Returns whether `spec` refers to splitbrain's own package, as happens when Python runs in a checkout."""
     from pathlib import Path
 
     init = Path(__file__).parent / name / "__init__.py"
@@ -339,20 +342,23 @@ def _is_our_own(spec: ModuleSpec, name: str) -> bool:
 
 
 class Shared:
-    """The loader of a user's namespace package with a name in `FOLDERS`. What it lacks is taken from splitbrain."""
+    """The loader for a user's namespace package that has the same name as a package in `FOLDERS`.
+
+    Attributes that the user's package lacks are looked up in splitbrain's package.
+    """
 
     def __init__(self, loader: Any) -> None:
         self.loader = loader
 
     def create_module(self, spec: ModuleSpec) -> None:
-        """Selects the default module object."""
+        """Returns None, so that Python creates the module object as usual."""
 
     def exec_module(self, module: Any) -> None:
         module.__getattr__ = lambda name: getattr(import_module(f"{PACKAGE}.{module.__name__}"), name)
 
 
 class _WithOldAttributes:
-    """Wraps a module's loader, so that the module also has its entries in `RENAMED`. Each is imported on first use."""
+    """A loader wrapper that adds a module's former attribute names from `RENAMED`. Each is resolved on first use."""
 
     def __init__(self, loader: Any, places: dict[str, str]) -> None:
         self._loader = loader
@@ -401,7 +407,7 @@ class Alias:
         return import_module(self.spec.name)
 
     def exec_module(self, module: ModuleType) -> None:
-        """Restores the module's own spec, which the import system has just replaced with the alias's."""
+        """Restores the module's real `__spec__`, which the import system has overwritten with the alias's spec."""
         module.__spec__ = self.spec
 
     def get_code(self, name: str) -> CodeType | None:

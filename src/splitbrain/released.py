@@ -50,7 +50,6 @@ def whole(name: str, value: object) -> int:
 
 
 def escape(text: str) -> str:
-    """Escapes Rich markup in `text`."""
     return markup.escape(text)
 
 
@@ -89,7 +88,6 @@ class EntryPoint(NamedTuple):
     info: Path | None = None
 
     def load(self) -> Any:
-        """Imports and returns the object."""
         return metadata.EntryPoint(self.name, self.value, self.group).load()
 
     @property
@@ -107,11 +105,11 @@ def entry_points() -> Iterator[EntryPoint]:
 
 
 class CompiledTemplates(FileSystemBytecodeCache):
-    """Jinja's bytecode cache, with separate files for each value of the environment's `options`."""
+    """A Jinja bytecode cache that keeps separate files for each combination of Jinja `options`."""
 
     def __init__(self, options: object) -> None:
         super().__init__(pattern=f"splitbrain-{hashlib.sha256(repr(options).encode()).hexdigest()[:16]}-%s.cache")
 
 
 def list_folders() -> None:
-    """Does nothing: imports no longer take virtual time."""
+    """Does nothing. Kept for compatibility with releases in which imports consumed virtual time."""

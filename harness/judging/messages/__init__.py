@@ -1,9 +1,9 @@
 """The network messages that were sent around the time of each violation, as stored in a run directory.
 
-Some operations prove each violation. The *scene* of the violation is the keys and the time span of those operations,
-with a margin before and after. At most `MESSAGES_MAX` messages are saved per scene, to bound memory and disk use.
-Messages that mention a key of the scene have priority, and a few other messages are added for context. In both groups,
-messages sent closest to the start or end of an operation are preferred. The number of omitted messages is also saved.
+The *scene* of a violation consists of the keys and the time span of the operations in its counterexample, with a margin
+before and after. At most `MESSAGES_MAX` messages are saved per scene, to bound memory and disk use. Messages that
+mention a key of the scene have priority, and a few other messages are added for context. In both groups, messages sent
+closest to the start or end of an operation are preferred. The number of omitted messages is also saved.
 
 `messages.jsonl` has one JSON object per line. The first is `{"format": 1}`, with a `why` if no messages follow. Each
 scene starts with `{"scene": 0, "type", "key", "ops", "start_ns", "end_ns", "left_out"}`, where `type`, `key` and `ops`

@@ -1,4 +1,4 @@
-"""Writing and reading messages.jsonl, the messages around each violation."""
+"""The writer and reader of messages.jsonl, which holds the network messages sent around the time of each violation."""
 
 from __future__ import annotations
 
@@ -18,7 +18,6 @@ SCENES_MAX = 3
 
 
 def lines(kept: Sequence[Kept], why: str = "") -> Iterator[str]:
-    """Yields the lines of messages.jsonl."""
     yield _line({"format": FORMAT} | ({"why": why} if why else {}))
     for number, one in enumerate(kept):
         anomaly, scene = one.scene.anomaly, one.scene

@@ -1,4 +1,4 @@
-"""The protocols through which a simulated cluster and a replay report messages."""
+"""The interfaces for observing the network messages of a simulated cluster during a replay."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from splitbrain.harness.judging.messages.message import Fate, Message
 
 
 class MessageObserver(Protocol):
-    """A receiver of the messages that a cluster carries. All times are read from the cluster's clock."""
+    """An observer that is notified of each network message in a cluster. All times come from the cluster's clock."""
 
     @property
     def caller(self) -> Callable[[], int | None]:
-        """A function that returns the client process that is sending a request, or None if it is unknown."""
+        """A function that returns the process number of the client that is sending, or None if unknown."""
         ...
 
     def sent(
@@ -25,15 +25,14 @@ class MessageObserver(Protocol):
         process: int | None = None,
         request: Mapping[str, Any] | None = None,
     ) -> Message | None:
-        """Observes a sent message. Returns a record that the caller must later pass to `ended`, or None if the observer
-        ignores the message.
+        """Called when a message is sent. Returns a record to pass to `ended` later, or None to ignore the message.
 
         For a client's message, `process` is the client process. For a reply, `request` is the request's body.
         """
         ...
 
     def ended(self, message: Message, now_ns: int, fate: Fate, faults: Iterable[str] = ()) -> None:
-        """Observes the delivery or loss of a message. `faults` holds the ids of the faults that dropped the message."""
+        """Called when a message is delivered or lost. `faults` holds the ids of the faults that dropped the message."""
         ...
 
 

@@ -1,4 +1,4 @@
-"""Best-effort decoding of the payloads of real programs: HTTP/1 with JSON, the Redis protocol, and JSON lines.
+"""Best-effort decoding of network traffic between real programs: HTTP/1 with JSON, the Redis protocol, JSON lines.
 
 For any other payload, only the size is shown. Decoding is for display only, so a misidentified protocol cannot affect a
 verdict.
@@ -75,10 +75,10 @@ def _item(text: str, start: int) -> tuple[Any, int]:
         return (number if kind == ":" else None), place
     if kind == "$":
         if text[place + number : place + number + 2] != "\r\n":
-            raise ValueError("incomplete bulk string")
+            raise ValueError("the payload ends inside a Redis bulk string")
         return text[place : place + number], place + number + 2
     if kind != "*" or number > _LISTED_MAX:
-        raise ValueError("not Redis's protocol")
+        raise ValueError("the payload is not a Redis protocol value of a supported type and size")
     items = []
     for _ in range(number):
         item, place = _item(text, place)

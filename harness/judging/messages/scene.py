@@ -1,4 +1,4 @@
-"""The time span, keys and values that select the messages relevant to a violation."""
+"""Criteria for selecting the network messages that are relevant to a violation: a time span, keys and values."""
 
 from __future__ import annotations
 
@@ -34,7 +34,8 @@ class Scene:
 
     @classmethod
     def of(cls, history: History, anomaly: Anomaly) -> Scene | None:
-        """Returns the scene of an anomaly, or None if the anomaly has no operations or the history has no times."""
+        """Returns the criteria for selecting the messages related to an anomaly. Returns None if the anomaly has no
+        operations or the history has no times."""
         rows = invocations_of(history, anomaly)
         if not rows or not history.has_times:
             return None
@@ -51,7 +52,7 @@ class Scene:
         return cls(anomaly, start_ns, end_ns, Topic(keys, values), moments)
 
     def distance_ns(self, time_ns: int) -> int:
-        """Returns the distance from `time_ns` to the nearest start or end of an operation."""
+        """Returns the time between `time_ns` and the nearest start or end of one of the violation's operations."""
         place = bisect_left(self.moments, time_ns)
         return min(abs(moment - time_ns) for moment in self.moments[max(place - 1, 0) : place + 1])
 

@@ -19,7 +19,7 @@ OTHERS_MAX = 60
 
 @dataclass(slots=True)
 class Kept:
-    """The saved messages around one violation, and the number of omitted messages."""
+    """The messages that were saved for one violation, and the number of messages that were omitted."""
 
     scene: Scene
     messages: list[Message]
@@ -72,12 +72,10 @@ class Tap:
         return made
 
     def ended(self, message: Message, now_ns: int, fate: Fate, faults: Iterable[str] = ()) -> None:
-        """Records that a message arrived or was lost."""
         assert self.epoch_ns is not None, "messages are recorded only after the run begins"
         message.ended_ns, message.fate, message.faults = now_ns - self.epoch_ns, fate, tuple(faults)
 
     def kept(self) -> list[Kept]:
-        """Returns the saved messages around each violation."""
         return [candidates.kept() for candidates in self._scenes]
 
 
@@ -122,8 +120,8 @@ class _Candidates:
     seen: int = 0
 
     def may_take(self, rank: tuple[int, int]) -> bool:
-        """Returns whether either heap would accept a message of this rank. This test is cheaper than searching the
-        message's body."""
+        """Returns whether a message with this rank could be kept. This test is cheaper than searching the message
+        body."""
         return self.has_room(True, rank) or self.has_room(False, rank)
 
     def has_room(self, about: bool, rank: tuple[int, int]) -> bool:

@@ -15,7 +15,7 @@ ITEMS_MAX, RECORD_MAX = 100, 16
 
 @dataclass(frozen=True, slots=True)
 class Topic:
-    """The keys and values that identify messages about a violation.
+    """The keys and values to look for in a network message to decide whether it relates to a violation.
 
     `values` holds the values used with `keys`, both by the violation's operations and by concurrent operations.
     """
@@ -24,7 +24,7 @@ class Topic:
     values: frozenset[str]
 
     def named_in(self, body: Any) -> bool:
-        """Returns whether a message body mentions the topic.
+        """Returns whether a message body mentions the violation's keys.
 
         A body matches if one of `keys` appears as a string, as a field name, or as the value of a field named `key`. A
         body also matches if a short object or array holds both one of `keys` and one of `values`, such as

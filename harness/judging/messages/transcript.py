@@ -37,7 +37,7 @@ class Transcript:
         process: int | None = None,
         request: Mapping[str, Any] | None = None,
     ) -> Message | None:
-        """See `MessageObserver`. Returns None for a message sent after the end of the transcript."""
+        """Queues a sent message for writing. Returns None if the message was sent after the transcript's end time."""
         if self.epoch_ns is None or now_ns - self.epoch_ns > self._end_ns:
             return None
         message = to_message(source, dest, body, now_ns - self.epoch_ns, process, self._hide)
@@ -47,7 +47,7 @@ class Transcript:
         return message
 
     def ended(self, message: Message, now_ns: int, fate: Fate, faults: Iterable[str] = ()) -> None:
-        """See `MessageObserver`. A message that arrives after the end of the transcript is shown as still in
+        """Records a message's outcome. A message that arrives after the transcript's end time is shown as in
         transit."""
         if self.epoch_ns is not None and now_ns - self.epoch_ns <= self._end_ns:
             message.ended_ns, message.fate, message.faults = now_ns - self.epoch_ns, fate, tuple(faults)
