@@ -157,7 +157,7 @@ class HttpConnection(OnDemand):
                 self.drop()
 
     async def exchange(self, request: bytes) -> tuple[int, bytes]:
-        """Sends a request like `fetch`, and returns the status and body.
+        """Sends a serialized request, and returns only the status code and body of the response.
 
         The body may be truncated, so use this method only for formats in which truncation can be detected.
         """
@@ -197,5 +197,5 @@ def size(digits: bytes, base: int, before: int) -> int:
     Parses `digits` as the length of an HTTP body or chunk. `before` is the number of body bytes already read.
     """
     if not digits.isalnum() or before + int(digits, base) > BODY_BYTES_MAX:
-        raise ValueError(f"invalid length: {digits[:20]!r}")
+        raise ValueError(f"invalid length of an HTTP body or chunk: {digits[:20]!r}")
     return int(digits, base)

@@ -39,7 +39,7 @@ class HttpStream:
         """Returns the next complete line. Raises `Unanswered` when the stream has ended."""
         while not self._lines:
             if not (part := await self._response.part()):
-                raise Broken("the response has ended")
+                raise Broken("the server ended the streaming response")
             *lines, self._rest = (self._rest + part).split(b"\n")
             check_length(len(self._rest))
             self._lines += lines

@@ -50,7 +50,7 @@ async def change(system: str, request: Awaitable[object], definite: Collection[i
 
 @dataclass(frozen=True, slots=True)
 class MovedReplicas:
-    """Membership changes for a log that only some nodes replicate. See `harness.contracts.target.Membership`.
+    """Membership changes for a log with replicas on only some nodes. See `harness.contracts.target.Membership`.
 
     To remove a node, this class moves the node's replica to another node. Rejoining only makes the node eligible for a
     replica again.
@@ -65,7 +65,7 @@ class MovedReplicas:
     _leaving: set[str] = field(default_factory=set)
 
     async def members(self, cluster: Cluster) -> Sequence[str]:
-        """Returns all nodes, except nodes that have left and no longer have a replica."""
+        """Returns the current members. A removed node stays a member until its replica has moved away."""
         holders = await read(self.system, partial(self.holders, cluster))
         return [node for node in cluster.nodes if node in holders or node not in self._leaving]
 

@@ -1,4 +1,4 @@
-"""The line protocol of the small servers that wrap a library under test and store registers and sets.
+"""The line protocol of the small register and set servers through which Raft libraries are tested.
 
 Each request and each response is one line:
 
@@ -87,7 +87,7 @@ class KeyClient:
 
     async def invoke(self, op: Operation) -> Operation:
         if op.f not in ("read", *self._writes):
-            raise Failed({"type": "unknown", "text": f"there is no operation {op.f!r} here"})
+            raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
         request = "delete" if op.f == "write" and op.value is None else op.f
         given = [] if request in ("read", "delete") else op.value if op.f == "cas" else [op.value]
         try:
@@ -112,7 +112,7 @@ def client(workload: str, cluster: Cluster, node: str, *, system: str, definite:
 
 
 def claims(system: str, nemeses: Collection[str]) -> Sequence[Claim]:
-    """Returns the claims of a Raft-based store: operations are linearizable, and replicas agree.
+    """Returns the guarantees of a Raft-based store: operations are linearizable, and replicas agree.
 
     The claims cover the faults in `nemeses`.
     """
@@ -140,14 +140,14 @@ async def ready(cluster: Cluster, system: str) -> None:
 
 async def primaries(cluster: Cluster) -> Sequence[str]:
     """Returns the nodes that report being the leader. If several do, returns only the nodes with the highest term."""
-    answers = await asyncio.gather(*(_asked(cluster, node, "term") for node in cluster.nodes))
+    answers = await asyncio.gather(*(_request(cluster, node, "term") for node in cluster.nodes))
     terms = {node: int(term) for node, term in zip(cluster.nodes, answers, strict=True) if term and term.isdigit()}
     return [node for node, term in terms.items() if term == max(terms.values())]
 
 
 async def replica(cluster: Cluster, node: str) -> Mapping[str, str] | None:
     """Returns the node's local state, or None if the node does not respond."""
-    answer = await _asked(cluster, node, "copy", seconds=ANSWER_S_MAX)
+    answer = await _request(cluster, node, "copy", seconds=ANSWER_S_MAX)
     try:
         state: Any = json.loads(answer or "")
     except (ValueError, RecursionError):
@@ -157,13 +157,13 @@ async def replica(cluster: Cluster, node: str) -> Mapping[str, str] | None:
 
 async def _answers(cluster: Cluster, node: str) -> None:
     for _ in range(round(READY_S_MAX / POLL_S)):
-        if await _asked(cluster, node, "read", "ready", seconds=ANSWER_S_MAX) is not None:
+        if await _request(cluster, node, "read", "ready", seconds=ANSWER_S_MAX) is not None:
             return
         await asyncio.sleep(POLL_S)
     raise TimeoutError
 
 
-async def _asked(cluster: Cluster, node: str, *words: str, seconds: float = ASK_S_MAX) -> str | None:
+async def _request(cluster: Cluster, node: str, *words: str, seconds: float = ASK_S_MAX) -> str | None:
     """Sends a request on a new connection. Returns the response, or None on an error or a timeout."""
     line = Line(partial(cluster.dial, node, PORT))
     try:

@@ -28,7 +28,7 @@ class Unanswered(Exception):
 
 
 class NotSent(Unanswered):
-    """The node was unreachable, so the request definitely had no effect."""
+    """A request that was not sent because the node was unreachable. It definitely had no effect."""
 
 
 class Broken(Unanswered):

@@ -23,7 +23,7 @@ Connect = Callable[[], Any]
 
 
 def _client(place: str) -> Callable[[Connect], Client]:
-    """Returns a function that creates a client of the class named by `place`.
+    """Returns a factory for the client class whose import path is `place`.
 
     `place` has the form `module:Class`, relative to the `workloads` package. The module is imported on first use.
     """
@@ -60,7 +60,7 @@ CLIENTS: dict[str, Callable[[Connect], Client]] = {
     "cart": _client("cart:CartClient"),
     "shop": _client("shop:ShopClient"),
 }
-"""The client factory for each workload that a `Toy` can serve."""
+"""The client factory for each workload that the bundled stores support."""
 
 REGISTERS = ("register", "read-write", "lock", "catalog", "dns")
 """The workloads whose clients use only `read`, `write` and `cas`."""

@@ -28,14 +28,14 @@ def downloads(system: str, version: Any) -> Packages:
 def release(system: str, version: Any) -> str:
     """Returns `version` as a string. Raises `UsageError` if it is not a release number such as `3.5.1`."""
     if isinstance(version, float):
-        raise UsageError(f"{system}: write the version in quotes: as a number, 3.10 is the same as 3.1")
+        raise UsageError(f"{system}: write the version in quotes, because an unquoted 3.10 is parsed as the number 3.1")
     if not re.fullmatch(r"[0-9]{1,4}(\.[0-9]{1,4}){0,3}", str(version)):
         raise UsageError(f"{system}: version must be a release number, such as 3.5.1, not {version!r}")
     return str(version)
 
 
 def at_least(system: str, version: Any, first: tuple[int, ...]) -> bool:
-    """Returns whether `version` is the release `first` or later. Raises `UsageError` for an invalid version.
+    """Returns whether `version` is at least the release `first`. Raises `UsageError` for an invalid version.
 
     Returns False if `version` is None, because the number of the installed release is unknown.
     """

@@ -81,7 +81,7 @@ class Wire:
             self._writer.transport.abort()
 
     async def whole(self, talk: Callable[[], Awaitable[Said]]) -> Said:
-        """Calls `talk`, which performs one request and response on this connection, and returns the result.
+        """Runs `talk`, a function that sends one request and reads the response, and returns its result.
 
         Raises `Unanswered` if the exchange fails. Any error except a `Refusal` also closes the connection.
         """

@@ -1,1 +1,1 @@
-"""The targets for the bundled stores. Each module defines one store's options, claims, trial runs and planted bugs."""
+"""The targets for the bundled stores. Each module defines a store's options, claims, self-tests and planted bugs."""

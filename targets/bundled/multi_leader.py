@@ -40,7 +40,7 @@ AGREED_ON = (
     *("catalog", "dns", "set", "broadcast", "counter"),
     *("bank", "checkout", "chat", "timeline", "orders", "cart"),
 )
-"""Workloads, other than `register`, that end by reading the state of every server."""
+"""The workloads whose final reads cover every server, apart from `register`."""
 
 CLAIMS: tuple[Claim, ...] = (
     promise("multi-leader-converges", {"converges": {"within": 5}}, *FAULTS),
@@ -89,7 +89,7 @@ BUGS = (
     ),
     Planted(
         "reads-anywhere",
-        "a read is served by any server, so the next one, served by another, can return an older value",
+        "each read goes to a random server, so a later read can return an older value",
         ("monotonic-reads",),
         node_class="splitbrain.targets.bundled.servers.multi_leader_bugs:ReadsAnywhere",
     ),

@@ -41,7 +41,7 @@ LATE = {"interval": "3s", "grudges": ["primaries", "one", "halves"]}
 LONG = {"interval": "3s"}
 
 CROWD = {"keys": 20, "rate": 600, "mix": {"order": 20, "read": 1}}
-"""A load high enough to fill the queues before a fault is healed."""
+"""Workload options with a rate high enough to fill the branches' queues during a fault."""
 
 TRIALS = (
     trial("orders", {"partition": LATE, "packet": OFTEN, "clock": OFTEN}, {"keys": 5, "rate": 40}, settle="4s"),

@@ -27,7 +27,7 @@ def primary_backup(
 
     Args:
         lease_ms: how long a primary's lease lasts, in milliseconds; without a primary, failover takes about that long.
-        drift: fraction of its lease, from 0 to 0.5, that a primary leaves unused to allow for clock drift.
+        drift: safety margin for clock drift, as a fraction of the lease from 0 to 0.5; the primary stops this early.
         batch_ms: how long the primary collects new entries before it sends them together, in milliseconds.
         beat_ms: how often an idle primary contacts its replicas, in milliseconds.
         snapshot_records: number of records after which the log is compacted into a snapshot.
@@ -64,13 +64,13 @@ CUTS = {"interval": "2s", "grudges": ["one", "primaries", "primaries"]}
 LOAD = {"keys": 3, "rate": 150, "mix": {"read": 6, "write": 2, "cas": 1}}
 
 THREE: dict[str, Any] = {"nodes": 3, "concurrency": 18, "timeout": "500ms"}
-"""Plan fields for three nodes, with many workers and a short timeout.
+"""Plan settings for a three-node cluster with many workers and a short request timeout.
 
-Writes to an isolated primary block their workers. With these fields, enough workers stay free to send reads.
+Writes to an isolated primary block their workers. With these settings, enough workers stay free to send reads.
 """
 
 SNAPSHOTS = {"snapshot_records": 40}
-"""Store options that make snapshots so frequent that a server needs one to catch up after a one-second outage."""
+"""Store options for frequent snapshots. After a one-second outage, a server needs a snapshot to catch up."""
 
 TRIALS = (
     trial(
@@ -120,7 +120,7 @@ BUGS = (
     ),
     Planted(
         "any-backup-takes-over",
-        "the lease goes to the first backup that asks, so one that is behind discards acknowledged writes",
+        "the lease goes to the first backup that asks, so a lagging backup discards acknowledged writes",
         STALE,
         node_class="splitbrain.targets.bundled.servers.primary_backup_bugs:AnyBackupTakesOver",
     ),

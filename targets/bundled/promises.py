@@ -19,7 +19,7 @@ Options = Mapping[str, Any]
 
 
 def promise(id: str, expect: Any, *nemeses: str, workload: str = "register") -> Claim:
-    """Returns the claim that `expect` holds for `workload` under any combination of the fault families `nemeses`."""
+    """Returns a claim that the property `expect` holds for `workload` under any mix of the faults `nemeses`."""
     return Claim.of(id, expect, workload=workload, nemeses=nemeses)
 
 
@@ -46,7 +46,7 @@ STRICT: Mapping[str, Sequence[str]] = {
     "cart": ("cart",),
     "shop": ("linearizable", "no_oversell", "no_lost_order"),
 }
-"""The expectations that a strictly serializable store satisfies, by workload."""
+"""The properties to check for each workload on a strictly serializable store."""
 
 
 def strict(store: str, workloads: Sequence[str], faults: Sequence[str] = FAULTS) -> tuple[Claim, ...]:
@@ -74,5 +74,5 @@ def trial(
 
 
 def in_turn(*trials: Trial) -> tuple[Trial, ...]:
-    """Returns copies of `trials` that take turns by seed, so that each seed runs exactly one trial."""
+    """Returns copies of the self-test runs `trials` that share the seeds round-robin, one run for each seed."""
     return tuple(replace(each, turn=turn, turns=len(trials)) for turn, each in enumerate(trials))

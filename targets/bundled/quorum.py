@@ -106,13 +106,13 @@ BUGS = (
     ),
     Planted(
         "quorums-that-miss",
-        "W + R = N, so a read may ask no replica that has the last write",
+        "W + R = N, so a read may miss every replica that has the last write",
         STALE_READ,
         node_class="splitbrain.targets.bundled.servers.quorum_bugs:QuorumsThatMiss",
     ),
     Planted(
         "timestamps-by-clock",
-        "timestamps come from the coordinator's clock, so a write by a slow clock is acknowledged but never visible",
+        "timestamps come from the coordinator's clock, so a slow clock makes acknowledged writes invisible",
         (*STALE_READ, "non-linearizable"),
         node_class="splitbrain.targets.bundled.servers.quorum_bugs:TimestampsByClock",
     ),

@@ -80,7 +80,7 @@ right after they have voted.
 """
 
 SNAPSHOTS = {"snapshot_records": 40}
-"""Store options that make snapshots so frequent that a server needs one to catch up after a one-second outage."""
+"""Store options for frequent snapshots. After a one-second outage, a server needs a snapshot to catch up."""
 
 TRIALS = (
     trial(
@@ -225,7 +225,7 @@ BUGS = (
     ),
     Planted(
         "snapshots-without-memory",
-        "snapshots omit which commands were applied, so one that is delivered again later is applied twice",
+        "snapshots omit which commands were applied, so a duplicate that arrives later is applied again",
         ("non-linearizable", "linearizable", "duplicate-elements", "strict-serializable", "set-full"),
         node_class="splitbrain.targets.bundled.servers.raft_bugs:SnapshotsWithoutMemory",
         needs_repeats=True,

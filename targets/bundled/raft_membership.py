@@ -27,7 +27,7 @@ class RaftMembership:
     """The Raft store's implementation of `harness.contracts.target.Membership`."""
 
     async def members(self, cluster: Cluster) -> Sequence[str]:
-        """Returns the current members. The leader responds only after a majority has confirmed its leadership."""
+        """Returns the current members, as reported by a leader whose leadership a majority has just confirmed."""
         try:
             answer = await _call_leader(cluster, {"type": "members"})
         except (Failed, Indeterminate) as problem:
@@ -49,7 +49,7 @@ async def _leader(cluster: Cluster) -> str:
         if found := await leaders(cluster):
             return found[0]
         await asyncio.sleep(LOOK_S)
-    raise Failed({"type": "no-leader", "text": "no node says that it leads"})
+    raise Failed({"type": "no-leader", "text": "no node reports being the leader"})
 
 
 async def _call_leader(cluster: Cluster, body: dict[str, Any]) -> dict[str, Any]:

@@ -22,7 +22,7 @@ def sharded(
     """Sharded store: each key has one owner, and transactions across shards use two-phase commit.
 
     Args:
-        shards: number of shards; below 20, the store makes no claim about how many keys a node failure affects.
+        shards: number of shards; with fewer than 20, there is no guarantee of how many keys a node failure affects.
         rebalance_ms: how often a shard moves to another node, in milliseconds; 0 for never.
         snapshot_records: number of records after which the log is compacted into a snapshot.
         bug: name of a planted bug, see `splitbrain list bugs`; none by default.
@@ -43,7 +43,7 @@ def sharded(
 
 
 SHARDS = 20
-"""The minimum number of shards that keeps every node within 1.5 times its fair share of the shards.
+"""The minimum number of shards at which no node owns more than 1.5 times the average number of shards.
 
 The bound holds for up to ten nodes, even while shards move.
 """

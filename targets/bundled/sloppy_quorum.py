@@ -56,7 +56,7 @@ CLAIMS: tuple[Claim, ...] = (
         )
     ),
 )
-"""The claims of the store. Each DNS name is written by one client through one server, so only a bug loses an update."""
+"""The store's guarantees. The `dns` workload must lose no updates, because each name has only one writer."""
 
 OFTEN = {"interval": "2s"}
 ALONE = {"interval": "3s", "grudges": ["one", "halves", "random"]}

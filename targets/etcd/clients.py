@@ -1,6 +1,6 @@
 """The etcd clients of each workload, built on etcd's range, put and transaction requests.
 
-Most operations send one request. The `append` workload reads before it writes, because an etcd transaction can compare
+Most operations send one request. The `append` client reads before it writes, because an etcd transaction can compare
 values but cannot compute them. A client that acquires a lock with a lease requests the lease first.
 
 A transaction fails if it conflicts with a concurrent change. The clients do not retry, because retries would hide how
@@ -31,7 +31,7 @@ etcd tries to send missed events to a lagging watch every 100 ms.
 """
 
 WATCHED = "watch/"
-"""The prefix of the watched keys."""
+"""The prefix of the keys that the `watch` workload uses."""
 
 
 class EtcdClient:
@@ -65,7 +65,7 @@ class EtcdClient:
     async def invoke(self, op: Operation) -> Operation:
         function = self.does.get(op.f)
         if function is None:
-            raise Failed({"type": "unknown", "text": f"there is no operation {op.f!r} here"})
+            raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
         try:
             return op.ok(await function(self, op))
         except Malformed as problem:
@@ -291,7 +291,7 @@ def _value(found: list[Entry]) -> int | None:
 
 
 def _found(ranges: list[list[Entry]]) -> int | None:
-    """Returns the current value of the key, as read by a transaction whose comparison failed.
+    """Returns the current value of a key from the response to a failed compare-and-set transaction.
 
     Raises `Malformed` unless `ranges` holds exactly one range result.
     """

@@ -24,7 +24,7 @@ SNAPSHOT_COUNT = 1_000
 """The number of log entries between snapshots. A test would never reach etcd's default of 100,000."""
 
 CATCH_UP_ENTRIES = ("SnapshotCatchUpEntries", "experimental-snapshot-catch-up-entries")
-"""The two names of the etcd setting that controls how many log entries are retained for lagging followers.
+"""The old and new names of the etcd setting for the number of log entries retained for lagging followers.
 
 The setting was renamed in etcd 3.5.
 """
@@ -59,7 +59,7 @@ def etcd_daemon(
         "election-timeout": election_ms,
         "heartbeat-interval": heartbeat_ms,
         "snapshot-count": snapshot_count,
-        "enable-grpc-gateway": True,  # the default on a command line, but not in a file
+        "enable-grpc-gateway": True,  # etcd's default for command-line flags, but not for a configuration file
         "logger": "zap",
         "log-outputs": ["stderr"],
         **({} if catch_up_entries is None else dict.fromkeys(CATCH_UP_ENTRIES, catch_up_entries)),
@@ -87,5 +87,5 @@ def initial_cluster(members: Mapping[str, str]) -> str:
 
 
 def written(config: Mapping[str, Any]) -> str:
-    """Returns the text of the configuration file for `config`."""
+    """Serializes `config` as the contents of etcd's configuration file."""
     return json.dumps(config, indent=1) + "\n"

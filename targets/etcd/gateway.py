@@ -39,7 +39,7 @@ def _parsed(status: int, answer: bytes) -> dict[str, Any]:
         raise Malformed(f"the body of the HTTP {status} response is not a JSON object: {plain(repr(payload))}")
     if status == 200 and isinstance(payload.get("header"), dict):
         return payload
-    # Before 3.6 an error's text is in `error` (and a copy in `message`), since then in `message` alone.
+    # Before etcd 3.6, both `error` and `message` hold the error text. Later versions send only `message`.
     code, text = payload.get("code"), payload.get("error", payload.get("message"))
     if status == 200 or not isinstance(text, str):
         raise Malformed(f"the HTTP {status} response contains neither a result nor an error: {plain(repr(payload))}")
@@ -47,4 +47,4 @@ def _parsed(status: int, answer: bytes) -> dict[str, Any]:
 
 
 def _no_number(name: str) -> NoReturn:
-    raise ValueError(f"{name} is not JSON")
+    raise ValueError(f"the constant {name} is not allowed in JSON")

@@ -81,20 +81,20 @@ class Keys:
         self._gateway = gateway
 
     async def range(self, request: Request) -> list[Entry]:
-        return await self._asked("/v3/kv/range", request, harmless=True, read=entries)
+        return await self._send("/v3/kv/range", request, harmless=True, read=entries)
 
     async def put(self, request: Request) -> int:
         """Writes one key. Returns the revision of the change."""
-        return await self._asked("/v3/kv/put", request, harmless=False, read=revision)
+        return await self._send("/v3/kv/put", request, harmless=False, read=revision)
 
     async def delete(self, request: Request) -> int:
         """Deletes the keys in a range, and returns the store's revision after the deletion."""
-        return await self._asked("/v3/kv/deleterange", request, harmless=False, read=revision)
+        return await self._send("/v3/kv/deleterange", request, harmless=False, read=revision)
 
     async def snapshot(self, ranges: Sequence[Request]) -> list[list[Entry]]:
         """Reads several ranges atomically, and returns the entries of each."""
         request = {"success": [{"request_range": one} for one in ranges]}
-        _, found = await self._asked("/v3/kv/txn", request, harmless=True, read=outcome)
+        _, found = await self._send("/v3/kv/txn", request, harmless=True, read=outcome)
         if len(found) != len(ranges):
             raise failure(Malformed(f"requested {len(ranges)} ranges, but got {len(found)} results"), harmless=True)
         return found
@@ -107,16 +107,16 @@ class Keys:
         Returns whether the comparisons held, and the entries that each executed range request read.
         """
         request = {"compare": compare, "success": success, "failure": failing}
-        return await self._asked("/v3/kv/txn", request, harmless=False, read=outcome)
+        return await self._send("/v3/kv/txn", request, harmless=False, read=outcome)
 
     async def grant(self, seconds: int) -> str:
         """Requests a lease of `seconds` seconds, and returns the lease ID.
 
         Errors are classified as for a read-only request, because no workload can observe an unused lease.
         """
-        return await self._asked("/v3/lease/grant", {"TTL": str(seconds)}, harmless=True, read=_lease)
+        return await self._send("/v3/lease/grant", {"TTL": str(seconds)}, harmless=True, read=_lease)
 
-    async def _asked(self, path: str, request: Request, *, harmless: bool, read: Callable[[Mapping[str, Any]], T]) -> T:
+    async def _send(self, path: str, request: Request, *, harmless: bool, read: Callable[[Mapping[str, Any]], T]) -> T:
         try:
             return read(await self._gateway.call(path, request))
         except Unanswered as problem:
@@ -139,7 +139,7 @@ def entries(answer: Mapping[str, Any]) -> list[Entry]:
 
 
 def copy(answer: Mapping[str, Any]) -> dict[str, str]:
-    """Converts the response to an `everything` request into text that can be compared between replicas.
+    """Converts the response to a read of all keys into strings that can be compared between replicas.
 
     The result maps each key to its value and revision, and has one more entry for the revision of the whole store.
     Raises `Malformed`.
@@ -157,7 +157,7 @@ def revision(answer: Mapping[str, Any]) -> int:
 
 
 def outcome(answer: Mapping[str, Any]) -> tuple[bool, list[list[Entry]]]:
-    """Returns whether a transaction's comparisons held, and the entries of its ranges. Raises `Malformed`."""
+    """Parses a transaction response into its success flag and the entries that were read. Raises `Malformed`."""
     held, responses = answer.get("succeeded", False), answer.get("responses", [])
     if not isinstance(held, bool) or not isinstance(responses, list):
         raise Malformed("the response to a transaction is invalid")

@@ -71,7 +71,7 @@ class EtcdMembership:
             listed = await _listed(cluster, leader)
         mine = next((member for member in listed if url in member.peer_urls), None)
         if mine is None:
-            raise Indeterminate({"type": "no-member", "text": f"{node} was added and is not listed"})
+            raise Indeterminate({"type": "no-member", "text": f"the added member {node} is not in the member list"})
         members = {member.name: member.peer_urls[0] for member in listed if member.name and member is not mine}
         await cluster.processes.kill([node])
         await cluster.files.put(node, CONFIG, written(rejoining(config, {**members, node: url}, mine.id)))
@@ -90,7 +90,7 @@ async def _leader(cluster: Cluster) -> str:
 
 
 async def _listed(cluster: Cluster, node: str) -> list[Member]:
-    answer = await _asked(cluster, node, "/v3/cluster/member/list", {}, harmless=True)
+    answer = await _send(cluster, node, "/v3/cluster/member/list", {}, harmless=True)
     try:
         return _members(answer)
     except Malformed as problem:
@@ -98,10 +98,10 @@ async def _listed(cluster: Cluster, node: str) -> list[Member]:
 
 
 async def _changed(cluster: Cluster, node: str, path: str, body: Mapping[str, Any]) -> None:
-    await _asked(cluster, node, path, body, harmless=False)
+    await _send(cluster, node, path, body, harmless=False)
 
 
-async def _asked(cluster: Cluster, node: str, path: str, body: Mapping[str, Any], *, harmless: bool) -> dict[str, Any]:
+async def _send(cluster: Cluster, node: str, path: str, body: Mapping[str, Any], *, harmless: bool) -> dict[str, Any]:
     try:
         async with asyncio.timeout(CHANGE_S_MAX):
             return await demand(cluster, node, path, body)

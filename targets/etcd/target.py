@@ -23,7 +23,7 @@ from splitbrain.targets.request_errors import Malformed
 from splitbrain.targets.versions import downloads
 
 FAULTS = ("partition", "kill", "pause", "clock", "packet", "disk", "limits", "power", "membership")
-"""The faults that the claims cover. `corruption` is excluded, because etcd does not promise to survive bit flips."""
+"""The faults under which etcd must keep its guarantees. etcd does not promise to survive `corruption`."""
 
 READY_S_MAX = 60.0
 ANSWER_S_MAX = 5.0

@@ -1,4 +1,4 @@
-"""MariaDB with Galera: every node accepts writes, and transactions are certified in one order.
+"""MariaDB with Galera: every node accepts writes, and all nodes certify transactions in the same order.
 
 daemons.py  node startup and state transfer
 target.py   options, claims, readiness

@@ -95,7 +95,7 @@ def galera(
         service=CommandService(
             daemons, (*PACKAGES, "galera-4", "socat"), ("mariadbd", "socat"), downloads=downloads("mariadb", version)
         ),
-        # No COMMIT error is known to rule out that the transaction reached the other nodes.
+        # After any COMMIT error, the transaction may still have reached the other nodes.
         dialect=replace(DIALECT, system=NAME, definite=lambda refusal: False),
         tables=sql_tables(NAME, count=tables, index=index, writes=writes, for_update=for_update, scan=scan),
         isolation="repeatable read",

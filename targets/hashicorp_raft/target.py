@@ -37,7 +37,7 @@ class HashicorpRaft:
 
     @property
     def claims(self) -> Sequence[Claim]:
-        """The guarantees of Raft.
+        """The guarantees that hashicorp/raft is expected to keep.
 
         They cover power loss, because the library syncs log entries before acknowledging them.
         """

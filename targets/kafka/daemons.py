@@ -22,7 +22,7 @@ SETTINGS: Mapping[str, object] = {
     "process.roles": "broker,controller",
     "controller.listener.names": "CONTROLLER",
     "auto.create.topics.enable": "false",
-    "initial.broker.registration.timeout.ms": 3_600_000,  # a broker that starts during a partition waits
+    "initial.broker.registration.timeout.ms": 3_600_000,  # lets a broker that starts during a partition keep waiting
     "num.network.threads": 1,
     "num.io.threads": 2,
     "background.threads": 2,

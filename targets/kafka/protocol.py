@@ -1,4 +1,4 @@
-"""Requests to one broker about a single-partition topic, in API versions that Kafka 3 and 4 both accept.
+"""A minimal client for one Kafka broker and a single-partition topic. It works with Kafka 3 and 4.
 
 Client libraries are not used, because their automatic retries and rerouting hide the outcome of a request.
 """
@@ -100,7 +100,7 @@ def _partition(answer: Reader) -> Partition:
 
 
 def _of_partition(answer: Reader) -> Reader:
-    """Checks the error code of the single partition in a response, and returns a reader of the remaining fields."""
+    """Checks the partition's error code in a response, and returns a reader positioned after that code."""
     _topics, _name, _partitions, _index = answer.number(), answer.string(), answer.number(), answer.number()
     check(answer.number(">h"))
     return answer

@@ -31,7 +31,7 @@ async def leader_known_to(cluster: Cluster, node: str) -> str:
     """Returns the partition leader that `node` reports. Raises `Unanswered`."""
     leader = (await partition(cluster, node)).leader
     if leader not in range(len(cluster.nodes)):
-        raise NotSent(f"{node} knows no leader")
+        raise NotSent(f"{node} reports no partition leader")
     return cluster.nodes[leader]
 
 

@@ -43,14 +43,14 @@ class Kafka:
     bugs: Sequence[Bug] = ()
     recovery_s: float = 5
     expected_exits: Sequence[str] = ("while waiting for the (controller to acknowledge|broker to be unfenced)",)
-    """A starting broker gives up if it cannot reach the controllers in time."""
+    """Log patterns of expected exits. A starting broker exits if it cannot reach the controllers in time."""
 
     @property
     def claims(self) -> Sequence[Claim]:
         """The claim that no committed record is lost, as long as at least one in-sync replica retains its log.
 
-        The claim covers no faults if only the leader acknowledges records, or if unclean leader election is enabled.
-        Kafka does not give the guarantee in those configurations.
+        If only the leader acknowledges records, or unclean leader election is enabled, Kafka does not give this
+        guarantee. The claim then applies only to runs without faults.
         """
         faults = (*FAULTS, "power") if self.synced else FAULTS
         safe = self.acks == ALL and not self.unclean_election

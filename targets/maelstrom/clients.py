@@ -55,15 +55,15 @@ class Asking(Connected):
             if name not in answer:
                 raise malformed(body, answer, f"the field {name!r} is missing")
             if not check(answer[name]):
-                raise malformed(body, answer, f"{name!r} must be {FORMS.get(check, 'of another form')}")
+                raise malformed(body, answer, f"{name!r} must be {FORMS.get(check, 'a valid value')}")
         if extra := sorted(answer.keys() - fields.keys() - ENVELOPE):
             raise malformed(body, answer, f"the response must not have the field {extra[0]!r}")
         return answer
 
 
 def malformed(body: Mapping[str, Any], answer: Mapping[str, Any], why: str) -> Indeterminate:
-    """Returns the error for a response that does not have the required form."""
-    text = f"asked {json.dumps(body)}, it answered {json.dumps(answer)}, but {why}"
+    """Returns an `Indeterminate` error that quotes a request and its malformed response."""
+    text = f"the request {json.dumps(body)} got the response {json.dumps(answer)}, but {why}"
     return Indeterminate({"type": "malformed answer", "text": text})
 
 
@@ -144,9 +144,9 @@ class Transaction(Asking):
             raise malformed(body, answer, f"'txn' must contain all {len(op.value)} requested operations")
         for asked, found in zip(op.value, done, strict=True):
             if not isinstance(found, list) or len(found) != 3 or found[:2] != asked[:2]:
-                raise malformed(body, answer, f"{json.dumps(asked)} became {json.dumps(found)}")
+                raise malformed(body, answer, f"the step {json.dumps(asked)} was returned as {json.dumps(found)}")
             if asked[0] != "r" and found[2] != asked[2]:
-                raise malformed(body, answer, f"{json.dumps(asked)} must be returned unchanged")
+                raise malformed(body, answer, f"the write {json.dumps(asked)} must be returned unchanged")
             if asked[0] == "r" and not self.may_hold(found[2]):
                 raise malformed(body, answer, f"{json.dumps(found)} is not a valid result of a read")
         return op.ok(done)
@@ -243,4 +243,4 @@ CLIENTS: Mapping[str, Callable[[Connect], Client]] = {
     "log": Log,
     "idle": Echo,  # never invoked
 }
-"""The client class for each splitbrain workload that has a Maelstrom equivalent."""
+"""The Maelstrom client class for each supported workload."""

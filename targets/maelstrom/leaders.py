@@ -16,5 +16,5 @@ Even an idle leader is assumed to send messages within this period.
 
 
 async def busiest(cluster: Cluster) -> Sequence[str]:
-    """Returns the node that clearly sends the most messages to its peers, as a list with at most one element."""
+    """Returns a list with the node that sends by far the most messages, or an empty list if there is none."""
     return await traffic.busiest(cluster, LISTEN_S)

@@ -55,7 +55,7 @@ class Maelstrom:
         distribution: the latency distribution: `constant`, `uniform` or `exponential`.
         topology: the neighbour graph that nodes receive in a `topology` message: `line`, `grid`, `tree`,
             `tree3`, `tree4` or `total`; by default no such message is sent.
-        records: whether to record all messages next to the logs.
+        records: whether to save all messages beside the nodes' log files.
     """
 
     name: ClassVar[str] = "maelstrom"

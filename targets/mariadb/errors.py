@@ -12,7 +12,7 @@ from splitbrain.targets.request_errors import Refusal
 DEFINITE = frozenset(
     (
         1047,  # Galera node without a quorum
-        1213,  # deadlock, also between nodes
+        1213,  # deadlock, or a conflict between Galera nodes
         1290,  # read-only server
         1792,  # read-only transaction
         1836,  # server temporarily in read-only mode

@@ -58,7 +58,7 @@ class MysqlSession(Wire):
         words = b"%b\0\0%b\0" % (USER.encode(), DATABASE.encode())
         self._send(1, struct.pack("<IIB23x", CAPABILITIES, PACKET_BYTES_MAX, UTF8) + words)
         answer = await self._packet()
-        if answer[0] == END:  # a switch of authentication method; the password is empty in all of them
+        if answer[0] == END:  # the server switches the authentication method; the password stays empty
             self._send(3, b"")
             answer = await self._packet()
         if answer[0] != OK:

@@ -40,7 +40,7 @@ If the release is unknown, the target makes only the claims that hold regardless
 """
 
 _UNSAFE = {"0": ("kill", "power"), "2": ("power",)}
-"""The faults that can lose acknowledged commits, for each unsafe value of `innodb_flush_log_at_trx_commit`."""
+"""A map from each unsafe value of `innodb_flush_log_at_trx_commit` to the faults that can then lose commits."""
 
 
 def mariadb(

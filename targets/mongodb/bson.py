@@ -46,7 +46,7 @@ def decoded(raw: bytes) -> dict[str, Any]:
     try:
         found, end = _read_document(raw, 0, DEPTH_MAX)
     except (struct.error, IndexError) as problem:
-        raise ValueError(f"not BSON: {problem}") from problem
+        raise ValueError(f"the message is not a valid BSON document: {problem}") from problem
     if end != len(raw):
         raise ValueError("the message has extra bytes after its BSON document")
     return found

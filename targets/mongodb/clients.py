@@ -58,7 +58,7 @@ class Concerns:
     def reading(self, strongest: str = "linearizable") -> dict[str, Any]:
         """Returns the fields that set the read concern of a command.
 
-        `strongest` is the strongest level that the command supports. That level is used in place of `linearizable`.
+        If the configured level is `linearizable`, the command uses `strongest`, the strongest level that it supports.
         """
         level = strongest if self.read == "linearizable" else self.read
         return {} if level is None else {"readConcern": {"level": level}}
@@ -75,7 +75,7 @@ class MongoClient:
         self._node = node
         self._lines: dict[str, Connection] = {}
         self._primary: str | None = None
-        self._asked_at = 0.0
+        self._looked_up_at = 0.0
 
     async def open(self) -> None:
         """Connects to the client's assigned node. Raises `NotSent` on failure."""
@@ -84,7 +84,7 @@ class MongoClient:
     async def invoke(self, op: Operation) -> Operation:
         function = self.does.get(op.f)
         if function is None:
-            raise Failed({"type": "unknown", "text": f"there is no operation {op.f!r} here"})
+            raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
         if not (self.concerns.nearest and op.f == "read"):
             try:
                 async with asyncio.timeout(FOLLOW_S_MAX):
@@ -127,16 +127,16 @@ class MongoClient:
         return await self._line(self._primary).call(command, database)
 
     async def _follow(self) -> None:
-        """Asks the assigned node which node is primary, unless the last answer is less than `FOLLOW_S` seconds old."""
+        """Looks up the primary through the client's assigned node. The result is cached for `FOLLOW_S` seconds."""
         now = asyncio.get_running_loop().time()
-        if self._primary is not None and now - self._asked_at < FOLLOW_S:
+        if self._primary is not None and now - self._looked_up_at < FOLLOW_S:
             return
         self._primary = None
         status = await self._line(self._node).call({"isMaster": 1})
         primary = primary_in(self._cluster, status)
         if primary is None:
-            raise NotSent(f"{self._node} knows no primary")
-        self._primary, self._asked_at = primary, now
+            raise NotSent(f"{self._node} reports no primary")
+        self._primary, self._looked_up_at = primary, now
 
     def _line(self, node: str) -> Connection:
         if node not in self._lines:

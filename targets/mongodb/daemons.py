@@ -37,7 +37,7 @@ def node_at(nodes: Iterable[str], port: int) -> str | None:
 
 
 def server(node: str, addresses: Mapping[str, str], data: str) -> Daemon:
-    """Returns the daemon of one node, as a member of a replica set that is not yet initiated."""
+    """Returns the MongoDB daemon of one node. The replica set must be initiated after the daemons have started."""
     port = server_port(addresses, node)
     config = {
         "net": {"bindIp": addresses[node], "port": port, "unixDomainSocket": {"enabled": False}},

@@ -68,7 +68,7 @@ def message(number: int, command: Mapping[str, Any]) -> bytes:
 def refusal(error: Mapping[str, Any]) -> Refusal:
     """Converts a server's error document to an exception."""
     code = error.get("code")
-    return Refusal(code if isinstance(code, int) else 0, plain(str(error.get("errmsg", "an error without a text"))))
+    return Refusal(code if isinstance(code, int) else 0, plain(str(error.get("errmsg", "no error message"))))
 
 
 async def _answer(reader: asyncio.StreamReader, number: int) -> dict[str, Any]:

@@ -46,7 +46,7 @@ class NatsClient:
     async def invoke(self, op: Operation) -> Operation:
         function = self.does.get(op.f)
         if function is None:
-            raise Failed({"type": "unknown", "text": f"there is no operation {op.f!r} here"})
+            raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
         if self._missing:
             await self._make_stream()
         try:
@@ -63,7 +63,7 @@ class NatsClient:
             async with asyncio.timeout(LOOK_S_MAX):
                 await self.stream.create(self._replicas)
         except (Unanswered, TimeoutError) as problem:  # the operation has not been sent yet
-            text = str(problem) or f"no response about the stream within {LOOK_S_MAX:g} s"
+            text = str(problem) or f"the stream lookup timed out after {LOOK_S_MAX:g} s"
             raise Failed({"type": "no-stream", "text": text}) from problem
         self._missing = False
 
@@ -103,7 +103,7 @@ class LogClient(NatsClient):
         return [["send", key, [await self.stream.publish(f"log.{key}", message), message]]]
 
     async def poll(self, op: Operation) -> Any:
-        consumer, self._consumer = self._consumer, None  # its position is unknown until it responds
+        consumer, self._consumer = self._consumer, None  # the consumer's position is unknown until it responds
         consumer = consumer or await self.stream.consumer("log.>", first=self._place + 1, unused_s=CONSUMER_S_MAX)
         found = await self.stream.fetch(consumer)
         self._consumer = consumer

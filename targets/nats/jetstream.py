@@ -118,7 +118,7 @@ class JetStream:
             elif last.status in _NO_MORE:
                 return [message for message in found if message.sequence >= self._first]
             elif last.status != _NO_RESPONDERS or not tries:
-                raise Refusal(NO_RESPONDERS if last.status == _NO_RESPONDERS else last.status, "no such consumer")
+                raise Refusal(NO_RESPONDERS if last.status == _NO_RESPONDERS else last.status, "consumer not found")
             else:
                 tries -= 1
                 await asyncio.sleep(CONSUMER_PAUSE_S)
@@ -146,9 +146,9 @@ def _parsed(answer: Message) -> dict[str, Any]:
     try:
         payload = json.loads(answer.body)
     except (ValueError, RecursionError) as problem:
-        raise Malformed(plain(f"the response contains no JSON: {answer.body[:60]!r}")) from problem
+        raise Malformed(plain(f"the response is not valid JSON: {answer.body[:60]!r}")) from problem
     if not isinstance(payload, dict):
-        raise Malformed(plain(f"the JSON response contains no object: {answer.body[:60]!r}"))
+        raise Malformed(plain(f"the response is not a JSON object: {answer.body[:60]!r}"))
     error = payload.get("error")
     if error is None:
         return payload
@@ -160,7 +160,7 @@ def _parsed(answer: Message) -> dict[str, Any]:
 
 def _whole(payload: Mapping[str, Any], name: str) -> int:
     if not isinstance(number := payload.get(name), int):
-        raise Malformed(plain(f"no {name} in {payload!r}"))
+        raise Malformed(plain(f"the response lacks the integer field {name}: {payload!r}"))
     return number
 
 
@@ -172,5 +172,5 @@ def _delivery(message: Message) -> tuple[int, Stored]:
     """
     words = message.reply.split(b".")
     if len(words) < 9 or not all(number.isdigit() for number in (words[-4], words[-3], message.body)):
-        raise Malformed(plain(f"the delivered message was not sent by a client: {message!r}"))
+        raise Malformed(plain(f"a delivered message has an invalid reply subject or payload: {message!r}"))
     return int(words[-3]), Stored(int(words[-4]), message.subject.decode(errors="replace"), int(message.body))

@@ -103,7 +103,7 @@ class Connection(OnDemand):
                 case [b"INFO" | b"PONG" | b"+OK", *_]:
                     pass
                 case other:
-                    raise Malformed(plain(f"the received line is not a line of NATS protocol: {other!r}"))
+                    raise Malformed(plain(f"the server sent an invalid NATS protocol line: {other!r}"))
 
     async def _line(self) -> list[bytes]:
         """Reads a line and returns its words.
@@ -129,7 +129,7 @@ class Connection(OnDemand):
 
 def _size(digits: bytes) -> int:
     if not digits.isdigit() or len(digits) > 10 or int(digits) > MESSAGE_BYTES_MAX:
-        raise Malformed(plain(f"the size field is not the size of a message: {digits[:20]!r}"))
+        raise Malformed(plain(f"the server sent an invalid message size: {digits[:20]!r}"))
     return int(digits)
 
 

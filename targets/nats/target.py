@@ -77,7 +77,7 @@ class Nats:
 
     async def primaries(self, cluster: Cluster) -> Sequence[str]:
         """Returns the stream leader that most nodes report."""
-        found = await asyncio.gather(*(_asked(cluster, node) for node in cluster.nodes))
+        found = await asyncio.gather(*(_stream_group(cluster, node) for node in cluster.nodes))
         named = Counter(str(group.get("leader")) for group in found if group)
         return [leader for leader, _ in named.most_common(1) if leader in cluster.nodes]
 
@@ -86,7 +86,7 @@ class Nats:
 
     async def _leads(self, cluster: Cluster, node: str) -> None:
         for _ in range(round(READY_S_MAX / POLL_S)):
-            if _complete(await _asked(cluster, node, create=self._kept(cluster))):
+            if _complete(await _stream_group(cluster, node, create=self._kept(cluster))):
                 return
             await asyncio.sleep(POLL_S)
         raise TimeoutError
@@ -97,9 +97,9 @@ def nats(*, sync: float | str = "default", replicas: int = 3, version: str | Non
 
     Args:
         sync: when servers sync messages to disk: `always` (before acknowledging them), or an interval such as `10s`.
-            Both need version 2.10 or later. `default` is every two minutes.
-        replicas: number of replicas of the stream, capped at 5 and at the number of nodes. With 1 there is no
-            `membership` fault: removing a peer deletes its replica without copying it first.
+            These values need version 2.10 or later. With `default`, servers sync every two minutes.
+        replicas: number of replicas of the stream, capped at 5 and at the number of nodes. The `membership` fault needs
+            at least 2, because removing a peer deletes its replica without copying it first.
         version: a release to download from the Go module proxy; by default the installed one.
     """
     interval = None
@@ -126,7 +126,7 @@ def _complete(group: Mapping[str, Any] | None) -> bool:
     )
 
 
-async def _asked(cluster: Cluster, node: str, *, create: int = 0) -> dict[str, Any] | None:
+async def _stream_group(cluster: Cluster, node: str, *, create: int = 0) -> dict[str, Any] | None:
     """Asks `node` for the stream's leader and replicas. Returns None on an error or a timeout.
 
     If `create` is nonzero and the stream is missing, first creates the stream with `create` replicas.
@@ -145,7 +145,7 @@ async def _asked(cluster: Cluster, node: str, *, create: int = 0) -> dict[str, A
 
 
 async def _holders(cluster: Cluster) -> Sequence[str]:
-    for group in await asyncio.gather(*(_asked(cluster, node) for node in cluster.nodes)):
+    for group in await asyncio.gather(*(_stream_group(cluster, node) for node in cluster.nodes)):
         if group and group.get("leader"):
             return [group["leader"], *(one.get("name") for one in group.get("replicas", ()))]
     raise NotSent("the stream has no leader")
@@ -156,7 +156,7 @@ async def _move(cluster: Cluster, node: str) -> None:
 
     Raises `NotSent` unless all replicas are up to date, because the new replica starts empty.
     """
-    if not _complete(await _asked(cluster, node)):
+    if not _complete(await _stream_group(cluster, node)):
         raise NotSent("not all replicas of the stream are up to date")
     connection = _connection(cluster, node)
     try:

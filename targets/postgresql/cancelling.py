@@ -20,7 +20,7 @@ CANCEL = 80877102
 
 
 class Impatient:
-    """A session wrapper that cancels commits after `patience_s` seconds."""
+    """A session wrapper that cancels a commit if it takes longer than `patience_s` seconds."""
 
     def __init__(
         self, session: PostgresSession, dial: Callable[[], Awaitable[socket.socket]], patience_s: float

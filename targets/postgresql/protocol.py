@@ -55,11 +55,11 @@ class PostgresSession(Wire):
         text = statement.encode() + b"\0"
         answer, done = await self._ask(b"Q" + struct.pack("!i", len(text) + 4) + text)
         if statement == "COMMIT" and done == "ROLLBACK":
-            raise Refusal(ROLLED_BACK, "the transaction had failed and was rolled back")
+            raise Refusal(ROLLED_BACK, "the server rolled back the transaction because of an earlier error")
         return answer
 
     async def _ask(self, message: bytes) -> tuple[Answer, str]:
-        """Sends a message, and reads the response up to ReadyForQuery. Returns the result and the command tag."""
+        """Sends a message, and reads responses until `ReadyForQuery`. Returns the result and the command tag."""
 
         async def talk() -> tuple[Answer, str, Refusal | None]:
             self._writer.write(message)

@@ -82,7 +82,7 @@ class Replicated(Database):
         return self.replication.failover and len(cluster.nodes) > 1
 
     async def _leading(self, cluster: Cluster, node: str) -> Session | None:
-        """Returns a session on `node`, or None if the node is a standby or does not respond in time."""
+        """Opens a session on `node` if it is the primary. Returns None for a standby, or on a timeout."""
         session = None
         try:
             async with asyncio.timeout(ASK_S_MAX):

@@ -58,7 +58,7 @@ def postgresql(
     settings: Mapping[str, Any] | None = None,
     version: str | None = None,
 ) -> Replicated:
-    """PostgreSQL: a relational database with serializable transactions; further nodes are streaming standbys.
+    """PostgreSQL: a relational database with serializable transactions, on a primary with streaming standbys.
 
     Args:
         isolation: isolation level of all transactions: `serializable`, `repeatable-read` or `read-committed`.
@@ -69,10 +69,10 @@ def postgresql(
         for_update: whether read-write transactions lock the rows that they read (`SELECT ... FOR UPDATE`).
         scan: whether consecutive reads in a transaction are combined into one range query (`WHERE id BETWEEN ...`),
             which can expose phantoms.
-        synchronous: the standbys that must have a transaction before it is acknowledged: `any` one, `all`, or `none`.
+        synchronous: which standbys must confirm a commit before it is acknowledged: `any` (one), `all` or `none`.
         failover: whether a failed primary is replaced before it restarts. The most advanced standby is promoted, and
             the former primary is rebuilt as its copy. Without failover, writes wait for the primary to restart.
-        reads: where read-only transactions run: on the `primary`, or `local`, on the client's own node. Standbys
+        reads: where read-only transactions run: `primary`, or `local` for the client's own node. Standbys
             do not support `serializable`, and use `repeatable-read` instead.
         patience: how long clients wait for a commit before they cancel it, as drivers do after a timeout, such as
             `1s`; by default a client gives up without cancelling, and the server keeps waiting.
@@ -106,7 +106,7 @@ def postgresql(
 
 
 def _unsafe(given: Mapping[str, str]) -> Sequence[str]:
-    """Returns the faults that can lose commits if the server has the settings `given`.
+    """Returns the faults that can lose commits, given the server's settings.
 
     See "Non-Durable Settings" in the PostgreSQL manual.
     """
@@ -118,7 +118,7 @@ def _unsafe(given: Mapping[str, str]) -> Sequence[str]:
 
 
 def _impatient(patience: float | str) -> Callable[[Dial], Awaitable[Session]]:
-    """Returns a function that opens sessions which cancel a commit after the duration `patience`."""
+    """Returns a session factory whose sessions cancel any commit that takes longer than `patience`."""
     seconds = duration(NAME, "patience", patience, min_s=0.01, max_s=600)
 
     async def connect(dial: Dial) -> Session:
@@ -137,6 +137,6 @@ def _program() -> str:
     """Returns the name or path of the installed `postgres` program. Debian does not put this program on PATH."""
     found = sorted(Path(DEBIAN).glob("*/bin/postgres"))
     if chosen := shutil.which("postgres"):
-        # A link on one user's PATH must not change the nodes' PATH, and with it the history.
+        # A symlink on the user's PATH must not affect the nodes' PATH, because that would change the history.
         found = [path for path in found if path.samefile(chosen)]
     return str(found[-1]) if found else "postgres"

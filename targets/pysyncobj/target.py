@@ -43,7 +43,7 @@ class PySyncObj:
 
     @property
     def claims(self) -> Sequence[Claim]:
-        """The guarantees of Raft. They exclude power loss, because PySyncObj does not sync its journal."""
+        """Raft's guarantees, which do not apply after power loss because PySyncObj does not sync its journal."""
         return registers.claims(self.name, FAULTS)
 
     def client(self, workload: str, cluster: Cluster, node: str) -> registers.KeyClient:

@@ -1,6 +1,6 @@
 """The RabbitMQ client of the `queue` workload, with persistent messages, publisher confirms and manual acks.
 
-Once a message is sent, the enqueue definitely failed only if the broker returns the message as unroutable. After a
+After a message has been sent, the only definite failure is that the broker returns the message as unroutable. After a
 `nack`, the message may still be enqueued.
 
 A dequeue that ends in an error is indeterminate. The broker may have reserved a message for the client, and releases
@@ -35,7 +35,7 @@ class QueueClient:
 
     async def invoke(self, op: Operation) -> Operation:
         if op.f not in ("enqueue", "dequeue"):
-            raise Failed({"type": "unknown", "text": f"there is no operation {op.f!r} here"})
+            raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
         definite, sent = NO_ROUTE if op.f == "enqueue" else NOT_FOUND, False
         try:
             if self._channel is None or self._channel.ended:

@@ -41,13 +41,13 @@ class RabbitMQ:
     recovery_s: float = 10
     partitions: str = "ignore"
     expected_exits: Sequence[str] = ("timeout_waiting_for_",)
-    """A starting node gives up if it cannot reach its peers in time."""
+    """Log patterns of expected exits. A starting node exits if it cannot reach its peers in time."""
 
     @property
     def claims(self) -> Sequence[Claim]:
         """The claim that confirmed messages are delivered at least once.
 
-        For mirrored queues, the claim covers no faults.
+        For mirrored queues, the claim applies only to runs without faults.
         """
         expect = {"total-queue": {"redelivery": True}}
         return (Claim.of("rabbitmq-queue", expect, workload="queue", nemeses=() if self.mirrored else FAULTS),)
@@ -120,9 +120,9 @@ def _check_release(version: str | None, *, mirrored: bool, partitions: str) -> N
     The run would otherwise appear to test an option that has no effect.
     """
     if mirrored and at_least(NAME, version, (4,)):
-        raise Unsupported(f"rabbitmq {version} has no mirrored queues: use queues: quorum, or a version before 4")
+        raise Unsupported(f"rabbitmq {version} has no mirrored queues; use `queues: quorum` or a version before 4")
     if partitions != "ignore" and at_least(NAME, version, (4, 3)):
-        raise Unsupported(f"rabbitmq {version} ignores partitions: {partitions}: omit it, or use a version before 4.3")
+        raise Unsupported(f"rabbitmq {version} ignores `partitions: {partitions}`; omit it or use a version before 4.3")
 
 
 async def _channel(cluster: Cluster, node: str) -> Channel:

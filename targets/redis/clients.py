@@ -28,7 +28,7 @@ FOLLOW_S_MAX = 2.0
 """The timeout for finding the primary."""
 
 COPIED_MS_MAX = 1000
-"""The timeout for `WAIT`, in milliseconds."""
+"""The timeout of Redis's `WAIT` command, in milliseconds."""
 
 DIGITS_MAX = 19
 
@@ -64,7 +64,7 @@ class RedisClient:
         self._node = node
         self._line: Line | None = None
         self._primary = ""
-        self._asked_at = 0.0
+        self._looked_up_at = 0.0
 
     async def open(self) -> None:
         """Finds the primary and connects. Raises `NotSent` or another `Unanswered`."""
@@ -73,7 +73,7 @@ class RedisClient:
     async def invoke(self, op: Operation) -> Operation:
         function = self.does.get(op.f)
         if function is None:
-            raise Failed({"type": "unknown", "text": f"there is no operation {op.f!r} here"})
+            raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
         try:
             async with asyncio.timeout(FOLLOW_S_MAX):
                 await self._follow()
@@ -125,7 +125,7 @@ class RedisClient:
         now = asyncio.get_running_loop().time()
         if self._line is not None and self._line.ended:
             self._drop()
-        if self._line is not None and now - self._asked_at < FOLLOW_S:
+        if self._line is not None and now - self._looked_up_at < FOLLOW_S:
             return
         try:
             primary = await primary_of(self._cluster, self._node)
@@ -133,7 +133,7 @@ class RedisClient:
                 self._drop()
                 self._line = await open_primary(self._cluster, primary)
                 self._primary = primary
-            self._asked_at = now
+            self._looked_up_at = now
         except BaseException:
             self._drop()
             raise

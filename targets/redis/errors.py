@@ -14,8 +14,8 @@ from splitbrain.targets.request_errors import Unanswered
 DEFINITE = frozenset(
     (
         "READONLY",  # a replica
-        "LOADING",  # reading its data set from disk
-        "MASTERDOWN",  # a replica without its primary
+        "LOADING",  # the server is loading its data from disk
+        "MASTERDOWN",  # a replica that has lost its link to the primary
         "NOREPLICAS",  # fewer replicas than `min-replicas-to-write`
         "OOM",
         "MISCONF",  # the last write to disk failed

@@ -97,7 +97,7 @@ def encoded(command: Sequence[Word]) -> bytes:
 
 
 class Budget:
-    """The remaining allowance of bytes and items while reading replies, which bounds memory use."""
+    """The number of bytes and items that the client may still read from replies. This limit bounds memory use."""
 
     def __init__(self) -> None:
         self.bytes_left = REPLY_BYTES_MAX

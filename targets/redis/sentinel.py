@@ -33,7 +33,7 @@ async def open_primary(cluster: Cluster, node: str) -> Line:
     line = await Line.open(partial(cluster.dial, node, server_port(cluster.nodes, node)))
     try:
         if await role(line) != "master":
-            raise NotSent(f"the sentinel reports {node} as the primary, but that node has another role")
+            raise NotSent(f"the sentinel reports {node} as the primary, but that server is not a primary")
     except BaseException:
         line.close()
         raise
@@ -63,7 +63,7 @@ async def epoch(line: Line) -> tuple[int, int, int]:
 def _count(fields: dict[Reply, Reply], name: bytes) -> int:
     digits = fields.get(name)
     if not isinstance(digits, bytes) or not digits.isdigit() or len(digits) > 18:
-        raise Malformed(f"the sentinel does not report its {name.decode()}")
+        raise Malformed(f"the sentinel's reply has no valid field {name.decode()}")
     return int(digits)
 
 

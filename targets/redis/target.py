@@ -173,7 +173,7 @@ async def _knows_all(cluster: Cluster, node: str) -> None:
 
 
 async def _replicated(cluster: Cluster, node: str) -> bool:
-    """Returns whether all other nodes are replicas of the primary that the sentinel on `node` reports."""
+    """Asks the sentinel on `node` for the primary, and returns whether all other servers are its replicas."""
     line = await open_primary(cluster, await primary_of(cluster, node))
     try:
         reply = await line.call("ROLE")

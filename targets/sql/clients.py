@@ -38,14 +38,14 @@ class SqlClient:
     async def invoke(self, op: Operation) -> Operation:
         function = self.does.get(op.f)
         if function is None:
-            raise Failed({"type": "unknown", "text": f"there is no operation {op.f!r} here"})
+            raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
         refused = None
         try:
             session = await self._connected()
             await session.run("START TRANSACTION")
             try:
                 value = await function(self, op)
-            except Failed as problem:  # based on a read, which is valid only if the transaction commits
+            except Failed as problem:  # the rejection relies on a read, which is valid only if the transaction commits
                 refused = problem
         except Unanswered as problem:
             await self._roll_back()
@@ -69,7 +69,7 @@ class SqlClient:
         return await self._session.run(statement)
 
     async def number(self, key: int, *, writes: bool) -> int | None:
-        """Reads the value of a key from the `numbers` tables. Raises `Unanswered`."""
+        """Reads the integer that is stored under a key. Raises `Unanswered`."""
         row = only(await self.run(self.tables.read("numbers", key, writes=writes)))
         return None if row is None else integer(row[0])
 
@@ -242,7 +242,7 @@ class ExclusiveInsertsClient(SqlClient):
     async def insert(self, op: Operation) -> Any:
         for table in ("firsts", "seconds"):
             if (await self.run(self.tables.range(table, _key(op), writes=True))).rows:
-                raise Failed({"type": "refused", "text": "the key has a row"})
+                raise Failed({"type": "refused", "text": "a row with this key already exists"})
         first, second = op.value
         table, row = ("seconds", second) if first is None else ("firsts", first)
         await self.run(self.tables.add(table, _key(op), row))

@@ -17,7 +17,7 @@ _ACKNOWLEDGED: Mapping[str, Any] = {
     "register": {"lost_writes": 0},
     "set": "set-final",
 }
-"""The properties of each workload that hold even if a client reads a write that is later rolled back."""
+"""The properties to check for each workload if the isolation level allows dirty reads."""
 
 
 def level(system: str, value: Any, allowed: Sequence[str]) -> str:
@@ -59,7 +59,7 @@ def promises(isolation: str, *, money: bool, snapshots: bool = False) -> dict[st
 
 
 def despite_lost_commits(expected: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns the weaker properties to check if a crash can undo a visible but unacknowledged commit.
+    """Weakens the expected properties for a database in which a crash can undo a commit that others have read.
 
     `expected` holds the properties of each workload without crashes. A client that read an undone commit has in effect
     made a dirty read. Each snapshot is still internally consistent.

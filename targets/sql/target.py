@@ -21,7 +21,7 @@ from splitbrain.targets.sql.tables import Tables
 
 ALONE = ("kill", "pause", "clock", "power")
 FAULTS = (*ALONE, "partition", "packet")
-"""The faults that the claims of a multi-node database cover: the single-node faults and the network faults."""
+"""The faults under which a multi-node database must keep its guarantees: single-node and network faults."""
 
 CRASHES = frozenset(("kill", "power"))
 
@@ -54,7 +54,7 @@ class Database:
 
     @property
     def claims(self) -> Sequence[Claim]:
-        """The claims that follow from the isolation level.
+        """The guarantees that the configured isolation level gives.
 
         If crashes weaken a guarantee, the main claim excludes crashes. A second claim, named `*-crash`, then states the
         weaker guarantee.

@@ -50,7 +50,7 @@ class ZooKeeperClient:
     async def invoke(self, op: Operation) -> Operation:
         function = self.does.get(op.f)
         if function is None:
-            raise Failed({"type": "unknown", "text": f"there is no operation {op.f!r} here"})
+            raise Failed({"type": "unknown", "text": f"this client does not support the operation {op.f!r}"})
         return op.ok(await function(self, op))
 
     async def close(self) -> None:
@@ -95,7 +95,7 @@ class ZooKeeperClient:
         try:
             answer = await self.session.call(kind, body)
             if kind == records.MULTI and (error := records.first_error(answer)):
-                raise Refusal(error, f"error {error}")
+                raise Refusal(error, f"ZooKeeper error code {error}")
         except Refusal as refusal:
             if refusal.code in unless:
                 return False
@@ -126,7 +126,7 @@ class RegisterClient(ZooKeeperClient):
             return None
         if await self.set(path, op.value) or await self.create(path, op.value) or await self.set(path, op.value):
             return op.value
-        raise Failed({"type": "conflict", "text": "the file was deleted and created again meanwhile"})
+        raise Failed({"type": "conflict", "text": "the znode was deleted and recreated concurrently"})
 
     async def cas(self, op: Operation) -> Any:
         path, (old, new) = f"/register-{op.key}", op.value
@@ -136,11 +136,11 @@ class RegisterClient(ZooKeeperClient):
         if found != old:
             raise Failed({"current": found})
         if not await (self._set_below(root, path, new, version) if self.files_vanish else self.set(path, new, version)):
-            raise Failed({"type": "conflict", "text": "the file has changed since it was read"})
+            raise Failed({"type": "conflict", "text": "the znode has changed since it was read"})
         return op.value
 
     async def _set_below(self, root: int, path: str, value: Any, version: int) -> bool:
-        """Sets a znode's data like `set`, but only if the root znode has the version `root`."""
+        """Sets a znode's data only if the znode has `version` and the root znode has the version `root`."""
         steps = [
             (records.CHECK, records.of_version("/", root)),
             (records.SET_DATA, records.set_data(path, _data(value), version)),
@@ -209,7 +209,7 @@ class AppendClient(ZooKeeperClient):
         try:
             answer = await self.session.call(records.MULTI, records.multi(steps))
             if error := records.first_error(answer):
-                raise Refusal(error, f"error {error}")
+                raise Refusal(error, f"ZooKeeper error code {error}")
         except Unanswered as problem:
             raise failure(problem, harmless=not appended) from problem
         return done

@@ -14,17 +14,17 @@ from splitbrain.targets.request_errors import Refusal, Unanswered
 NO_NODE, BAD_VERSION, NODE_EXISTS = -101, -103, -110
 
 DEFINITE = {
-    -6: "the request is not known",
+    -6: "the operation is not implemented",
     -8: "bad arguments",
-    NO_NODE: "there is no such file",
+    NO_NODE: "the znode does not exist",
     -102: "no permission",
-    BAD_VERSION: "the file has another version",
-    NODE_EXISTS: "the file is there already",
-    -111: "the file has children",
+    BAD_VERSION: "the znode has a different version",
+    NODE_EXISTS: "the znode already exists",
+    -111: "the znode has children",
     -112: "the session has expired",
     -118: "the session has moved to another node",
-    -119: "the node only serves reads",
-    -127: "the node has too much to do",
+    -119: "the node is read-only",
+    -127: "the node is overloaded",
 }
 """The error codes and messages of requests that were rejected before being proposed."""
 

@@ -103,4 +103,4 @@ def first_error(answer: Reader) -> int:
 
 
 _ERROR = -1
-"""The operation type that marks an error result."""
+"""The type code of a failed operation in the response to a multi-operation request."""

@@ -31,7 +31,7 @@ class Session(OnDemand):
 
     def __init__(self, dial: Callable[[], Awaitable[socket.socket]]) -> None:
         super().__init__(dial)
-        self._asked = 0
+        self._request_id = 0
         self._seen = 0
 
     async def open(self) -> None:
@@ -43,7 +43,7 @@ class Session(OnDemand):
             answer.number()
             answer.number()
             if not answer.number("q"):
-                raise EOFError("no session was granted")
+                raise EOFError("the server refused to open a session")
         except (*LOST, Malformed) as problem:
             self.drop()
             raise NotSent(plain(f"{type(problem).__name__}: {problem}")) from problem
@@ -54,14 +54,14 @@ class Session(OnDemand):
     async def call(self, kind: int, body: bytes) -> Reader:
         """Sends one request and returns its response. Raises `Unanswered`."""
         reader, writer = await self._streams()
-        self._asked += 1
+        self._request_id += 1
         whole = False
         try:
-            writer.write(text(struct.pack(">ii", self._asked, kind) + body))
+            writer.write(text(struct.pack(">ii", self._request_id, kind) + body))
             answer = await _framed(reader)
             number, seen, error = answer.number(), answer.number("q"), answer.number()
-            if number != self._asked:
-                raise Malformed(f"got a response to request {number} instead of request {self._asked}")
+            if number != self._request_id:
+                raise Malformed(f"got a response to request {number} instead of request {self._request_id}")
             self._seen = max(self._seen, seen)
             whole = True
         except LOST as problem:
@@ -70,7 +70,7 @@ class Session(OnDemand):
             if not whole:
                 self.drop()
         if error:
-            raise Refusal(error, f"error {error}")
+            raise Refusal(error, f"ZooKeeper error code {error}")
         return answer
 
 

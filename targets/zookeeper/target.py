@@ -24,7 +24,7 @@ from splitbrain.workloads.register import Register
 FAULTS = ("partition", "kill", "pause", "clock", "packet", "power", "membership")
 
 CRASHES = ("kill", "power")
-"""The faults that stop a leader's process, so that a replaced leader cannot keep serving requests."""
+"""The faults that stop a node's process. Under these faults, a deposed leader cannot serve stale reads."""
 
 READY_S_MAX = 60.0
 POLL_S = 0.1

@@ -43,7 +43,10 @@ def register(mismatch: dict[str, str] | None) -> Script:
         (Operation("write", 1), None),
         (Operation("write", 1, 10), 10),
         (Operation("read", 11), None),
-        (Operation("swap", 1), (Failed, {"type": "unknown", "text": "there is no operation 'swap' here"})),
+        (
+            Operation("swap", 1),
+            (Failed, {"type": "unknown", "text": "this client does not support the operation 'swap'"}),
+        ),
     )
 
 
@@ -79,7 +82,10 @@ SCRIPTS: dict[str, Script] = {
     ),
     "exclusive-inserts": (
         (Operation("insert", 1, [5, None]), [5, None]),
-        (Operation("insert", 1, [None, 6]), (Failed, {"type": "refused", "text": "the key has a row"})),
+        (
+            Operation("insert", 1, [None, 6]),
+            (Failed, {"type": "refused", "text": "a row with this key already exists"}),
+        ),
         (Operation("insert", 2, [None, 7]), [None, 7]),
     ),
     "bank": (
@@ -94,7 +100,10 @@ SCRIPTS: dict[str, Script] = {
         (Operation("send", None, [["send", 3, 7]]), [["send", 3, [7, 7]]]),
         (Operation("poll", None, [["poll"]]), [["poll", {"1": [[5, 8]], "2": [[6, 9]]}]]),
         (Operation("poll", None, [["poll"]]), [["poll", {}]]),
-        (Operation("pop", 1), (Failed, {"type": "unknown", "text": "there is no operation 'pop' here"})),
+        (
+            Operation("pop", 1),
+            (Failed, {"type": "unknown", "text": "this client does not support the operation 'pop'"}),
+        ),
     ),
 }
 

@@ -81,7 +81,7 @@ def test_waiting_can_be_given_up_without_losing_anything() -> None:
     ("answer", "expected", "text"),
     [
         (chunks(CREATED), Broken, "closed before the response was complete"),
-        (chunks(CREATED) + b"0\r\n\r\n", Broken, "the response has ended"),
+        (chunks(CREATED) + b"0\r\n\r\n", Broken, "the server ended the streaming response"),
         (chunks(CREATED, {"error": {"grpc_code": 14, "message": "no leader"}}), Refusal, "no leader"),
         (chunks({"result": {"canceled": True, "cancel_reason": "compacted"}}), Refusal, "compacted"),
         (chunks(CREATED, {"result": {"events": [{}]}}), Malformed, "valid watch events"),

@@ -96,7 +96,7 @@ def test_no_flipped_bit_is_passed_over(records, data) -> None:
     damaged = bytearray(written(records))
     bit = data.draw(st.integers(0, len(damaged) * 8 - 1))
     damaged[bit // 8] ^= 1 << bit % 8
-    with pytest.raises(ValueError, match="j is damaged: what was once durable is lost"):
+    with pytest.raises(ValueError, match="j is damaged: a stored record is corrupt"):
         Journal(MemoryDisk(bytes(damaged)), "j").recover()
 
 
@@ -126,10 +126,10 @@ def test_a_failed_sync_ends_the_server() -> None:
         journal = Journal(disk, "j")
         journal.append(1)
         disk.failure = OSError("the disk is gone")
-        with pytest.raises(SystemExit, match="j cannot be made durable: the disk is gone"):
+        with pytest.raises(SystemExit, match="cannot write or sync j: the disk is gone"):
             await journal.sync()
         disk.failure = None
-        with pytest.raises(SystemExit, match="could not be made durable before"):
+        with pytest.raises(SystemExit, match="because an earlier write or sync failed"):
             await journal.sync()
         assert not journal.clean
 
@@ -273,10 +273,10 @@ def test_a_rewrite_that_fails_ends_the_server_and_leaves_the_old() -> None:
         journal = Journal(disk, "j")
         journal.recover()
         disk.failure = OSError("the disk is gone")
-        with pytest.raises(SystemExit, match="j cannot be made durable: the disk is gone"):
+        with pytest.raises(SystemExit, match="cannot write or sync j: the disk is gone"):
             await journal.rewrite(lambda: [3])
         disk.failure = None
-        with pytest.raises(SystemExit, match="could not be made durable before"):
+        with pytest.raises(SystemExit, match="because an earlier write or sync failed"):
             await journal.rewrite(lambda: [3])
 
     asyncio.run(main())

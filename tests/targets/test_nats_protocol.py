@@ -177,12 +177,12 @@ def test_an_answer_that_never_comes_leaves_a_message_open_and_not_a_poll() -> No
 @pytest.mark.parametrize(
     ("answer", "why"),
     [
-        (b"HTTP/1.1 400 Bad Request\r\n", "not a line of NATS"),
-        (b"MSG %b 1 huge\r\n", "not the size of a message"),
-        (b"MSG %b 1 99999999999\r\n", "not the size of a message"),
+        (b"HTTP/1.1 400 Bad Request\r\n", "invalid NATS protocol line"),
+        (b"MSG %b 1 huge\r\n", "invalid message size"),
+        (b"MSG %b 1 99999999999\r\n", "invalid message size"),
         (b"MSG %b 1 1\r\n[]\r\n", "longer than its size field"),
-        (b"MSG %b 1 2\r\n[]\r\n", "no object"),
-        (b"MSG %b 1 3\r\n{a}\r\n", "no JSON"),
+        (b"MSG %b 1 2\r\n[]\r\n", "not a JSON object"),
+        (b"MSG %b 1 3\r\n{a}\r\n", "not valid JSON"),
         (b'MSG %b 1 11\r\n{"error":5}\r\n', "an error without a description"),
         (b"M" * 100_000 + b"\r\n", "limit"),
     ],

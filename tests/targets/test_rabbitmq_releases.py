@@ -14,8 +14,8 @@ from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.targets.rabbitmq import protocol, rabbitmq
 
 IGNORED = [
-    ({"partitions": "autoheal"}, "4.3.0", "rabbitmq 4.3.0 ignores partitions: autoheal"),
-    ({"partitions": "pause_minority"}, "4.10.1", "rabbitmq 4.10.1 ignores partitions: pause_minority"),
+    ({"partitions": "autoheal"}, "4.3.0", "rabbitmq 4.3.0 ignores `partitions: autoheal`"),
+    ({"partitions": "pause_minority"}, "4.10.1", "rabbitmq 4.10.1 ignores `partitions: pause_minority`"),
     ({"queues": "mirrored"}, "4.0.5", "rabbitmq 4.0.5 has no mirrored queues"),
 ]
 

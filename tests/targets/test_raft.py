@@ -103,7 +103,7 @@ def test_it_ends_rather_than_serve_from_a_disk_that_fails() -> None:
         [first, *_] = spans(played.history)
         assert first.applied
         for node in first.resolved["nodes"]:
-            assert any('the node exits: "raft.log cannot be made durable' in line for line in played.logs[node])
+            assert any('the node exits: "cannot write or sync raft.log' in line for line in played.logs[node])
             assert first.nodes[node].measured["started_again"]["state"] == "running"
         assert linearizable(played.history).verdict is Verdict.PASS
 

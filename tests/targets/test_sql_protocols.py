@@ -123,7 +123,7 @@ def test_answers_of_postgresql() -> None:
     with pytest.raises(Refusal, match="duplicate key value") as problem:
         answer("duplicate")
     assert problem.value.code == "23505"
-    with pytest.raises(Refusal, match="was rolled back"):
+    with pytest.raises(Refusal, match="rolled back the transaction"):
         answer("rollback", "COMMIT")
 
 

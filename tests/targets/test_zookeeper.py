@@ -89,7 +89,7 @@ def test_a_swap_notices_that_a_file_was_deleted_and_created_again(tmp_path: Path
                 return found
 
             late.get = slowly  # type: ignore[method-assign]
-            conflict = {"type": "conflict", "text": "the file has changed since it was read"}
+            conflict = {"type": "conflict", "text": "the znode has changed since it was read"}
             assert await outcomes(late, Operation("cas", 1, [8, 10])) == [(Failed, conflict)]
             assert await outcomes(other, Operation("read", 1)) == [9]
             await late.close()
@@ -111,7 +111,7 @@ def test_transactions_that_meet_fail_and_change_nothing_and_a_write_on_a_dying_n
             held = {answer[0][0][2] for answer in answers if isinstance(answer[0], list)}
             failed = [answer[0] for answer in answers if isinstance(answer[0], tuple)]
             assert held and failed
-            assert {(kind, error["text"]) for kind, error in failed} == {(Failed, "the file has another version")}
+            assert {(kind, error["text"]) for kind, error in failed} == {(Failed, "the znode has a different version")}
             [[[_, _, found]]] = await outcomes(clients[0], Operation("txn", None, [["r", 1, None]]))
             assert sorted(found) == sorted(held)
             await cluster.pause(["n1"])

@@ -63,7 +63,7 @@ def test_an_answer_is_read_as_it_was_written() -> None:
     ("answers", "expected", "said"),
     [
         ([], NotSent, "IncompleteReadError|ConnectionResetError"),
-        ([text(struct.pack(">iiq", 0, 0, 0))], NotSent, "no session"),
+        ([text(struct.pack(">iiq", 0, 0, 0))], NotSent, "refused to open a session"),
         ([struct.pack(">i", -5)], NotSent, "-5 bytes"),
         ([GRANTED], Broken, "IncompleteReadError"),
         ([GRANTED, answer()[:9]], Broken, "IncompleteReadError"),

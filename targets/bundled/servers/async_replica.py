@@ -46,7 +46,7 @@ class AsyncReplica(Leased):
         self._settled = max(self._settled, index)
 
     def outcome_of_settled(self) -> Any:
-        """Returns the registers' state as of the last entry that no failover can undo (`settled`).
+        """Returns the state of the registers at the index `settled`, up to which the log survives any failover.
 
         The live state also includes later entries, so the result is rebuilt from the last snapshot.
         """
@@ -76,7 +76,7 @@ class AsyncReplica(Leased):
             self.learn_settled(min(index, self.commit))  # a majority may have entries that are not applied locally
 
     def take(self, previous: int, entries: list[Entry], commit: int) -> None:
-        """Stores and applies entries immediately.
+        """Stores the primary's log entries, and applies them without waiting for a commit.
 
         If the new entries conflict with entries that were already applied, the state is rolled back first.
         """

@@ -21,8 +21,8 @@ class KeepsItsTail(AsyncReplica):
 
 
 class SkipsWhatItMissed(AsyncReplica):
-    """A replica that skips the entries it missed (MySQL's `sql_replica_skip_counter`, or a replication stream resumed
-    from the wrong position)."""
+    """A replica that skips the log entries that it missed. This resembles MySQL's `sql_replica_skip_counter`, or a
+    replication stream that resumes at the wrong position."""
 
     def on_log(self, source: str, body: Body) -> Awaitable[None] | None:
         missing = body["previous"] - self.state.last_index
@@ -33,8 +33,8 @@ class SkipsWhatItMissed(AsyncReplica):
 
 
 class CutsUnsettled(AsyncReplica):
-    """A server that compacts its log up to the last applied entry, even if unsettled. A deposed primary's snapshot then
-    retains writes that should be rolled back."""
+    """A server that compacts all applied log entries, including those that a failover can still undo. A deposed
+    primary's snapshot then retains writes that should be rolled back."""
 
     @property
     def settled(self) -> int:
@@ -42,7 +42,8 @@ class CutsUnsettled(AsyncReplica):
 
 
 class RefusesWithoutPrimary(AsyncReplica):
-    """A replica that rejects reads when it has no primary (Redis with `replica-serve-stale-data no`)."""
+    """A replica that rejects reads when it has no primary. Real-world example: Redis with `replica-serve-stale-data
+    no`."""
 
     def on_read(self, source: str, body: Body) -> Body:
         if self.leader is None or self.now_ns() >= self.granted_until_ns:

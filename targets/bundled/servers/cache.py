@@ -211,7 +211,7 @@ class Cache(Node):
         return {"type": "put_ok", "version": version}
 
     def _note(self, write: Write) -> None:
-        """Records the value, version and number of `write`, without making the write visible to reads."""
+        """Records `write` as the key's latest write, without making it visible to reads yet."""
         key, value, version, server, number = write
         original = self._original(key)
         original.coming, original.taken = value, version
@@ -225,7 +225,7 @@ class Cache(Node):
             original.value, original.version = value, version
 
     def _records(self) -> list[Write]:
-        """Returns the records of the compacted journal, one for each key and each server that wrote the key.
+        """Returns the records of the compacted journal: one per key for each server that has written that key.
 
         A record holds the key's latest value and version, and the number of that server's last write.
         """

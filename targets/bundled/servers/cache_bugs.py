@@ -6,8 +6,10 @@ from splitbrain.targets.bundled.servers.cache import Cache, Copy, Key
 
 
 class NotInvalidated(Cache):
-    """A primary that sends no invalidations, so caches serve old values until they expire (writes that bypass the
-    cache)."""
+    """A primary that sends no invalidations, so caches serve old values until they expire.
+
+    Writes that bypass a real cache have the same effect.
+    """
 
     def _invalidate(self, key: Key, version: int) -> None:
         return
@@ -24,8 +26,8 @@ class AgesByWallClock(Cache):
 
 
 class RenewsStale(Cache):
-    """A cache that resets the age of a stale copy each time it serves it, so staleness is unbounded (a `stale-if-error`
-    implementation that caches its own responses)."""
+    """A cache that resets the age of a stale copy each time it serves it, so staleness is unbounded. Real-world
+    example: a `stale-if-error` implementation that caches its own responses."""
 
     def _fall_back(self, key: Key) -> Copy:
         copy = super()._fall_back(key)

@@ -122,7 +122,7 @@ class Crdt(Epidemic):
     # Between servers --------------------------------------------------------------------------------------------------
 
     def take(self, record: Record) -> bool:
-        """Joins an entry with the local version, and returns whether the local version changed."""
+        """Merges an entry into the local state, and returns whether that state changed."""
         key, kind, name, entry = record
         entries = self._values.setdefault(key, {}).setdefault(kind, {})
         known = entries.get(name)
@@ -139,12 +139,12 @@ class Crdt(Epidemic):
 
 
 def record_name(record: Record) -> str:
-    """Returns the name that identifies a record. All versions of the same entry have the same name."""
+    """Returns the ID of a replicated record. All versions of an entry have the same ID."""
     return json.dumps(record[:3])
 
 
 def _stamp_in(kind: str, name: str, entry: Entry) -> int:
-    """Returns the logical timestamp at which an entry was created, or 0 for a counter entry, which has none."""
+    """Returns the logical timestamp of an entry's creation. Returns 0 for counters, which have no timestamps."""
     if kind == "set":
         return int(name.partition(".")[0])
     return 0 if kind == "counter" else int(entry[0])

@@ -6,11 +6,11 @@ from splitbrain.targets.bundled.servers.crdt import Crdt, record_name
 from splitbrain.targets.bundled.servers.crdt_types import Entry
 
 GRACE_S = 1.0
-"""Interval at which `DropsTombstones` deletes tombstones."""
+"""Interval at which the planted bug `DropsTombstones` deletes tombstones."""
 
 
 class ForgetsRemovals(Crdt):
-    """A set join in which a present element wins over a removed one.
+    """A faulty set merge that keeps an element unless both servers have removed it.
 
     A server that missed a removal therefore restores the element, as deleted items resurface in Amazon Dynamo's carts.
     """
@@ -22,8 +22,8 @@ class ForgetsRemovals(Crdt):
 
 
 class ComparesWrongField(Crdt):
-    """A counter join that keeps the version with the larger decrement total and ignores increments. A test that only
-    decrements does not detect the bug."""
+    """A faulty counter merge that keeps the version with the larger decrement total and ignores increments. A test that
+    only decrements does not detect the bug."""
 
     def _join(self, kind: str, mine: Entry, theirs: Entry) -> Entry:
         if kind == "counter":
@@ -32,7 +32,7 @@ class ComparesWrongField(Crdt):
 
 
 class AddsAgain(Crdt):
-    """A counter join that adds two versions instead of taking their maximum, so an update received twice counts twice.
+    """A faulty counter merge that sums two versions instead of taking the maximum, so duplicates count twice.
 
     Cassandra's counters could overcount in this way before 2.1, after retries and repairs.
     """
@@ -45,7 +45,7 @@ class AddsAgain(Crdt):
 
 class DropsTombstones(Crdt):
     """A server that deletes tombstones periodically, even if some servers lack them. A server that was isolated then
-    resurrects the elements (Cassandra tables repaired less often than `gc_grace_seconds`)."""
+    resurrects the elements. Real-world example: Cassandra tables repaired less often than `gc_grace_seconds`."""
 
     async def start(self) -> None:
         await super().start()

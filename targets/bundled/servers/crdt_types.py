@@ -114,7 +114,7 @@ class Sequence:
         return element, {f"{stamp}.{replica}": [stamp, behind, element, False]}
 
     def _visible(self, entries: Entries) -> list[str]:
-        """Returns the names of the visible elements, in order.
+        """Returns the IDs of the sequence's visible elements, in order.
 
         An element is hidden if it was removed, or if its predecessor has not arrived yet.
         """

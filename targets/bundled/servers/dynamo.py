@@ -68,7 +68,7 @@ class Dynamo(Node):
         return {"type": "read_ok", "values": held.in_order(), "context": held.clock}
 
     async def on_write(self, source: str, body: Body) -> Body:
-        """Adds a value, and removes the values that the client had read, as identified by `context`.
+        """Writes a value that replaces the values that the client had read. The request's `context` identifies them.
 
         Without a context, all existing values remain.
         """
@@ -94,7 +94,7 @@ class Dynamo(Node):
             self.send(peer, {"type": "gossip", "items": [_item(key, held)]})
 
     def _overwritten(self, held: Siblings, context: Clock) -> Siblings:
-        """Returns a copy of `held` without the values that `context` covers. The copy's clock includes `context`."""
+        """Returns a key's state without the values that the vector clock `context` covers, and with merged clocks."""
         return without(held, context)
 
     # Between servers --------------------------------------------------------------------------------------------------

@@ -9,7 +9,7 @@ from splitbrain.targets.bundled.servers.siblings import Clock, Siblings, merge
 
 
 class LastSiblingWins(Dynamo):
-    """A merge that keeps only the sibling with the greatest dot (Riak with `allow_mult=false`)."""
+    """A merge that keeps only the concurrent value with the greatest write ID, like Riak with `allow_mult=false`."""
 
     def _merged(self, ours: Siblings, theirs: Siblings) -> Siblings:
         merged = merge(ours, theirs)

@@ -14,7 +14,7 @@ from random import Random
 from typing import Any
 
 Record = list[Any]
-"""The unit of replication between servers. Records are never modified in place."""
+"""A record, which is the unit of replication between servers. Records are never modified in place."""
 
 GROUPS = 64
 
@@ -48,7 +48,7 @@ class Groups:
         return (record for group in groups for _, record in self._groups[group].values())
 
     def differing(self, sums: Sequence[int], random: Random) -> list[int]:
-        """Returns the groups whose checksums differ from `sums`, limited to what fits in one message.
+        """Returns the record groups whose checksums differ from a peer's checksums `sums`, up to one message's worth.
 
         The groups are chosen at random, so that every group is eventually repaired.
         """

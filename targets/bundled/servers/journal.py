@@ -64,7 +64,7 @@ class Journal:
         records = [_decode(line) for line in lines]
         # If the final newline itself was corrupted, the rest of the last line still matches its checksum.
         if _DAMAGED in records or _decode(tail[:-1]) is not _DAMAGED:
-            raise ValueError(f"{self._name} is damaged: what was once durable is lost")
+            raise ValueError(f"{self._name} is damaged: a stored record is corrupt")
         if tail:
             self._disk.truncate(self._name, len(data) - len(tail))
         self._size = len(data)
@@ -100,7 +100,7 @@ class Journal:
                 self._turn.release()
 
     async def rewrite(self, state: Callable[[], Iterable[Any]]) -> None:
-        """Durably replaces the journal with the records that `state` returns. Raises SystemExit on a disk error.
+        """Durably replaces the journal with the records from the callback `state`. Raises SystemExit on a disk error.
 
         The new records must cover everything that was appended before the call to `state`. Other tasks may append and
         sync during the rewrite, and their records follow the new records. After a crash, the file holds either the old
@@ -120,7 +120,7 @@ class Journal:
         self._durable = covered
 
     async def _replace(self, state: Callable[[], Iterable[Any]]) -> None:
-        """Writes the records from `state` to a new file, and durably renames that file over the journal."""
+        """Writes the current state to a new file, and durably renames that file over the journal."""
         covered, count = self._written, len(self._lines)
         new = f"{self._name}.new"
         data = b"".join(_line(record) for record in state())
@@ -143,12 +143,12 @@ class _ExitOnFailure:
 
     def __enter__(self) -> None:
         if self._failed:
-            raise SystemExit(f"{self._name} could not be made durable before, so it accepts no more writes")
+            raise SystemExit(f"cannot write to {self._name}, because an earlier write or sync failed")
 
     def __exit__(self, kind: object, failure: BaseException | None, traceback: object) -> None:
         if isinstance(failure, OSError):
             self._failed = True
-            raise SystemExit(f"{self._name} cannot be made durable: {failure}") from failure
+            raise SystemExit(f"cannot write or sync {self._name}: {failure}") from failure
 
 
 _DAMAGED = object()

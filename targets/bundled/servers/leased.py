@@ -27,7 +27,7 @@ from splitbrain.targets.bundled.servers.machine import Command
 from splitbrain.targets.bundled.servers.ordered import Ordered
 
 ANSWER_S = 0.2
-"""Time that a candidate waits for responses."""
+"""Time that a candidate waits for responses to its lease requests."""
 
 
 class Leased(Ordered):
@@ -43,7 +43,7 @@ class Leased(Ordered):
         self.usable_ns = round(self.lease_ns * (1 - drift))
         self.granted_until_ns = 0
         self._oriented = asyncio.Event()
-        self._asked_ns: dict[int, int] = {}
+        self._requested_ns: dict[int, int] = {}
 
     async def start(self) -> None:
         await super().start()
@@ -71,15 +71,15 @@ class Leased(Ordered):
 
         If so, no other server can be the leader.
         """
-        asked = self._asked_ns.get(self.progress.confirmed_round())
+        asked = self._requested_ns.get(self.progress.confirmed_round())
         return self.leads and asked is not None and self.now_ns() < asked + self.usable_ns
 
     def ship(self, beat: bool = False) -> None:
-        """Sends new entries. Each broadcast also asks all servers, including the leader itself, to renew the lease."""
+        """Broadcasts new log entries. Each broadcast also asks all servers, including this one, to renew the lease."""
         if self.leads:
             known = self.progress.confirmed_round()
-            self._asked_ns = {round: asked for round, asked in self._asked_ns.items() if round >= known}
-            self._asked_ns[self.progress.round + 1] = self.now_ns()
+            self._requested_ns = {round: asked for round, asked in self._requested_ns.items() if round >= known}
+            self._requested_ns[self.progress.round + 1] = self.now_ns()
             self.granted_until_ns = self.now_ns() + self.lease_ns
         super().ship(beat)
 
@@ -138,7 +138,7 @@ class Leased(Ordered):
         await self.state.sync()
         agreed = await self._majority_agrees({"type": "claim", "term": term, "last": self.state.last})
         if agreed and self.state.term == term:
-            self._asked_ns = {self.progress.round: asked}
+            self._requested_ns = {self.progress.round: asked}
             self.lead()
 
     async def _majority_agrees(self, question: Body) -> bool:

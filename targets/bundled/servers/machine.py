@@ -17,7 +17,7 @@ from splitbrain.harness.node.errors import PRECONDITION_FAILED, TIMEOUT
 from splitbrain.targets.bundled.servers.values import Step, transact
 
 REMEMBERED = 512
-"""Number of command results retained per accepting node."""
+"""Number of command results that are retained for deduplication, for each node that receives requests."""
 
 Command = list[Any]
 """A command in the log.

@@ -95,7 +95,7 @@ class MultiLeader(Epidemic):
         return True
 
     def _wins(self, version: Version, known: Version) -> bool:
-        """Returns whether `version` replaces `known`: the later timestamp wins, then the greater server name.
+        """Returns whether `version` is newer than the stored version `known`, by timestamp and then by server name.
 
         Two writes can have the same timestamp and server name, but only if that server's clock was set back and its
         disk lost the first write. The written values then break the tie, so that all servers still converge.

@@ -12,16 +12,16 @@ ASK_S = 0.1
 
 
 class StampsByClock(MultiLeader):
-    """A server that uses raw wall-clock timestamps, so after its clock is set back, new writes lose to older ones
-    (Cassandra with clocks that NTP corrects)."""
+    """A server that uses raw wall-clock timestamps, so after its clock is set back, new writes lose to older ones.
+    Real-world example: Cassandra with clocks that NTP corrects."""
 
     def _stamp(self) -> int:
         return self.clock.wall()
 
 
 class ReadsAnywhere(MultiLeader):
-    """A server that forwards each read to a random replica, which may lack a write that the client has already seen
-    (replicas behind a load balancer without sticky sessions)."""
+    """A server that forwards each read to a random replica, which may lack a write that the client has already seen.
+    Real-world example: replicas behind a load balancer without sticky sessions."""
 
     async def on_read(self, source: str, body: Body) -> Body:  # type: ignore[override]
         server = self.random.choice(self.nodes)
@@ -57,16 +57,16 @@ class TiesByArrival(MultiLeader):
 
 
 class AcknowledgesUnsynced(MultiLeader):
-    """A server that acknowledges a write before syncing it, so a restart can lose it (Cassandra with `commitlog_sync:
-    periodic`)."""
+    """A server that acknowledges a write before syncing it, so a restart can lose it. Real-world example: Cassandra
+    with `commitlog_sync: periodic`."""
 
     async def harden(self) -> None:
         return
 
 
 class RestampsOnRestart(MultiLeader):
-    """A server that gives recovered values new timestamps at startup, so overwritten values win again (a node restored
-    from a backup)."""
+    """A server that gives recovered values new timestamps at startup, so overwritten values win again. Real-world
+    example: a node restored from a backup."""
 
     async def start(self) -> None:
         await super().start()

@@ -48,7 +48,7 @@ class Ordered(Shipping):
         return self.registers.state()
 
     def take(self, previous: int, entries: list[Entry], commit: int) -> None:
-        """Stores the leader's entries after the index `previous`, and applies the entries up to `commit`.
+        """Stores the leader's entries after the index `previous`, and applies the log up to the index `commit`.
 
         The local log must match the leader's log up to `previous`.
         """

@@ -37,7 +37,7 @@ Entry = list[Any]
 """An entry in a branch's queue: `[number, key, value]`. Each branch numbers its entries consecutively."""
 
 BATCH = 100
-"""Maximum number of entries in one delivery."""
+"""Maximum number of queued entries that a branch sends in one message."""
 
 TRY_S = 0.3
 """Timeout for a request to the head office."""
@@ -47,7 +47,7 @@ PAUSE_S = 0.1
 
 
 class Outbox(Node):
-    """A branch of the outbox store.
+    """A server of the outbox store, called a branch, which queues entries for delivery to the head office.
 
     The first node is also the head office. `limit` is the maximum number of pending entries.
     """
@@ -76,7 +76,7 @@ class Outbox(Node):
         self.spawn(self._deliver_for_ever())
 
     def _recover(self, records: list[Any]) -> None:
-        """Rebuilds the queue from the journal's entry and delivery records."""
+        """Rebuilds the queue of undelivered entries from the journal."""
         for record in records:
             if record[0] == "delivered":
                 self._drop_delivered(record[1])
@@ -86,7 +86,7 @@ class Outbox(Node):
                 self._number = record[0]
 
     def _to_keep(self) -> list[list[Any]]:
-        """Returns the compacted journal: a record of the last delivered number, followed by the pending entries."""
+        """Returns the compacted journal: the sequence number of the last delivered entry, then the pending entries."""
         delivered = self._waiting[0][0] - 1 if self._waiting else self._number
         return [["delivered", delivered], *self._waiting]
 

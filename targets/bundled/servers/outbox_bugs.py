@@ -8,8 +8,8 @@ from splitbrain.targets.bundled.servers.outbox import Entry, Outbox
 
 
 class AcceptsBeforeDurable(Outbox):
-    """A branch that acknowledges an entry before syncing it, so a crash loses it (producers that buffer messages, or
-    brokers that flush periodically)."""
+    """A branch that acknowledges an entry before syncing it, so a crash loses it. Real-world example: producers that
+    buffer messages, or brokers that flush periodically."""
 
     async def _make_durable(self, number: int) -> None:
         self.after(1, lambda: self.spawn(super(AcceptsBeforeDurable, self)._make_durable(number)))
@@ -26,8 +26,8 @@ class BooksAgain(Outbox):
 
 
 class DropsOldest(Outbox):
-    """A branch that silently drops its oldest entry when the queue is full (ring buffers in log shippers and
-    agents)."""
+    """A branch that silently drops its oldest entry when the queue is full. Real-world example: ring buffers in log
+    shippers and agents."""
 
     def _make_room(self) -> None:
         if len(self._waiting) >= self._limit:
@@ -35,8 +35,8 @@ class DropsOldest(Outbox):
 
 
 class ForgetsQueue(Outbox):
-    """A branch that recovers its sequence number after a restart, but not its pending entries (an in-memory retry queue
-    beside a durable journal)."""
+    """A branch that recovers its sequence number after a restart, but not its pending entries. Real-world example: an
+    in-memory retry queue beside a durable journal."""
 
     def _recover(self, records: list[Any]) -> None:
         super()._recover(records)

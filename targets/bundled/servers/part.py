@@ -1,4 +1,4 @@
-"""Nodes nested inside another node, so that two existing stores can be combined into one system.
+"""Support for nesting nodes inside another node, which combines existing stores into one system.
 
 A part is a complete node that shares its machine's clocks, disk and random number generator. A part communicates with
 the parts of the same name on other machines. The messages have the form `{"type": "part", "part": name, "body": ...}`,
@@ -19,7 +19,7 @@ T = TypeVar("T")
 
 
 class PartHost:
-    """The `harness.node.Host` of a nested node."""
+    """The runtime environment (`harness.node.Host`) of a node that runs inside another node."""
 
     def __init__(self, host: Host, part: str) -> None:
         self.name: str = host.name

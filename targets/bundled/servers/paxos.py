@@ -32,7 +32,7 @@ from splitbrain.targets.bundled.servers.polling import Answers
 from splitbrain.targets.bundled.servers.requests import field, key_of
 
 PATIENCE_NS = 1_500_000_000
-"""Time for which a change is retried."""
+"""Time for which a proposer keeps retrying a change to a register."""
 
 BACKOFF_S = 0.005
 """Mean delay before a proposer retries after its first failed ballot. The delay doubles with each retry."""
@@ -135,7 +135,7 @@ class Paxos(Acceptor):
         return [value, {**done, self.name: [request, answer]}], answer
 
     def _done(self, state: State, request: list[int]) -> Body | None:
-        """Returns the recorded response to this server's `request`, or None if `state` does not include the request."""
+        """Returns the response that `state` records for this server's `request`, or None if it was not applied."""
         last, answer = state[1].get(self.name, (None, None))
         return answer if last == request else None
 

@@ -54,7 +54,7 @@ class Acceptor(Polling):
         return [[key, slot.promised, slot.accepted, slot.state] for key, slot in self.slots.items()]
 
     async def on_prepare(self, source: str, body: Body) -> None:
-        """Promises a ballot unless a higher ballot was promised. Duplicate messages get the same response."""
+        """Handles a prepare request by promising its ballot, unless a higher one was promised. Idempotent."""
         key, ballot = key_of(body), body["ballot"]
         slot = self.slots.setdefault(key, Slot())
         promises = self._may_promise(slot, ballot)
@@ -66,7 +66,7 @@ class Acceptor(Polling):
         self.answer(source, body, answer)
 
     async def on_accept(self, source: str, body: Body) -> None:
-        """Accepts a state, unless a higher ballot was promised."""
+        """Accepts a proposed register state, unless this acceptor has promised a higher ballot."""
         key, ballot = key_of(body), body["ballot"]
         slot = self.slots.setdefault(key, Slot())
         accepts = self._may_accept(slot, ballot)

@@ -13,8 +13,8 @@ FLUSH_S = 1.0
 
 
 class AcceptsLowerBallots(Paxos):
-    """An acceptor that ignores its promises when accepting, so two proposers can both succeed (implementations that
-    check the ballot only in the prepare handler)."""
+    """An acceptor that ignores its promises when accepting, so two proposers can both succeed. Real-world example:
+    implementations that check the ballot only in the prepare handler."""
 
     def _may_accept(self, slot: Slot, ballot: Ballot) -> bool:
         return True
@@ -42,8 +42,8 @@ class SharedBallots(Paxos):
 
 
 class ForgetsInRestart(Paxos):
-    """An acceptor that keeps its state only in memory, and so loses its promises and accepted values on restart (a
-    member that rejoins under its old name with an empty disk)."""
+    """An acceptor that keeps its state only in memory, and so loses its promises and accepted values on restart.
+    Real-world example: a member that rejoins under its old name with an empty disk."""
 
     def _keep(self, record: list[Any]) -> None:
         return
@@ -66,7 +66,7 @@ class FlushesLater(Paxos):
 
 
 class ReadsUnfinished(Paxos):
-    """A read that returns the newest state that a majority reports, without completing the proposal of that state.
+    """A server whose reads return the newest state seen in a majority, without first making sure that it is decided.
 
     The next read may therefore miss the state, as with quorum reads that have no second round.
     """

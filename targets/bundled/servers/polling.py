@@ -16,7 +16,7 @@ Answers = dict[str, Body]
 
 
 class Polling(Node):
-    """A node that polls a set of servers, which may include itself."""
+    """A node that sends a request to several servers, possibly including itself, and waits for a quorum."""
 
     def __init__(self, host: Host) -> None:
         super().__init__(host)
@@ -46,11 +46,11 @@ class Polling(Node):
         return answers
 
     def answer(self, source: str, question: Body, body: Body) -> None:
-        """Sends `body` to `source` as the response to the poll request `question`."""
+        """Replies with `body` to the quorum request `question`, which came from the server `source`."""
         self._deliver(source, {**body, "type": "answer", "poll": question["poll"]})
 
     def on_answer(self, source: str, body: Body) -> None:
-        """Counts a response unless its poll has ended. Duplicate responses count once."""
+        """Records a server's response to a quorum request. Late and duplicate responses are ignored."""
         if (poll := self._polls.get(body["poll"])) is None:
             return
         answers, enough, done = poll

@@ -38,7 +38,7 @@ class PrimaryBackup(Leased):
         return super().read_as_leader(key)
 
     def conclude(self) -> None:
-        """Commits the entries that a majority holds.
+        """Commits the log entries that are durable on a majority.
 
         Entries of earlier terms are committed together with this term's first entry.
         """

@@ -116,7 +116,7 @@ class Quorum(Polling):
         return [answer["version"] for answer in answers.values()]
 
     async def _store(self, key: Key, version: Version) -> bool:
-        """Sends `version` to the replicas, and returns whether W replicas hold that version or a later version."""
+        """Sends `version` to the replicas, and returns whether a write quorum has stored it or a later version."""
         return len(await self._ask(key, {"type": "store", "key": key, "version": version}, self._w)) >= self._w
 
     async def _ask(self, key: Key, question: Body, needed: int) -> Answers:
@@ -131,7 +131,7 @@ class Quorum(Polling):
     # As replica -------------------------------------------------------------------------------------------------------
 
     async def on_fetch(self, source: str, body: Body) -> None:
-        """Responds with the local version of a key. Syncs first, because the coordinator may rely on that version."""
+        """Responds with this replica's version of a key, after a sync that makes the version durable."""
         version = self._held(key_of(body))
         await self._journal.sync()
         self.answer(source, body, {"version": version})

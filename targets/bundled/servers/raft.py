@@ -30,7 +30,7 @@ from splitbrain.targets.bundled.servers.requests import field, key_of
 from splitbrain.targets.bundled.servers.values import steps_of
 
 HOPS_MAX = 2
-"""Maximum number of times that a request is forwarded: first to a relay, then to the leader."""
+"""Maximum number of times that a request is forwarded: first to a follower, then to the leader."""
 
 PATIENCE_S = 1.5
 """Timeout for a forwarded request."""
@@ -119,7 +119,7 @@ class Raft(Reconfigurable):
         return answer
 
     def confirmed(self, round: int) -> None:
-        """Serves the reads that arrived before the leader sent the broadcast numbered `round`."""
+        """Serves the reads that arrived before broadcast number `round`, which a majority has now acknowledged."""
         served = 0
         for needed, read, answer in self._reads:
             if needed > round:

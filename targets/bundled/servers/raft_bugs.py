@@ -15,7 +15,8 @@ from splitbrain.targets.bundled.servers.raft_peers import Peers, Progress
 
 
 class StaleLeaderReads(Raft):
-    """A leader that serves reads from local state without confirming that it still leads (etcd and Consul, 2014)."""
+    """A leader that serves reads from local state without confirming that it still leads. Real-world example: etcd and
+    Consul, 2014."""
 
     def _read(self, key: str | int) -> Awaitable[Body]:
         answer: asyncio.Future[Body] = asyncio.get_running_loop().create_future()
@@ -148,8 +149,8 @@ class _CountsNonMembers(Peers):
 class DeafLeader(Raft):
     """A leader that assumes that all links are bidirectional.
 
-    If it can send but not receive, it stays leader and prevents the election of a working leader (etcd at Cloudflare,
-    November 2020).
+    If it can send but not receive, it stays leader and prevents the election of a working leader. Real-world example:
+    etcd at Cloudflare, November 2020.
     """
 
     def _send_append(self, peer: str) -> None:

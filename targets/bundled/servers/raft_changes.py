@@ -24,7 +24,7 @@ from splitbrain.targets.bundled.servers.raft_members import Names
 from splitbrain.targets.bundled.servers.raft_server import RaftServer
 
 CATCH_UP_S = 2.0
-"""Time that a joining server has to catch up with the log."""
+"""The time limit for a joining server to catch up with the leader's log."""
 
 
 class Reconfigurable(RaftServer):
@@ -53,7 +53,7 @@ class Reconfigurable(RaftServer):
         return left
 
     def _check(self) -> None:
-        """Raises `RpcError` unless a change may begin now."""
+        """Raises `RpcError` unless this server may begin a membership change now."""
         if self.role != LEADER:
             raise RpcError(TEMPORARILY_UNAVAILABLE, "only the leader changes members, and this is a follower")
         if self._learner is not None:

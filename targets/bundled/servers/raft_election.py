@@ -40,7 +40,7 @@ class Voter(Node):
         self.role = FOLLOWER
         self.leader: str | None = None
         self.guide: str | None = None
-        """The follower that relays this server's client requests when this server knows of no leader."""
+        """The follower to which this server forwards client requests while the leader is unknown."""
         self.election_ns = election_ms * 1_000_000
         self._leader_seen_ns = -(1 << 62)
         self._deadline_ns = 0

@@ -108,7 +108,7 @@ class RaftLog:
         return index < self.snapshot.index or self.term_at(index) == term
 
     def enter(self, term: int, voted_for: str | None) -> None:
-        """Records a later term, or a vote in the current term."""
+        """Stores a new term, or this server's vote in the current term."""
         assert term > self.term or (term == self.term and self.voted_for in (None, voted_for)), (
             "a vote cannot be changed"
         )

@@ -25,7 +25,7 @@ def named_by(command: Any) -> Names | None:
 
 
 def is_majority(some: Collection[str], members: Names) -> bool:
-    """Returns whether the servers in `some` include more than half of `members`."""
+    """Returns whether the set `some` contains a majority of `members`."""
     return 2 * sum(name in some for name in members) > len(members)
 
 
@@ -42,7 +42,7 @@ class Members:
 
     @property
     def since(self) -> int:
-        """The index of the entry that set the current members."""
+        """The log index of the latest membership change."""
         return self._known[-1][0]
 
     def at(self, index: int) -> Names:

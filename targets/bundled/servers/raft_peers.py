@@ -20,12 +20,12 @@ class Progress:
     match: int = 0
     round: int = 0
     probing: bool = False
-    """Whether the leader sends no entries until it has found an index at which both logs match."""
+    """Whether the leader is still searching for the index at which the logs match. It sends no entries meanwhile."""
     beaten: int = -1
-    """The value that `match` had at the last heartbeat, or -1 if no entries were in flight at that time."""
+    """The follower's match index at the last heartbeat, or -1 if no entries were in flight at that time."""
 
     def skip_to(self, next: int) -> None:
-        """Skips the compacted entries before the index `next`, and checks whether the follower already has them."""
+        """Advances the follower's next index past the compacted entries, and starts probing for a match there."""
         self.next, self.probing = next, True
 
 
@@ -109,7 +109,7 @@ class Peers:
             progress.beaten = progress.match if outstanding else -1
 
     def quorum_since(self, since_ns: int) -> bool:
-        """Returns whether a majority has responded since `since_ns`. The leader counts if it is a member."""
+        """Returns whether a majority of the members, counting the leader, has responded since `since_ns`."""
         return self._of_majority(_HEARD, since_ns) >= since_ns
 
     def held_by_majority(self, own: int) -> int:
@@ -124,7 +124,7 @@ class Peers:
         return self._of_majority(_ROUND, self.round)
 
     def _of_majority(self, of: Callable[[Progress], int], own: int) -> int:
-        """Returns the highest value that a majority has reached.
+        """Returns the highest log index or round number that a majority of the members has reached.
 
         `of` gives a follower's value, and `own` is the leader's value.
         """

@@ -57,13 +57,13 @@ class RaftServer(Voter):
         self._flush_pending = False
 
     def applied(self, index: int, command: Any) -> None:
-        """Called for each committed command, in log order, except for commands that an installed snapshot covers."""
+        """Called for each committed command, in log order. Commands that arrive as part of a snapshot are skipped."""
 
     def outcome(self) -> Any:
         """Returns the state machine's state as a JSON value that is never modified afterwards."""
 
     def restored(self, state: Any) -> None:
-        """Replaces the state machine's state with a value that `outcome` returned on any server."""
+        """Restores the state machine from a snapshot's state, which the method `outcome` produced on some server."""
 
     def confirmed(self, round: int) -> None:
         """Called when a majority has answered the broadcast numbered `round`.
@@ -147,7 +147,7 @@ class RaftServer(Voter):
             self.restored(snapshot.state)
 
     def _learn_commit(self, commit: int, agreed: int) -> None:
-        """Commits entries up to the leader's commit index `commit`, but not beyond `agreed`.
+        """Commits entries up to the leader's commit index `commit`, but not beyond the index `agreed`.
 
         `agreed` is the last index at which this log is known to match the leader's log.
         """

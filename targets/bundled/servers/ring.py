@@ -1,4 +1,4 @@
-"""Assignment of keys to replicas and shards, computed identically on every server.
+"""The assignment of keys to replicas and shards. Every server computes the same assignment.
 
 Replicas are chosen by rendezvous hashing (Thaler and Ravishankar, "Using Name-Based Mappings to Increase Hit Rates",
 ToN 1998), which ranks the servers by a per-key score. As with a hash ring, removing a server moves only its own keys,

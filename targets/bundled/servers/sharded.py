@@ -46,7 +46,7 @@ PATIENCE_NS = 1_000_000_000
 """Time for which a transaction is retried."""
 
 PAUSE_S = 0.02
-"""Mean delay between attempts."""
+"""Mean delay between attempts at a transaction."""
 
 
 @dataclass(slots=True)
@@ -144,7 +144,7 @@ class Sharded(Owner):
                 work.tickets[node] = answer["ticket"]
 
     async def _finish(self, work: Work, written: dict[Key, Any]) -> None:
-        """Commits the transaction, after verifying that the servers on which it only reads still hold its locks.
+        """Commits the transaction, after verifying that its read-only participants still hold its locks.
 
         Writes on a single owner are committed directly. Writes on several owners use two-phase commit.
         """

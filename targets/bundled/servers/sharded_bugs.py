@@ -54,7 +54,7 @@ class GoesOnServing(Sharded):
 
 
 class HandsOverTooSoon(Sharded):
-    """An owner that hands over a shard while transactions hold locks in it, so their writes stay on the old owner."""
+    """A server that hands over a shard despite active locks, so the lock holders' writes miss the new owner."""
 
     def _in_use(self, number: int) -> bool:
         return False
@@ -121,8 +121,8 @@ class ValidatesWritesAlone(Sharded):
 
 
 class InvolvesEverybody(Sharded):
-    """A coordinator that includes every server in every transaction, so one failed server blocks all transactions (a
-    commit across all shards, as for a global snapshot)."""
+    """A coordinator that includes every server in every transaction, so one failed server blocks all transactions.
+    Real-world example: a commit across all shards, as for a global snapshot."""
 
     def _plan(self, steps: list[Step]) -> Work:
         work = super()._plan(steps)
@@ -135,5 +135,5 @@ def _writes(work: Work) -> bool:
 
 
 def _reading(work: Work) -> Work:
-    """Returns a separate read-only transaction on the keys of `work`."""
+    """Returns a new, read-only transaction on the same keys as the transaction `work`."""
     return Work(f"{work.name}-read", {node: dict.fromkeys(keys, False) for node, keys in work.places.items()}, {}, {})

@@ -25,7 +25,7 @@ from splitbrain.targets.bundled.servers.raft_election import LEADER
 from splitbrain.targets.bundled.servers.raft_server import RaftServer
 
 HOPS_MAX = 2
-"""Maximum number of times that a proposal is forwarded: first to a relay, then to the leader."""
+"""Maximum number of times that a proposal is forwarded: first to a follower, then to the leader."""
 
 AGAIN_S = 0.15
 """Time to wait for a proposal to appear in the log before proposing again."""
@@ -64,7 +64,7 @@ class Directory(RaftServer):
         """Called when the log has decided the outcome of `transaction`."""
 
     def epoch_at(self, node: str, shard: int, after: int) -> int | None:
-        """Returns the first epoch in which `node` owns `shard`, considering only epochs later than `after`.
+        """Returns the first epoch after the epoch `after` in which `node` owns `shard`.
 
         Returns None if there is no such epoch.
         """

@@ -88,7 +88,7 @@ class Owner(Directory):
         self._journal = Journal(host.disk, "shards.log")
 
     async def start(self) -> None:
-        """Recovers the shard journal, and then starts Raft. The Raft log decides the transactions left prepared."""
+        """Recovers the shard journal and starts Raft, whose log then resolves any prepared transactions."""
         prepared: dict[str, Pairs] = {}
         for kind, *rest in self._journal.recover():
             self._grown += 1
@@ -117,7 +117,7 @@ class Owner(Directory):
     # Locks and votes --------------------------------------------------------------------------------------------------
 
     async def on_lock(self, source: str, body: Body) -> Body | None:
-        """Locks and reads `keys`, a list of `[key, exclusive]` pairs. Retains the locks if `hold` is set."""
+        """Locks and reads the request's `keys`, given as `[key, exclusive]` pairs. Keeps the locks if `hold` is set."""
         transaction = body["transaction"]
         if transaction in self.holds:
             return None  # duplicate message; the original gets the response
@@ -146,7 +146,7 @@ class Owner(Directory):
         return {"type": "check_ok"}
 
     async def on_prepare(self, source: str, body: Body) -> Body:
-        """Durably prepares a transaction and votes to commit. From then on, the log decides the outcome."""
+        """Durably prepares a transaction and votes to commit. From then on, the Raft log decides the outcome."""
         transaction, hold = body["transaction"], self._held(body)
         if transaction in self.decisions:
             raise conflict("the transaction was aborted")
@@ -202,7 +202,7 @@ class Owner(Directory):
         self.after(DOUBT_S, lambda: self._in_doubt(transaction))
 
     def _in_doubt(self, transaction: str) -> None:
-        """Proposes an abort, so that the log decides the outcome of a prepared transaction."""
+        """Proposes to abort a prepared transaction, which forces the Raft log to decide its outcome."""
         if transaction in self.holds:
             self.suggest(["abort", transaction])
             self._in_doubt_later(transaction)
@@ -212,7 +212,7 @@ class Owner(Directory):
             self._end(transaction, False)
 
     def _held(self, body: Body) -> Hold:
-        """Returns the locks of the transaction that `body` names. Raises `RpcError` if the locks were released."""
+        """Returns the locks of the transaction named in a request. Raises `RpcError` if the locks were released."""
         hold = self.holds.get(body["transaction"])
         if hold is None or hold.ticket != body["ticket"]:
             known = body["transaction"] in self._ended
@@ -275,7 +275,7 @@ class Owner(Directory):
             self.spawn(self._fetch(shard))
 
     async def _fetch(self, number: int) -> None:
-        """Fetches a shard from the previous owner, once for each time that the log assigned the shard to this server.
+        """Fetches a shard from its previous owner, once for each pending move of the shard to this server.
 
         This server starts serving the shard only after the data is durable locally.
         """

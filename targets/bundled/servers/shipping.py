@@ -55,7 +55,7 @@ class Shipping(Node):
     # Subclass hooks ---------------------------------------------------------------------------------------------------
 
     def conclude(self) -> None:
-        """Applies, on the leader, the entries that are sufficiently replicated."""
+        """Called on the leader to apply the log entries that enough servers have stored."""
         raise NotImplementedError
 
     def take(self, previous: int, entries: list[Entry], commit: int) -> None:
@@ -81,13 +81,13 @@ class Shipping(Node):
         """Called on a follower when the leader reports that the entries up to `index` can no longer be undone."""
 
     def outcome_of_settled(self) -> Any:
-        """Returns the state as of index `settled`, as a JSON value that is never modified afterwards."""
+        """Returns the state machine's state at the log index `settled`, as a JSON value that is never modified."""
         raise NotImplementedError
 
     # Compaction -------------------------------------------------------------------------------------------------------
 
     def cut_if_long(self) -> None:
-        """Schedules a compaction of the log up to the index `settled`, if the journal has grown enough."""
+        """Schedules a log compaction if the journal has grown enough. Only entries up to `settled` are compacted."""
         if self._is_long():
             self.spawn(self._cut())
 
@@ -186,7 +186,7 @@ class Shipping(Node):
         return self._reply_to_log(source, body, previous, ok=True, next=previous + len(entries) + 1)
 
     def on_snapshot(self, source: str, body: Body) -> Awaitable[None] | None:
-        """Installs a leader's snapshot, unless the snapshot ends at or before this server's `settled` index."""
+        """Installs a leader's snapshot, unless this server already has the final version of all its entries."""
         snapshot = Snapshot.from_json(body["snapshot"])
         if self._refuses(source, body):
             return self._reply_to_log(source, body, snapshot.index, ok=False, next=0)
@@ -196,7 +196,7 @@ class Shipping(Node):
         return self._reply_to_log(source, body, snapshot.index, ok=True, next=snapshot.index + 1)
 
     def _refuses(self, source: str, body: Body) -> bool:
-        """Returns whether a message is from an earlier term. For any other message, this server follows the sender."""
+        """Returns whether a message is from an earlier term. If not, this server becomes the sender's follower."""
         if body["term"] < self.state.term:
             return True
         self.led_by(source, body["term"])

@@ -23,7 +23,7 @@ class Siblings:
     values: Values
 
     def in_order(self) -> list[Any]:
-        """Returns the values in an order that is the same on every server."""
+        """Returns the key's concurrent values, in the same order on every server."""
         return [self.values[dot] for dot in sorted(self.values)]
 
     def plus(self, actor: str, value: Any) -> Siblings:
@@ -48,7 +48,7 @@ def merge(ours: Siblings, theirs: Siblings) -> Siblings:
 
 
 def without(held: Siblings, context: Clock) -> Siblings:
-    """Returns a copy of `held` without the values that the vector clock `context` covers.
+    """Returns a copy of a key's state `held`, without the values that the vector clock `context` covers.
 
     The copy's clock includes `context`, so a covered value that arrives later also counts as overwritten.
     """

@@ -25,13 +25,13 @@ from splitbrain.targets.bundled.servers.requests import key_of
 from splitbrain.targets.bundled.servers.ring import replicas_of
 
 MOMENT_S = 0.1
-"""Time to wait for a key's replicas.
+"""Timeout for the responses of a key's replicas.
 
-The same timeout then applies to the servers that stand in for missing replicas.
+The same timeout then applies to the fallback servers that replace unreachable replicas.
 """
 
 HANDED_MAX = 100
-"""Maximum number of writes that one message hands off to their intended replica."""
+"""Maximum number of writes in one hinted handoff message."""
 
 
 class SloppyQuorum(Quorum):
@@ -119,7 +119,7 @@ class SloppyQuorum(Quorum):
         self.after(self._handoff_s, self._hand_over)
 
     async def _hand(self, owner: str, hints: list[tuple[Key, Version]]) -> None:
-        """Sends the replica `owner` the writes that were held on its behalf.
+        """Delivers the hinted writes that this server holds for the replica `owner`.
 
         The local copies are deleted once `owner` confirms that the writes are durable.
         """
@@ -142,7 +142,7 @@ class SloppyQuorum(Quorum):
         self.answer(source, body, {})
 
     def on_gossip(self, source: str, body: Body) -> None:
-        """Stores newer versions of this replica's keys. No sync is needed, because gossip resends anything lost."""
+        """Merges newer versions of this replica's keys from a peer. No sync is needed, because gossip repeats them."""
         for key, version in body["items"]:
             if self.name in replicas_of(key, self.nodes)[: self._n]:
                 self._take(key, version)

@@ -58,7 +58,7 @@ class SyncReplicas(Ordered):
         return self.registers.read(key)
 
     def is_unsure(self, key: str | int) -> bool:
-        """Returns whether this replica's log holds a write to `key` that is not yet known to be committed."""
+        """Returns whether this replica's log has a write to `key` beyond the last known commit index."""
         pending = range(self.commit + 1, self.state.last_index + 1)
         return any(key in _written(self.state.command_at(index)) for index in pending)
 

@@ -17,8 +17,8 @@ class WaitsForMost(SyncReplicas):
 
 
 class ReadsUnacknowledged(SyncReplicas):
-    """A replica that serves unacknowledged writes, so a later read on another replica can return an older value (dirty
-    reads on synchronous standbys, as with PostgreSQL's `remote_apply`)."""
+    """A replica that serves unacknowledged writes, so a later read on another replica can return an older value.
+    Real-world example: dirty reads on synchronous standbys, as with PostgreSQL's `remote_apply`."""
 
     def is_unsure(self, key: str | int) -> bool:
         self.apply_upto(self.state.last_index)
