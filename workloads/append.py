@@ -85,7 +85,7 @@ class AppendClient(Connected):
         for (f, key, value), result in zip(op.value, await self.transact(*op.value), strict=True):
             if f == "r" and result is not None and not self.may_hold(result):
                 raise Indeterminate(
-                    {"type": "malformed answer", "text": f"no {type(result).__name__} can be read here"}
+                    {"type": "malformed answer", "text": f"a read returned an invalid {type(result).__name__}"}
                 )
             done.append([f, key, result if f == "r" else value])
         return op.ok(done)

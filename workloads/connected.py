@@ -33,7 +33,7 @@ class Connected:
         assert self._connection is not None, "not open"
         answer = await call(self._connection, body)
         if answer["type"] != f"{body['type']}_ok":
-            raise Indeterminate({"type": "malformed answer", "text": f"it is no {body['type']}_ok"})
+            raise Indeterminate({"type": "malformed answer", "text": f"the response type is not {body['type']}_ok"})
         return answer
 
     async def transact(self, *steps: list[Any]) -> list[Any]:
@@ -41,7 +41,9 @@ class Connected:
         same errors as `ask`."""
         results = part(await self.ask({"type": "txn", "steps": list(steps)}), "results")
         if not isinstance(results, list) or len(results) != len(steps):
-            raise Indeterminate({"type": "malformed answer", "text": f"it has no list of {len(steps)} results"})
+            raise Indeterminate(
+                {"type": "malformed answer", "text": f"the response lacks a list of {len(steps)} results"}
+            )
         return results
 
 
@@ -49,5 +51,5 @@ def part(answer: Mapping[str, Any], name: str) -> Any:
     """Returns the field `name` of a response. Raises `Indeterminate` if the field is missing, because a malformed
     response does not show whether the request took effect."""
     if name not in answer:
-        raise Indeterminate({"type": "malformed answer", "text": f"it has no {name!r}"})
+        raise Indeterminate({"type": "malformed answer", "text": f"the response lacks the field {name!r}"})
     return answer[name]

@@ -61,4 +61,4 @@ def test_what_a_key_can_hold_is_read(client: type[AppendClient], read: Any) -> N
 def test_what_it_cannot_hold_leaves_open_what_was_done(client: type[AppendClient], read: Any) -> None:
     with pytest.raises(Indeterminate) as caught:
         told(client, read, None)
-    assert "can be read here" in str(caught.value)
+    assert "a read returned an invalid" in str(caught.value)
