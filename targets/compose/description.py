@@ -12,7 +12,6 @@ from splitbrain.harness.contracts.suggestions import listed, no_such
 from splitbrain.harness.running.planning import documents, target_files
 from splitbrain.harness.running.planning.documents import Document
 from splitbrain.harness.running.planning.literal_secrets import withheld
-from splitbrain.harness.running.planning.plan import NODES_MAX
 from splitbrain.targets.compose import planning, references, service_images, settings
 from splitbrain.targets.compose.planned import PlannedService, escaped, role_of
 from splitbrain.targets.compose.project import SETTINGS, Project
@@ -41,8 +40,6 @@ With `test: []`, only crashes and assertions are checked, as suits a system that
 def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     """Returns a plan's `target`, with the images fetched and the secrets left out. Raises `PlanError`."""
     project, document = settings.read(file, options)
-    if len(project.content.services) > NODES_MAX:
-        raise project.document.error(f"more than {NODES_MAX} services are not supported", ("services",))
     folder = file.parent.resolve()
     # Only the client runs on this machine. The paths in all other commands are paths in an image.
     given: dict[str, Any] = dict(document.value)
@@ -67,7 +64,7 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         described["clients"] = chosen.clients or _serving(chosen, services, document)
     elif "test" not in chosen.model_fields_set and not any(service.tests for service in services.values()):
         raise document.error(NOTHING_TO_CHECK.format(service=list(services)[-1], file=project.document.file))
-    if (pool := references.pool(project.content)) and any(service.address for service in services.values()):
+    if pool := references.pool(project.content):
         described["subnet"] = str(pool.subnet)
     if not chosen.start_date and (date := start_dates.after_certificates(described, project.files[0].parent)):
         described["start_date"] = date
@@ -79,7 +76,8 @@ def outline(file: Path) -> dict[str, list[int]]:
     """Returns the first port of each range that the services of each role declare. Raises `PlanError`."""
     roles: dict[str, list[int]] = {}
     for name, service in settings.read(file, {})[0].content.services.items():
-        roles.setdefault(role_of(name), []).extend(first for first, _ in (*service.ports, *service.expose))
+        for node in references.nodes_of(name, service):
+            roles.setdefault(role_of(node), []).extend(first for first, _ in (*service.ports, *service.expose))
     return roles
 
 
@@ -93,15 +91,16 @@ def _name(chosen: Settings, project: Project, file: Path, document: Document) ->
 
 def _check_names(chosen: Settings, project: Project, document: Document) -> None:
     services = project.content.services
+    nodes = [node for name, service in services.items() for node in references.nodes_of(name, service)]
     try:
-        chosen.check_names(list(dict.fromkeys([*map(role_of, services), *services])))
+        chosen.check_names(list(dict.fromkeys([*map(role_of, nodes), *nodes])))
     except ValidationError as problem:
         raise documents.explain(problem, document, Settings) from None
     leader = [chosen.leader] if isinstance(chosen.leader, str) else []
     known = [*services, *(one.image for one in services.values() if one.image)]
     for field, names, kind, among in (
         ("one_shot", chosen.one_shot, "service", services),
-        ("leader", leader, "service", services),
+        ("leader", leader, "service", nodes),
         ("images", chosen.images, "service or image", known),
     ):
         if unknown := [name for name in names if name not in among]:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import posixpath
 import re
 from collections.abc import Callable, Mapping
 from ipaddress import IPv4Address, IPv4Network
+from pathlib import Path
 from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
@@ -20,6 +22,9 @@ DEFAULT_NETWORK = "default"
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 """The pattern of a service's name."""
+
+REMOTE = re.compile(r"[a-z][a-z+]*://|git@|github\.com/")
+"""Matches a build context that is not a directory."""
 
 _HOST_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,252}")
 _PORTS = re.compile(r"(?:.*:)?(\d{1,5})(?:-(\d{1,5}))?(?:/(?:tcp|udp|sctp))?", re.IGNORECASE | re.ASCII)
@@ -56,7 +61,13 @@ def _matching(pattern: re.Pattern[str], expected: str) -> AfterValidator:
     return AfterValidator(check)
 
 
-def _pairs(items: list[Any]) -> dict[str, Any]:
+def host_path(folder: Path, path: str) -> str:
+    """Returns the absolute form of a host path in a compose file whose directory is `folder`."""
+    return os.path.normpath(folder / os.path.expanduser(path))  # noqa: PTH111 - `Path` raises for an unknown user
+
+
+def pairs(items: list[Any]) -> dict[str, Any]:
+    """Converts a list of `NAME=VALUE` and `NAME` to a mapping. Raises ValueError."""
     if others := [item for item in items if not isinstance(item, str) or not item.partition("=")[0]]:
         raise ValueError(f"expected NAME=VALUE or NAME, read {others[0]!r:.80}")
     return {name: value if equals else None for name, equals, value in (item.partition("=") for item in items)}
@@ -94,7 +105,8 @@ def _platform(name: str) -> str:
     return name
 
 
-def _mount(text: str) -> dict[str, Any]:
+def mount(text: str) -> dict[str, Any]:
+    """Converts the short form of a volume, `SOURCE:TARGET:OPTIONS`, to its long form. Raises ValueError."""
     parts = text.split(":")
     if len(parts) > 3 or not all(parts):
         raise ValueError(f"expected SOURCE:TARGET or SOURCE:TARGET:ro, read {text!r}")
@@ -109,11 +121,12 @@ def _mount(text: str) -> dict[str, Any]:
 
 Text = Annotated[str, BeforeValidator(text_of)]
 Words = Annotated[list[Text], _short(str, words.split)]
-Variables = Annotated[dict[str, Text | None], _short(list, _pairs)]
+Variables = Annotated[dict[str, Text | None], _short(list, pairs)]
 Seconds = Annotated[float, BeforeValidator(_seconds)]
 HostName = Annotated[Text, _matching(_HOST_NAME, "a host name")]
 Ports = Annotated[tuple[int, int], BeforeValidator(_ports)]
 AbsolutePath = Annotated[str, AfterValidator(_absolute)]
+Replicas = Annotated[int, Field(ge=0, le=1000)]
 _LISTED = _short(str, lambda one: [one])
 
 
@@ -196,6 +209,13 @@ class Attachment(Section):
     ipv4_address: Annotated[IPv4Address, BeforeValidator(str)] | None = None
 
 
+class Deploy(Section):
+    """The `deploy` field of a service."""
+
+    mode: Literal["replicated"] = "replicated"
+    replicas: Replicas | None = None
+
+
 class Service(Section):
     """A service. The fields from `logging` on have no effect on a test."""
 
@@ -215,9 +235,11 @@ class Service(Section):
     networks: Annotated[dict[str, Attachment], _short(list, _names)] = {}
     ports: list[Ports] = []
     expose: list[Ports] = []
-    volumes: list[Annotated[Volume, _short(str, _mount)]] = []
+    volumes: list[Annotated[Volume, _short(str, mount)]] = []
     tmpfs: Annotated[list[Annotated[AbsolutePath, _short(str, lambda text: text.partition(":")[0])]], _LISTED] = []
     depends_on: Annotated[dict[str, Dependency], _short(list, _names)] = {}
+    scale: Replicas | None = None
+    deploy: Deploy = Deploy()
     healthcheck: Healthcheck = Healthcheck()
     restart: Annotated[Text, _matching(_RESTART, "no, always, unless-stopped, on-failure or on-failure:N")] = "no"
     init: bool = False
@@ -233,15 +255,22 @@ class Service(Section):
     stdin_open: bool = False
 
     @model_validator(mode="after")
-    def _has_an_image(self) -> Service:
+    def _is_consistent(self) -> Service:
         if not self.image and self.build is None:
             raise ValueError("a service needs an image or a build")
+        if self.scale not in (None, self.replicas):
+            raise ValueError(f"scale is {self.scale}, but deploy.replicas is {self.replicas}")
         return self
 
     @property
-    def attachment(self) -> Attachment:
-        """The service's settings on its only network."""
-        return next(iter(self.networks.values()), Attachment())
+    def replicas(self) -> int:
+        """The number of containers of the service."""
+        return next(count for count in (self.deploy.replicas, self.scale, 1) if count is not None)
+
+    @property
+    def addresses(self) -> dict[str, IPv4Address]:
+        """The service's static address on each network on which it has one."""
+        return {name: one.ipv4_address for name, one in self.networks.items() if one.ipv4_address}
 
 
 class Pool(Section):
@@ -260,7 +289,7 @@ class Ipam(Section):
 
 
 class Network(Section):
-    """An entry of the top-level `networks`. Every run creates a new, internal network."""
+    """An entry of the top-level `networks`. Every run creates one new, internal network for all services."""
 
     name: Text | None = None
     driver: Literal["bridge"] = "bridge"

@@ -40,7 +40,7 @@ _HEALTH_S, _HEALTH_RETRIES = 30.0, 3
 def planned(
     project: Project, images: Mapping[str, tuple[Image, str]], one_shot: Collection[str] = ()
 ) -> dict[str, PlannedService]:
-    """Returns the services for a plan. Raises `PlanError` with file and line.
+    """Returns the nodes for a plan, one for each replica of each service. Raises `PlanError` with file and line.
 
     The services in `one_shot` must complete even if no other service waits for them.
     """
@@ -52,20 +52,31 @@ def planned(
         if _CONDITIONS[dependency.condition] == "completed"
     }
     result = {}
-    for name in services:
+    for name, service in services.items():
         try:
-            result[name] = _planned(project, name, *images[name], one_shot=name in awaited or name in one_shot)
+            for node in references.nodes_of(name, service):
+                result[node] = _planned(project, name, node, *images[name], one_shot=name in {*awaited, *one_shot})
         except UsageError as problem:
             raise references.error(project.document, ("services", name, *problem.fields), str(problem)) from None
-    for name, service in result.items():
-        for other, condition in service.after.items():
-            if condition == "healthy" and result[other].health is None:
+    for name, service in services.items():
+        for other, node, condition in _awaited(project, service):
+            if condition == "healthy" and result[node].health is None:
                 location = ("services", name, "depends_on", other)
                 raise references.error(project.document, location, f"neither {other} nor its image has a health check")
     return result
 
 
-def _planned(project: Project, name: str, image: Image, source: str, *, one_shot: bool) -> PlannedService:
+def _awaited(project: Project, service: Service) -> list[tuple[str, str, Condition]]:
+    """Returns the service, the node and the condition of each node that `service` waits for."""
+    return [
+        (other, node, _CONDITIONS[dependency.condition])
+        for other, dependency in service.depends_on.items()
+        if other in project.content.services
+        for node in references.nodes_of(other, project.content.services[other])
+    ]
+
+
+def _planned(project: Project, name: str, node: str, image: Image, source: str, *, one_shot: bool) -> PlannedService:
     service, defaults = project.content.services[name], image.defaults()
     try:
         account = image.account(service.user or defaults.user or "", tuple(service.group_add))
@@ -73,10 +84,8 @@ def _planned(project: Project, name: str, image: Image, source: str, *, one_shot
         problem.fields = ("user",)
         raise
     of_image = {key: value for key, _, value in (pair.partition("=") for pair in defaults.env or ())}
-    env = {"PATH": PATH, "HOSTNAME": service.hostname or name, "HOME": account.home, **of_image, **service.environment}
+    env = {"PATH": PATH, "HOSTNAME": service.hostname or node, "HOME": account.home, **of_image, **service.environment}
     restart, _, limit = service.restart.replace("unless-stopped", "always").partition(":")
-    address = service.attachment.ipv4_address
-    after = {other: _CONDITIONS[dependency.condition] for other, dependency in service.depends_on.items()}
     return PlannedService.model_validate(
         {
             "image": image.id,
@@ -87,11 +96,11 @@ def _planned(project: Project, name: str, image: Image, source: str, *, one_shot
             "groups": account.groups,
             "directory": service.working_dir or f"/{(defaults.working_dir or '').lstrip('/')}",
             "hostname": service.hostname,
-            "aliases": [*filter(None, [service.container_name]), *service.attachment.aliases],
-            "address": address and str(address),
+            "aliases": _aliases(project, name, node),
+            "address": next(map(str, service.addresses.values()), None),
             "ports": [*service.ports, *service.expose],
-            "mounts": _mounts(project, name),
-            "after": {other: condition for other, condition in after.items() if other in project.content.services},
+            "mounts": _mounts(project, service, node),
+            "after": {other: condition for _, other, condition in _awaited(project, service)},
             "health": _health(service, defaults),
             "restart": restart,
             "restarts_max": int(limit or 0) or None,
@@ -116,16 +125,24 @@ def _argv(service: Service, defaults: Defaults) -> list[str]:
     return argv
 
 
-def _mounts(project: Project, name: str) -> list[Mount]:
+def _aliases(project: Project, name: str, node: str) -> list[str]:
+    """Returns the other host names of a node. A replica has the name of its service and that of its container."""
     service = project.content.services[name]
-    mounts = {at: Mount(at, f"{name}:{at}", temporary=True) for at in service.tmpfs}
+    own = [name, service.container_name or f"{project.name}-{node}"] if node != name else [service.container_name]
+    return list(
+        dict.fromkeys([*filter(None, own), *(alias for one in service.networks.values() for alias in one.aliases)])
+    )
+
+
+def _mounts(project: Project, service: Service, node: str) -> list[Mount]:
+    mounts = {at: Mount(at, f"{node}:{at}", temporary=True) for at in service.tmpfs}
     for one in service.volumes:
         if one.type == "bind":
             volume = str(one.source)
         elif one.type == "volume" and one.source:
             volume = project.content.volumes[one.source].name or one.source
         else:
-            volume = f"{name}:{one.target}"
+            volume = f"{node}:{one.target}"
         source = one.source if one.type == "bind" else None
         mounts[one.target] = Mount(one.target, volume, source, one.read_only, temporary=one.type == "tmpfs")
     return list(mounts.values())

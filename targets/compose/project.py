@@ -6,6 +6,7 @@ import os
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -15,15 +16,12 @@ from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.suggestions import did_you_mean
 from splitbrain.harness.running.planning import documents
 from splitbrain.harness.running.planning.documents import Document, Location
-from splitbrain.targets.compose import env_files, references
-from splitbrain.targets.compose.fields import ComposeFile, Service
+from splitbrain.targets.compose import env_files, extending, references, syntax
+from splitbrain.targets.compose.fields import REMOTE, ComposeFile, Service, host_path
 from splitbrain.targets.compose.interpolation import Lookup, substitute
 
 SETTINGS = "x-splitbrain"
 """The section of a compose file that describes the test."""
-
-_REMOTE = re.compile(r"[a-z][a-z+]*://|git@|github\.com/")
-"""Matches a build context that is not a directory."""
 
 
 @dataclass(slots=True)
@@ -52,9 +50,10 @@ class Project:
     """A compose file with its variables replaced.
 
     `content` has only the services of the active profiles, with complete environments and absolute host paths. `files`
-    lists every file that was read.
+    lists every file that was read. `name` is the name of the Compose project.
     """
 
+    name: str
     document: Document
     content: ComposeFile
     environment: Environment
@@ -69,8 +68,7 @@ def load(
     ignored: Collection[str] = (),
 ) -> Project:
     """Loads a parsed compose file, leaving out the `ignored` fields. Raises `PlanError` with file and line."""
-    if not isinstance(document.value, dict) or not isinstance(document.value.get("services"), dict):
-        raise document.error("a compose file needs `services`, a mapping from names to services", ("services",))
+    _check_services(document)
     file = Path(os.path.abspath(document.file))  # noqa: PTH100 - Compose does not resolve symbolic links
     environment, files = Environment(variables or {}), [file]
     if (dotenv := file.parent / ".env").is_file():
@@ -79,7 +77,9 @@ def load(
     name = interpolated(document, document.value.get("name"), ("name",), environment.get) or file.parent.name
     environment.defaults.setdefault("COMPOSE_PROJECT_NAME", re.sub(r"[^a-z0-9_-]", "", str(name).lower()).lstrip("_-"))
     document = replace(document, value=interpolated(document, document.value, (), environment.get))
+    document = extending.resolved(document, cache(partial(_extended_file, environment, files)))
     active = _active(document, profiles or (environment.get("COMPOSE_PROFILES") or "").replace(" ", "").split(","))
+    active = {name: _without(service, ignored) for name, service in active.items()}
     content = _validated(document, {**document.value, "services": active}, ignored)
     services = {
         name: _completed(document, name, service, file.parent, environment, files)
@@ -87,7 +87,24 @@ def load(
     }
     content = content.model_copy(update={"services": services})
     references.check(document, content)
-    return Project(document, content, environment, files)
+    return Project(str(environment.get("COMPOSE_PROJECT_NAME")), document, content, environment, files)
+
+
+def _check_services(document: Document) -> None:
+    if not isinstance(document.value, dict) or not isinstance(document.value.get("services"), dict):
+        raise document.error("a compose file needs `services`, a mapping from names to services", ("services",))
+
+
+def _extended_file(environment: Environment, files: list[Path], file: Path) -> Document:
+    """Reads a file that `extends` names, replaces the variables in its services, and adds it to `files`."""
+    _check_services(document := syntax.read(file))
+    files.append(file)
+    services = interpolated(document, document.value["services"], ("services",), environment.get)
+    return replace(document, value={"services": services})
+
+
+def _without(service: Any, ignored: Collection[str]) -> Any:
+    return {key: one for key, one in service.items() if key not in ignored} if isinstance(service, dict) else service
 
 
 def interpolated(document: Document, value: Any, location: Location, lookup: Lookup) -> Any:
@@ -130,7 +147,7 @@ def _validated(document: Document, value: dict[str, Any], ignored: Collection[st
         if not unknown:
             raise documents.explain(problem, document, ComposeFile) from None
     if refused := [location for location in unknown if location[-1] not in ignored]:
-        raise _unsupported(document, value, refused)
+        raise _unsupported(document, refused)
     for location in unknown:
         del _at(value, location[:-1])[location[-1]]
     return _validated(document, value, ())
@@ -142,14 +159,13 @@ def _at(value: Any, location: Location) -> Any:
     return value
 
 
-def _unsupported(document: Document, value: Any, locations: Sequence[Location]) -> PlanError:
+def _unsupported(document: Document, locations: Sequence[Location]) -> PlanError:
     errors = []
     for location in sorted(locations, key=document.line):
-        inner, name = _at(value, location), ".".join(map(str, location))
-        parts = f" ({', '.join(inner)})" if location[-1] == "deploy" and isinstance(inner, dict) else ""
+        name = ".".join(map(str, location))
         known = ComposeFile.model_fields if len(location) == 1 else Service.model_fields
         hint = did_you_mean(location[-1], known, likeness=0.8).strip()
-        errors.append(document.error(f"{name}{parts} is not supported" + (f": {hint}" if hint else ""), location))
+        errors.append(document.error(f"{name} is not supported" + (f": {hint}" if hint else ""), location))
     names = ", ".join(dict.fromkeys(str(location[-1]) for location in locations))
     joined = PlanError("\n".join([*map(str, errors), f"to test without that, add `ignore: [{names}]` to {SETTINGS}"]))
     joined.file, joined.line = errors[0].file, errors[0].line
@@ -164,9 +180,7 @@ def _completed(
     def inherited(variables: Mapping[str, str | None]) -> dict[str, str | None]:
         return {key: environment.get(key) if value is None else value for key, value in variables.items()}
 
-    def on_host(path: str) -> str:
-        return os.path.normpath(folder / os.path.expanduser(path))  # noqa: PTH111 - `Path` raises for an unknown user
-
+    on_host = partial(host_path, folder)
     own = inherited(service.environment)
     read: dict[str, str | None] = {}
 
@@ -181,7 +195,7 @@ def _completed(
             raise references.error(document, ("services", name, "env_file", place), f"there is no file {file}")
     build = service.build
     if build:
-        context = build.context if _REMOTE.match(build.context) else on_host(build.context)
+        context = build.context if REMOTE.match(build.context) else on_host(build.context)
         build = build.model_copy(update={"context": context, "args": inherited(build.args)})
     volumes = {
         one.target: one.model_copy(update={"source": on_host(str(one.source))}) if one.type == "bind" else one

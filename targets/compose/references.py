@@ -6,10 +6,11 @@ import graphlib
 from ipaddress import IPv4Address
 from pathlib import Path
 
-from splitbrain.harness.clusters.supervised.nodes import HARNESS
+from splitbrain.harness.clusters.supervised.nodes import RESERVED_NAMES
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.planning.documents import Document, Location
+from splitbrain.harness.running.planning.plan import NODES_MAX
 from splitbrain.targets.compose.fields import DEFAULT_NETWORK, NAME, ComposeFile, Pool, Service
 
 _OF_THE_KERNEL = ("/proc", "/sys", "/dev")
@@ -25,22 +26,41 @@ def check(document: Document, content: ComposeFile) -> None:
     for name, service in content.services.items():
         if not NAME.fullmatch(name):
             raise error(document, ("services", name), "expected a name of at most 63 letters, digits, `.`, `_` and `-`")
-        if name == HARNESS:
-            raise error(document, ("services", name), "the simulator uses this name for itself: rename the service")
         _check_volumes(document, content, name, service)
+        _check_replicas(document, content, name, service)
+    if not 0 < sum(service.replicas for service in content.services.values()) <= NODES_MAX:
+        raise error(document, ("services",), f"expected between 1 and {NODES_MAX} containers in total")
     _check_dependencies(document, content)
     _check_networks(document, content)
     _check_addresses(document, content)
 
 
 def pool(content: ComposeFile) -> Pool | None:
-    """Returns the address pool of the services' network, if the file defines one."""
-    network = content.networks.get(_networks(next(iter(content.services.values())))[0])
+    """Returns the address pool of the network on which services have static addresses, if there is one."""
+    network = content.networks.get(next((name for one in content.services.values() for name in one.addresses), ""))
     return network.ipam.config[0] if network and network.ipam.config else None
 
 
-def _networks(service: Service) -> list[str]:
-    return list(service.networks) or [DEFAULT_NETWORK]
+def nodes_of(name: str, service: Service) -> list[str]:
+    """Returns the names of a service's nodes: the service's own name, or else `NAME-1`, `NAME-2` and so on if the
+    service has several replicas or the simulator reserves its name."""
+    if service.replicas == 1 and name not in RESERVED_NAMES:
+        return [name]
+    return [f"{name}-{number + 1}" for number in range(service.replicas)]
+
+
+def _check_replicas(document: Document, content: ComposeFile, name: str, service: Service) -> None:
+    for field, what, value in (
+        ("container_name", "container_name", service.container_name),
+        ("hostname", "hostname", service.hostname),
+        ("networks", "ipv4_address", service.addresses),
+    ):
+        if value and service.replicas > 1:
+            raise error(document, ("services", name, field), f"{service.replicas} replicas cannot share one {what}")
+    for node in nodes_of(name, service):
+        if node != name and (node in content.services or not NAME.fullmatch(node)):
+            message = f"the name of the replica {node} is too long, or is also the name of a service"
+            raise error(document, ("services", name), message)
 
 
 def _check_volumes(document: Document, content: ComposeFile, name: str, service: Service) -> None:
@@ -82,25 +102,36 @@ def _check_dependencies(document: Document, content: ComposeFile) -> None:
 
 
 def _check_networks(document: Document, content: ComposeFile) -> None:
-    used: dict[str, None] = {}
+    """Checks that the services' networks exist, and that joining them into one changes no name and no address."""
+    static: dict[str, None] = {}
+    aliased: dict[str, tuple[str, str]] = {}
     for name, service in content.services.items():
         location = ("services", name, "networks")
-        for network in _networks(service):
+        for network, attachment in service.networks.items():
             if network != DEFAULT_NETWORK and network not in content.networks:
                 raise error(document, location, f"the network {network} is not listed under the top-level `networks`")
-            used[network] = None
-        if len(used) > 1:
-            message = f"several networks ({', '.join(used)}) are not supported: all services must be on the same one"
-            raise error(document, location, message)
+            for alias in attachment.aliases:
+                other, its_network = aliased.setdefault(alias, (name, network))
+                if alias not in _aliases(content.services[other], network) and other != name:
+                    message = f"the alias {alias} also names {other} on {its_network}, which is not supported"
+                    raise error(document, location, f"{message}: a run joins all networks into one")
+        static |= dict.fromkeys(service.addresses)
+        if len(static) > 1:
+            raise error(
+                document, location, f"static addresses on several networks ({', '.join(static)}) are not supported"
+            )
+
+
+def _aliases(service: Service, network: str) -> list[str]:
+    return service.networks[network].aliases if network in service.networks else []
 
 
 def _check_addresses(document: Document, content: ComposeFile) -> None:
     found = pool(content)
     taken: dict[IPv4Address, str] = {}
-    for name, service in content.services.items():
-        if (address := service.attachment.ipv4_address) is None:
-            continue
-        location = ("services", name, "networks", _networks(service)[0], "ipv4_address")
+    static = [(name, *item) for name, service in content.services.items() for item in service.addresses.items()]
+    for name, network, address in static:
+        location = ("services", name, "networks", network, "ipv4_address")
         if found is None:
             raise error(document, location, "a static address needs a subnet in the network's `ipam.config`")
         subnet = found.subnet

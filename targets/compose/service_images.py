@@ -16,7 +16,7 @@ from splitbrain.targets.compose.project import Project
 
 
 def of(project: Project, replacements: Mapping[str, str], base: Path) -> dict[str, tuple[Image, str]]:
-    """Returns each service's image, and the reference by which it can be found again. Raises `PlanError`.
+    """Returns each active service's image, and the reference by which it can be found again. Raises `PlanError`.
 
     `replacements` maps the name of a service, or else of an image, to the reference to use instead. Its paths are
     relative to `base`. As in Compose, a service with both `build` and `image` is built only if that image is missing,
@@ -34,6 +34,8 @@ def of(project: Project, replacements: Mapping[str, str], base: Path) -> dict[st
     fetched: dict[str, str] = {}
     found = {}
     for name, service in services.items():
+        if not service.replicas:
+            continue
         with _about(project, name, "image"):
             reference = sources.anchored(
                 instead.get(name) or instead.get(str(service.image), str(service.image)), folder

@@ -122,6 +122,26 @@ x-splitbrain: {port: 8080, spare: {api: kill}}
     assert (init.one_shot, api.finishes(0), tool.finishes(0)) == (True, False, True)
 
 
+def test_each_replica_is_a_node_with_its_own_anonymous_volumes(tmp_path: Path) -> None:
+    text = """
+name: shop
+services:
+  db: {image: IMAGE, deploy: {replicas: 2}, volumes: [/own, "all:/shared"], networks: {back: {aliases: [store]}}}
+  none: {image: missing, scale: 0}
+  logs: {image: IMAGE, depends_on: [db, none], networks: [front, back]}
+volumes: {all: }
+networks: {front: , back: }
+x-splitbrain: {clients: db, spare: logs}
+"""
+    system = planned(tmp_path, text).system
+    first, second, logs = system.nodes
+    assert system.roles == {"db": ["db-1", "db-2"], "logs": ["logs-1"]}, "the simulator reserves the name logs"
+    assert (second.names, logs.names) == (("db-2", "db", "shop-db-2", "store"), ("logs-1", "logs", "shop-logs-1"))
+    assert (logs.after, logs.spared) == ({"db-1": "started", "db-2": "started"}, {"all"})
+    assert first.container and second.container
+    assert [a == b for a, b in zip(first.container.mounts, second.container.mounts, strict=True)] == [False, True]
+
+
 def test_a_separate_file_leaves_the_compose_file_unchanged(tmp_path: Path) -> None:
     (tmp_path / "test").mkdir()
     (tmp_path / "test" / "client.py").touch()

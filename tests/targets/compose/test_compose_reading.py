@@ -45,6 +45,21 @@ overridden=file
 own=$OCTAL
 """
 
+COMMON = """
+services:
+  root:
+    build: {context: ., args: [A=root, B=root]}
+    environment: [FROM=root, KEPT=$SET, CLEARED=root]
+    env_file: ../a.env
+    volumes: ["./conf:/conf:ro", ./old:/replaced, "data:/data"]
+    ports: ["81:80"]
+    command: [inherited]
+    healthcheck: {test: [CMD, a], interval: 3s, retries: 2}
+    depends_on: [db]
+    networks: [net]
+  middle: {extends: root, environment: {FROM: middle}, tmpfs: /middle, user: middle}
+"""
+
 FILE = r"""
 version: "3.9"
 name: Demo
@@ -110,10 +125,24 @@ services:
     depends_on: [db]
     networks: [net]
     volumes: [{type: bind, source: ../up, target: /up, read_only: true}]
+  worker:
+    extends: {file: lib/common.yaml, service: middle}
+    build: {args: {B: worker}}
+    environment: {CLEARED: ~}
+    volumes: [./new:/replaced]
+    ports: ["81:80", "91:90"]
+    command: own
+    healthcheck: {test: [CMD, b], retries: 4}
+    depends_on: {once: {condition: service_completed_successfully}}
+    networks: {back: {aliases: [pool]}}
+    tmpfs: [/own]
+    deploy: {replicas: "${COUNT:-3}"}
+  copy: {extends: worker, scale: 3, user: copy}
   unused: {image: x, profiles: [other], devices: [/dev/kvm], environment: *again}
 volumes:
   data:
 networks:
+  back:
   net: {driver: bridge, ipam: {config: [{subnet: 172.28.0.0/16, gateway: 172.28.0.1}]}}
 """
 
@@ -136,11 +165,13 @@ def with_every_feature(folder: Path, *, windows: bool = False) -> dict[str, Serv
 
     (folder / ".env").write_bytes(encoded(DOT_ENV))
     (folder / "a.env").write_bytes(encoded(ENV_FILE))
+    (folder / "lib").mkdir(exist_ok=True)
+    (folder / "lib" / "common.yaml").write_bytes(encoded(COMMON))
     return load(folder, encoded(FILE))
 
 
 def test_every_supported_feature(tmp_path: Path) -> None:
-    db, app, once = with_every_feature(tmp_path).values()
+    db, app, once, *_ = with_every_feature(tmp_path).values()
     assert (db.image, db.restart, db.user, db.init) == ("app:from-dotenv", "no", "1000:5", True)
     assert db.environment == {
         "comment": "1",
@@ -182,9 +213,20 @@ def test_every_supported_feature(tmp_path: Path) -> None:
     assert (once.command, once.entrypoint) == (["first", "second"], [])
 
 
+def test_a_service_inherits_from_one_in_another_file(tmp_path: Path) -> None:
+    copy = with_every_feature(tmp_path)["copy"]
+    assert (copy.user, copy.command, copy.replicas, copy.ports) == ("copy", ["own"], 3, [(80, 80), (90, 90)])
+    assert [copy.environment[name] for name in ("FROM", "KEPT", "CLEARED", "hash")] == ["middle", "value", None, "1#c"]
+    assert [one.source for one in copy.volumes] == [f"{tmp_path}/lib/conf", f"{tmp_path}/new", "data"]
+    assert copy.build and (copy.build.context, copy.build.args) == (f"{tmp_path}/lib", {"A": "root", "B": "worker"})
+    assert (copy.healthcheck.test, copy.healthcheck.interval, copy.healthcheck.retries) == (["CMD", "b"], 3, 4)
+    assert (list(copy.depends_on), list(copy.networks)) == (["db", "once"], ["net", "back"])
+
+
 def test_a_byte_order_mark_and_windows_line_ends_change_nothing(tmp_path: Path) -> None:
     windows, unix = with_every_feature(tmp_path, windows=True), with_every_feature(tmp_path)
-    unix["db"].environment["lines"] = "one\r\ntwo"  # inside quotes, the line end is part of the value
+    for name in ("db", "worker", "copy"):
+        unix[name].environment["lines"] = "one\r\ntwo"  # inside quotes, the line end is part of the value
     assert windows == unix
 
 
@@ -197,15 +239,33 @@ def test_settings_choose_variables_profiles_and_ignored_fields(tmp_path: Path) -
 @pytest.mark.parametrize(
     ("lines", "line", "message"),
     [
-        ("    extends: b", 4, "services.a.extends is not supported\n.*add `ignore: .extends.`"),
-        ("    deploy: {replicas: 3}", 4, r"services.a.deploy \(replicas\) is not supported"),
+        ("    deploy: {resources: {}}", 4, "services.a.deploy.resources is not supported\n.*`ignore: .resources.`"),
+        ("    extends: b", 4, "services.a.extends: no service is called 'b'"),
+        ("    extends: a", 4, "a extends itself"),
+        ("    extends: {file: compose.yaml, service: a}", 4, "a extends itself"),
+        ("    extends: {file: none.yaml, service: a}", 4, "there is no file .*none.yaml"),
+        ("    extends: [b]", 4, "expected the name of a service"),
+        ("    extends: b\n  b: {image: b, pid: host}", 4, "services.a.pid is not supported"),
+        ("    scale: 2\n    container_name: c", 5, "2 replicas cannot share one container_name"),
+        ("    scale: 2\n    deploy: {replicas: 3}", 2, "scale is 2, but deploy.replicas is 3"),
+        ("    scale: 2\n  a-2: {image: b}", 2, "the replica a-2 .* also the name of a service"),
+        ("    scale: 101", 1, "between 1 and 100 containers"),
         ("    network_mode: host", 4, "services.a.network_mode is not supported"),
         ("    enviroment: {}", 4, "is not supported: did you mean environment?"),
         ("    build:\n      secrets: [a]", 5, "services.a.build.secrets is not supported"),
         ("include: [b.yaml]", 4, "include is not supported"),
         ("x-a: &a\n  pid: host\nvolumes:\n  v:\n    <<: *a", 5, "volumes.v.pid is not supported"),
         ("volumes: {v: {external: true}}", 4, "volumes.v.external is not supported"),
-        ("    networks: [m, n]\nnetworks: {m: , n: }", 4, r"several networks \(m, n\) are not supported"),
+        (
+            "    networks: {m: {ipv4_address: 10.1.0.2}, n: {ipv4_address: 10.2.0.2}}\nnetworks: {m: , n: }",
+            4,
+            r"static addresses on several networks \(m, n\) are not supported",
+        ),
+        (
+            "    networks: {m: {aliases: [c]}}\n  b: {image: b, networks: {n: {aliases: [c]}}}\nnetworks: {m: , n: }",
+            5,
+            "the alias c also names a on m",
+        ),
         ("    networks: [m]", 4, "the network m is not listed"),
         ("    networks: {default: {ipv4_address: 10.0.0.2}}", 4, "needs a subnet"),
         ("    volumes: [/var/run/docker.sock:/s]", 4, "mounting /var/run/docker.sock is not supported"),
@@ -231,7 +291,6 @@ def test_settings_choose_variables_profiles_and_ignored_fields(tmp_path: Path) -
         ("\tuser: x", 4, "there is a tab"),
         ("  b:", 4, "a service needs an image or a build"),
         ("  ../b: {image: b}", 4, "expected a name of at most 63"),
-        ("  harness: {image: b}", 4, "the simulator uses this name"),
         ("---\nservices: {}", 5, "a second YAML document"),
         ("x-deep: " + "[" * 60 + "]" * 60, 4, "more than 50 levels"),
         ("x-0: &a [" + "1, " * 300 + "]\nx-1: [" + "*a, " * 300 + "]", 4, "more than 50000 values"),
@@ -252,7 +311,7 @@ def test_a_mistake_in_an_environment_file_has_its_own_line(tmp_path: Path, text:
 
 def test_a_value_of_any_shape_in_any_field_is_read_or_refused(tmp_path: Path) -> None:
     shapes = ["~", "5", "x", "[]", "[5]", "[~]", "[[x]]", "[{}]", "{a: [x]}", "{a: {b: c}}", "[{target: []}]"]
-    cases = [(name, shape) for name in Service.model_fields for shape in shapes]
+    cases = [(name, shape) for name in (*Service.model_fields, "extends") for shape in shapes]
     refused = []
     for name, shape in random.Random(1).sample(cases, examples(150, len(cases))):
         try:
@@ -292,7 +351,9 @@ def test_every_supported_feature_agrees_with_compose(tmp_path: Path, windows: bo
         mounts = read.get("volumes", [])
         read["volumes"] = [(one["type"], one.get("source"), one["target"], "read_only" in one) for one in mounts]
         read |= {"env_file": None, "restart": read.get("restart", "no")}
-        for name in ("interval", "timeout", "start_period") if "healthcheck" in read else ():
+        if "deploy" in read:
+            read["deploy"] = {"replicas": read["deploy"]["replicas"]}
+        for name in read.get("healthcheck", {}).keys() & {"interval", "timeout", "start_period"}:
             read["healthcheck"][name] = duration_s(read["healthcheck"][name])
     assert ours == theirs
 
