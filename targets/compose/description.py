@@ -13,8 +13,9 @@ from splitbrain.harness.running.planning import documents, target_files
 from splitbrain.harness.running.planning.documents import Document
 from splitbrain.harness.running.planning.literal_secrets import withheld
 from splitbrain.targets.compose import planning, references, service_images, settings
+from splitbrain.targets.compose.fields import SETTINGS
 from splitbrain.targets.compose.planned import PlannedService, escaped, role_of
-from splitbrain.targets.compose.project import SETTINGS, Project
+from splitbrain.targets.compose.project import Project
 from splitbrain.targets.compose.settings import Settings
 from splitbrain.targets.program import start_dates
 from splitbrain.targets.program.fields import TestFields

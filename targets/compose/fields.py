@@ -18,6 +18,9 @@ from splitbrain.harness.images.archives import ARCHITECTURE
 from splitbrain.targets.compose import words
 from splitbrain.targets.compose.syntax import text_of
 
+SETTINGS = "x-splitbrain"
+"""The section of a compose file that describes the test."""
+
 DEFAULT_NETWORK = "default"
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
@@ -294,7 +297,7 @@ class Network(Section):
     name: Text | None = None
     driver: Literal["bridge"] = "bridge"
     ipam: Ipam = Ipam()
-    external: bool = False
+    external: Any = False
     internal: bool = False
     attachable: bool = False
     labels: Variables = {}

@@ -17,11 +17,8 @@ from splitbrain.harness.contracts.suggestions import did_you_mean
 from splitbrain.harness.running.planning import documents
 from splitbrain.harness.running.planning.documents import Document, Location
 from splitbrain.targets.compose import env_files, extending, references, syntax
-from splitbrain.targets.compose.fields import REMOTE, ComposeFile, Service, host_path
+from splitbrain.targets.compose.fields import REMOTE, SETTINGS, ComposeFile, Service, host_path
 from splitbrain.targets.compose.interpolation import Lookup, substitute
-
-SETTINGS = "x-splitbrain"
-"""The section of a compose file that describes the test."""
 
 
 @dataclass(slots=True)
@@ -66,8 +63,12 @@ def load(
     variables: Mapping[str, str] | None = None,
     profiles: Collection[str] = (),
     ignored: Collection[str] = (),
+    join_networks: bool = False,
 ) -> Project:
-    """Loads a parsed compose file, leaving out the `ignored` fields. Raises `PlanError` with file and line."""
+    """Loads a parsed compose file. Raises `PlanError` with file and line.
+
+    `ignored` lists the fields, and the host paths of the bind mounts, to leave out.
+    """
     _check_services(document)
     file = Path(os.path.abspath(document.file))  # noqa: PTH100 - Compose does not resolve symbolic links
     environment, files = Environment(variables or {}), [file]
@@ -79,14 +80,14 @@ def load(
     document = replace(document, value=interpolated(document, document.value, (), environment.get))
     document = extending.resolved(document, cache(partial(_extended_file, environment, files)))
     active = _active(document, profiles or (environment.get("COMPOSE_PROFILES") or "").replace(" ", "").split(","))
-    active = {name: _without(service, ignored) for name, service in active.items()}
+    active = {name: _without_fields(service, ignored) for name, service in active.items()}
     content = _validated(document, {**document.value, "services": active}, ignored)
     services = {
-        name: _completed(document, name, service, file.parent, environment, files)
+        name: _completed(document, name, _without_mounts(service, ignored), file.parent, environment, files)
         for name, service in content.services.items()
     }
     content = content.model_copy(update={"services": services})
-    references.check(document, content)
+    references.check(document, content, join_networks=join_networks)
     return Project(str(environment.get("COMPOSE_PROJECT_NAME")), document, content, environment, files)
 
 
@@ -103,7 +104,12 @@ def _extended_file(environment: Environment, files: list[Path], file: Path) -> D
     return replace(document, value={"services": services})
 
 
-def _without(service: Any, ignored: Collection[str]) -> Any:
+def _without_mounts(service: Service, ignored: Collection[str]) -> Service:
+    volumes = [one for one in service.volumes if one.type != "bind" or one.source not in ignored]
+    return service.model_copy(update={"volumes": volumes})
+
+
+def _without_fields(service: Any, ignored: Collection[str]) -> Any:
     return {key: one for key, one in service.items() if key not in ignored} if isinstance(service, dict) else service
 
 
@@ -167,7 +173,9 @@ def _unsupported(document: Document, locations: Sequence[Location]) -> PlanError
         hint = did_you_mean(location[-1], known, likeness=0.8).strip()
         errors.append(document.error(f"{name} is not supported" + (f": {hint}" if hint else ""), location))
     names = ", ".join(dict.fromkeys(str(location[-1]) for location in locations))
-    joined = PlanError("\n".join([*map(str, errors), f"to test without that, add `ignore: [{names}]` to {SETTINGS}"]))
+    joined = PlanError(
+        "\n".join([*map(str, errors), f"to test without these fields, add `ignore: [{names}]` to {SETTINGS}"])
+    )
     joined.file, joined.line = errors[0].file, errors[0].line
     return joined
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import graphlib
+import itertools
 from ipaddress import IPv4Address
 from pathlib import Path
 
@@ -11,7 +12,7 @@ from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.planning.documents import Document, Location
 from splitbrain.harness.running.planning.plan import NODES_MAX
-from splitbrain.targets.compose.fields import DEFAULT_NETWORK, NAME, ComposeFile, Pool, Service
+from splitbrain.targets.compose.fields import DEFAULT_NETWORK, NAME, SETTINGS, ComposeFile, Pool, Service
 
 _OF_THE_KERNEL = ("/proc", "/sys", "/dev")
 
@@ -21,8 +22,11 @@ def error(document: Document, location: Location, message: str) -> PlanError:
     return document.error(f"{'.'.join(map(str, location))}: {message}", location)
 
 
-def check(document: Document, content: ComposeFile) -> None:
-    """Raises `PlanError` if a service refers to something that does not exist or is not supported."""
+def check(document: Document, content: ComposeFile, *, join_networks: bool = False) -> None:
+    """Raises `PlanError` if a service refers to something that does not exist or is not supported.
+
+    `join_networks` allows services that have no network in common, although a run connects them.
+    """
     for name, service in content.services.items():
         if not NAME.fullmatch(name):
             raise error(document, ("services", name), "expected a name of at most 63 letters, digits, `.`, `_` and `-`")
@@ -32,6 +36,8 @@ def check(document: Document, content: ComposeFile) -> None:
         raise error(document, ("services",), f"expected between 1 and {NODES_MAX} containers in total")
     _check_dependencies(document, content)
     _check_networks(document, content)
+    if not join_networks:
+        _check_connected(document, content)
     _check_addresses(document, content)
 
 
@@ -71,7 +77,8 @@ def _check_volumes(document: Document, content: ComposeFile, name: str, service:
             raise error(document, location, f"{message}; a host path begins with ./ or /")
         if volume.type == "bind" and _is_special(Path(str(volume.source))):
             message = (
-                f"mounting {volume.source} is not supported: a run mounts copies of ordinary files and directories"
+                f"mounting {volume.source} is not supported: a run mounts copies of ordinary files and directories. "
+                f"To test without this mount, add `ignore: [{volume.source}]` to {SETTINGS}"
             )
             raise error(document, location, message)
 
@@ -120,6 +127,18 @@ def _check_networks(document: Document, content: ComposeFile) -> None:
             raise error(
                 document, location, f"static addresses on several networks ({', '.join(static)}) are not supported"
             )
+
+
+def _check_connected(document: Document, content: ComposeFile) -> None:
+    networks = {name: list(one.networks) or [DEFAULT_NETWORK] for name, one in content.services.items() if one.replicas}
+    for first, second in itertools.combinations(networks, 2):
+        if set(networks[first]).isdisjoint(networks[second]):
+            message = (
+                f"isolated networks are not supported: {first} is on {', '.join(networks[first])}, and {second} is on "
+                f"{', '.join(networks[second])}. To let all services reach each other, add `join_networks: true` to "
+                f"{SETTINGS}"
+            )
+            raise error(document, ("services", second, "networks"), message)
 
 
 def _aliases(service: Service, network: str) -> list[str]:

@@ -12,7 +12,8 @@ from splitbrain.harness.contracts.scalars import Record, conform
 from splitbrain.harness.running.planning import documents
 from splitbrain.harness.running.planning.documents import Document
 from splitbrain.targets.compose import project, syntax
-from splitbrain.targets.compose.project import SETTINGS, Project
+from splitbrain.targets.compose.fields import SETTINGS
+from splitbrain.targets.compose.project import Project
 from splitbrain.targets.program.field_types import Names, Strict, Text
 from splitbrain.targets.program.fields import TestFields
 
@@ -26,13 +27,15 @@ class Reading(Strict):
     """The settings that say how to read the compose file.
 
     - `variables`: values for `${NAME}`, which take precedence over the environment and over `.env`.
-    - `ignore`: unsupported fields to leave out.
+    - `ignore`: the fields, and the host paths of the bind mounts, to leave out.
+    - `join_networks`: whether to accept services that have no network in common, and to connect them.
     - `images`: replacements for images, by the name of the image or of a service.
     """
 
     profiles: Names = Field([])
     variables: dict[str, Text] = Field({})
     ignore: Names = Field([])
+    join_networks: bool = False
     images: dict[str, str] = Field({})
 
 
@@ -60,7 +63,15 @@ def read(file: Path, options: Mapping[str, Any]) -> tuple[Project, Document]:
         own = _section(document)
     given = {name: value for name, value in {**own.value, **options}.items() if name in Reading.model_fields}
     reading = validated(Reading, project.interpolated(own, given, (), project.Environment().get), own)
-    loaded = project.load(document, variables=reading.variables, profiles=reading.profiles, ignored=reading.ignore)
+    # A compose file that uses ${PWD} expects to be run from its own directory, not from that of the separate file.
+    directory = {"PWD": str(Path(document.file).resolve().parent)} if is_separate else {}
+    loaded = project.load(
+        document,
+        variables=directory | reading.variables,
+        profiles=reading.profiles,
+        ignored=reading.ignore,
+        join_networks=reading.join_networks,
+    )
     own = own if is_separate else _section(loaded.document)
     return loaded, Document(own.file, {**own.value, **options, **reading.model_dump(exclude_unset=True)}, own.lines)
 

@@ -150,15 +150,20 @@ def test_a_separate_file_leaves_the_compose_file_unchanged(tmp_path: Path) -> No
 compose: ../compose.yaml
 variables: {WORD: 1.10}
 images: {"app:1": "oci-archive:../a.tar"}
-ignore: [ulimits]
+ignore: [ulimits, /var/run/docker.sock]
+join_networks: true
 client: {python: client.py:Client}
 setup: [[sh, seed.sh]]
 """)
-    experiment = planned(
-        tmp_path, "services: {a: {image: 'app:1', command: $WORD, ulimits: {}}}", name="test/mine.yaml"
-    )
+    text = """
+services:
+  a1: {image: 'app:1', command: $WORD $PWD, ulimits: {}, volumes: ["/var/run/docker.sock:/socket"]}
+  a2: {image: 'app:1', networks: [apart]}
+networks: {apart: }
+"""
+    experiment = planned(tmp_path, text, name="test/mine.yaml")
     stored = experiment.plan.target.options["compose"]
-    assert (experiment.plan.target.name, program(experiment).argv) == ("mine", ("/init", "1.10"))
+    assert (experiment.plan.target.name, program(experiment, "a1").argv[1:]) == ("mine", ("1.10", str(tmp_path)))
     assert stored["client"] == {"python": f"{tmp_path}/test/client.py:Client"}
     assert stored["setup"] == [{"command": ["sh", "seed.sh"]}], "a path in the image, not on this machine"
 

@@ -266,6 +266,7 @@ def test_settings_choose_variables_profiles_and_ignored_fields(tmp_path: Path) -
             5,
             "the alias c also names a on m",
         ),
+        ("  b: {image: b, networks: [m]}\nnetworks: {m: }", 4, "a is on default, and b is on m.*join_networks: true"),
         ("    networks: [m]", 4, "the network m is not listed"),
         ("    networks: {default: {ipv4_address: 10.0.0.2}}", 4, "needs a subnet"),
         ("    volumes: [/var/run/docker.sock:/s]", 4, "mounting /var/run/docker.sock is not supported"),
