@@ -13,8 +13,10 @@ from typing import Any
 
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
 from splitbrain.harness.contracts.simulated_disks import AIMED_FAULTS, EVENTS, Aim, SimulatedDisks
+from splitbrain.harness.running.execution.schedule import ROTATION
 from splitbrain.nemeses import fault_timing
 from splitbrain.nemeses.targeted import Targeted
 
@@ -59,7 +61,8 @@ class Stopping(Targeted):
     """A nemesis whose faults stop the service on selected nodes.
 
     Args:
-        when: `scheduled`, or `election` to wait for the next leader election, for at most two intervals.
+        when: `scheduled`; `election` to wait for the next leader election, for at most two intervals; or `rotation` to
+            stop all running nodes each time and continue with a different bare majority, which excludes `targets`.
         aim: the event that triggers a fault: `before-sync`, `during-sync`, `after-sync`, `before-rename`,
             `after-rename`, `unsynced-send` (to another node), `unsynced-reply` (to a client), `any`, or a list from
             which each fault picks one. If the event does not occur within one interval or 5 s, the fault is injected
@@ -72,7 +75,9 @@ class Stopping(Targeted):
         self, *, interval: float | str = 10, targets: Any = None, when: Any = "scheduled", aim: Any = None
     ) -> None:
         super().__init__(interval=interval, targets=targets)
-        self.when = fault_timing.part_of_draw(self.family, when)
+        self.when = fault_timing.part_of_draw(self.family, when, (*fault_timing.MOMENTS, ROTATION))
+        if when == ROTATION and targets is not None:
+            raise UsageError(f"{self.family}: `when: {ROTATION}` chooses the nodes itself; remove the option `targets`")
         events = () if aim is None else options.choices(self.family, "aim", aim, (*EVENTS, ANY))
         self.events = tuple(EVENTS) if ANY in events else events
         if self.events:

@@ -49,6 +49,11 @@ class Set(BaseWorkload):
         super().__init__(rate=rate, concurrency=concurrency, mix=mix, default_mix={"add": 4, "read": 1})
         self.keys = integer(self.name, "keys", keys, min=1, max=KEYS_MAX)
 
+    @property
+    def keys_to_write(self) -> int:
+        """The number of keys that need a successful add, because the check of an empty set is inconclusive."""
+        return self.keys if self.mix["add"] else 0
+
     def operations(self) -> Generator:
         return Load(self.keys, self.mix["add"] / sum(self.mix.values()), 1)
 

@@ -11,10 +11,13 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 
 LOOK_S = 0.005
-"""The delay between two queries for the current leaders.
+"""The shortest delay between two queries for the current leaders.
 
 On most clusters the query takes longer than this delay. If a node does not respond, the query lasts until a timeout.
 """
+
+LOOKS_MAX = 400
+"""The maximum number of queries during one wait. A query costs about as much CPU time as three client operations."""
 
 
 async def election(leaders: Callable[[], Awaitable[Sequence[str]]], patience_s: float) -> list[str]:
@@ -26,7 +29,7 @@ async def election(leaders: Callable[[], Awaitable[Sequence[str]]], patience_s: 
     until_s = clock.time() + patience_s
     before = set(await leaders())
     while clock.time() < until_s:
-        await asyncio.sleep(LOOK_S)
+        await asyncio.sleep(max(LOOK_S, patience_s / LOOKS_MAX))
         now = await leaders()
         if new := [node for node in now if node not in before]:
             return new

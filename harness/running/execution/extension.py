@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from itertools import compress
 
 from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.generators import time_limit
@@ -17,9 +18,15 @@ CHECKS = 20
 """The maximum number of coverage checks while the load phase is extended. Each check reads the whole history."""
 
 
-def has_coverage(history: History, families: Collection[str]) -> bool:
-    """Returns whether the history recorded so far has enough coverage to pass."""
-    return not coverage(client_answers(history), spans(history), families).missing()
+def has_coverage(history: History, families: Collection[str], keys: int = 0) -> bool:
+    """Returns whether a history, which may be incomplete, has the coverage for a pass.
+
+    Writes must also have succeeded on at least `keys` different keys.
+    """
+    answers = client_answers(history)
+    served = compress(zip(answers.key, answers.f, strict=True), answers.served)
+    written = {key for key, f in served if answers.fs[f] != "read"}
+    return len(written) >= keys and not coverage(answers, spans(history), families).missing()
 
 
 def extended(load: Generator, time_s: float, extend_s: float, is_covered: Callable[[], bool]) -> Generator:

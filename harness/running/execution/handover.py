@@ -11,22 +11,19 @@ Understandable Consensus Algorithm" (2014).
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from typing import Any
+from collections.abc import Collection, Sequence
 
-from splitbrain.harness.contracts.generators import nemesis as on_nemesis
 from splitbrain.harness.contracts.generators.context import Context
-from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, Generator, Pending, node
+from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, Generator, node
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.randomness import Streams
+from splitbrain.harness.running.execution.pacing import number_of, paced
 from splitbrain.harness.running.execution.schedule import HANDOVER, draw_of
+from splitbrain.harness.running.execution.series import Step, series
 
 SERIES = 3
 """The number of faults in a series."""
-
-_Step = tuple[int, Operation | None]
-"""A step of a series: a delay in nanoseconds, and the operation to perform after the delay."""
 
 
 def hands_over(nemesis: Nemesis, streams: Streams) -> bool:
@@ -35,72 +32,38 @@ def hands_over(nemesis: Nemesis, streams: Streams) -> bool:
 
 
 def quiet_in_handovers(load: Generator) -> Generator:
-    """Returns a generator that pauses `load` just before the third fault of each handover series.
+    """Returns a generator that pauses `load` while a handover series waits for a new leader.
 
-    A client write would give the third leader an entry of its own term. That entry would let the leader commit the
-    older entries safely, and the defect would stay hidden.
+    A write would let the second leader replicate an entry before it is targeted. It would also give the third leader an
+    entry of its own term, with which it could commit the older entries safely. Either would hide the defect.
     """
     return _Quiet(load, False)
 
 
-def handovers(nemesis: Nemesis, streams: Streams, only: Collection[str] = ()) -> Generator:
-    """Returns an endless generator of handover series. If `only` is not empty, only those faults are injected."""
-    return on_nemesis(nemesis.family, _Series(nemesis, streams, frozenset(only), 0, (), None, False))
+def handovers(nemesis: Nemesis, streams: Streams, only: Collection[str] = (), patience_s: float = 0) -> Generator:
+    """Returns an endless generator of handover series. If `only` is not empty, only those faults are injected.
 
-
-@node
-class _Series(Generator):
-    """The remaining steps of one handover series.
-
-    `number` counts the series. `due` is the start time of the next step. `busy` is true while that step is in progress.
+    The last fault of a series is extended by up to `patience_s` seconds, until the system serves requests.
     """
+    interval_s = nemesis.interval_s
 
-    nemesis: Nemesis
-    streams: Streams
-    only: frozenset[str]
-    number: int
-    steps: tuple[_Step, ...]
-    due: int | None
-    busy: bool
-
-    def op(self, ctx: Context) -> Answer:
-        if self.busy:
-            return PENDING, self
-        if not self.steps:
-            return _Series(self.nemesis, self.streams, self.only, self.number + 1, self._next(), None, False).op(ctx)
-        wait_ns, operation = self.steps[0]
-        due = ctx.time + wait_ns if self.due is None else self.due
-        if ctx.time < due:
-            return Pending(due), self._with(self.steps, due)
-        return (operation, self._with(self.steps, busy=True)) if operation else self._with(self.steps[1:]).op(ctx)
-
-    def update(self, ctx: Context, event: Operation) -> Generator:
-        begun = self.steps[0][1] if self.busy else None
-        return self._with(self.steps[1:]) if begun and event.type is not Type.INVOKE and event.f == begun.f else self
-
-    def _with(self, steps: tuple[_Step, ...], due: int | None = None, busy: bool = False) -> _Series:
-        return _Series(self.nemesis, self.streams, self.only, self.number, steps, due, busy)
-
-    def _next(self) -> tuple[_Step, ...]:
-        first, second, third = range(self.number * SERIES + 1, (self.number + 1) * SERIES + 1)
-        interval_ns = max(round(self.nemesis.interval_s * 1e9), 1)
+    def steps_of(number: int) -> Sequence[Step]:
+        first, second, third = range(number * SERIES + 1, (number + 1) * SERIES + 1)
         return (
-            (interval_ns, self._start(first)),
-            (0, self._start(second, reign_s=0)),
-            (interval_ns // 2, self._step("stop", first)),
-            (0, self._start(third, reign_s=self.nemesis.interval_s)),
-            (0, self._step("stop", second)),
-            (4 * interval_ns, self._step("stop", third)),  # time to repair the logs, and to serve clients
+            Step(interval_s, first, draw_of(nemesis, streams, first)),
+            Step(interval_s / 5, second, {**draw_of(nemesis, streams, second), "reign_s": 0}),
+            Step(interval_s / 2, first),
+            Step(0, third, {**draw_of(nemesis, streams, third), "reign_s": interval_s}),
+            Step(0, second),
+            Step((1 if patience_s else 4) * interval_s, third),  # time to repair the logs, and to serve clients
         )
 
-    def _start(self, number: int, **timing: float) -> Operation | None:
-        return self._step("start", number, draw={**draw_of(self.nemesis, self.streams, number), **timing})
+    endless = series(nemesis.family, steps_of, only)
+    return paced(endless, nemesis, patience_s, _heals_second) if patience_s else endless
 
-    def _step(self, step: str, number: int, **value: Any) -> Operation | None:
-        id = f"{self.nemesis.family}-{number}"
-        if self.only and id not in self.only:
-            return None
-        return Operation(f"{step}-{self.nemesis.family}", value={"fault": id, **value})
+
+def _heals_second(op: Operation) -> bool:
+    return op.f.startswith("stop") and number_of(op) % SERIES == 2
 
 
 @node
@@ -118,6 +81,6 @@ class _Quiet(Generator):
 
     def update(self, ctx: Context, event: Operation) -> Generator:
         is_fault = (event.process or 0) < 0 and isinstance(event.value, dict)
-        is_third = is_fault and event.value.get("draw", {}).get("reign_s")
-        is_quiet = event.type is Type.INVOKE if is_third else self.is_quiet
+        is_waiting = is_fault and "reign_s" in event.value.get("draw", {})
+        is_quiet = event.type is Type.INVOKE if is_waiting else self.is_quiet
         return _Quiet(self.load.update(ctx, event), is_quiet)

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.generators import Generator, any, clients
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.extension import extended, has_coverage
 from splitbrain.harness.running.execution.handover import hands_over, quiet_in_handovers
@@ -14,6 +15,7 @@ from splitbrain.harness.running.execution.injector import FaultInjector
 from splitbrain.harness.running.execution.live_checks import Recorded
 from splitbrain.harness.running.execution.timed_faults import faults_of
 from splitbrain.harness.running.execution.traffic import InferredLeaders
+from splitbrain.harness.running.planning.aiming import Aimed
 from splitbrain.harness.running.planning.experiment import Experiment
 
 
@@ -28,9 +30,21 @@ def injectors_of(experiment: Experiment, cluster: Cluster, in_force: InForce) ->
 def load_of(experiment: Experiment, injectors: Sequence[FaultInjector], recorded: Recorded) -> Generator:
     """Returns the generator of the load phase, which ends after the plan's `time` and any extension."""
     plan, streams = experiment.plan, experiment.streams
-    faults = [faults_of(one.nemesis, streams, plan.faults, plan.fault_times, plan.await_recovery) for one in injectors]
+    faults = [
+        faults_of(one, streams, plan.faults, plan.fault_times, plan.await_recovery, _peers(experiment, one))
+        for one in (injector.nemesis for injector in injectors)
+    ]
     operations = clients(experiment.workload.generator())
     if [one for one in injectors if hands_over(one.nemesis, streams)]:
         operations = quiet_in_handovers(operations)
     load = any(operations, *faults)
-    return extended(load, plan.time, plan.extend, lambda: has_coverage(History(recorded.history()), plan.families))
+    keys = getattr(experiment.workload, "keys_to_write", 0)
+    return extended(
+        load, plan.time, plan.extend, lambda: has_coverage(History(recorded.history()), plan.families, keys)
+    )
+
+
+def _peers(experiment: Experiment, nemesis: Nemesis) -> Sequence[str]:
+    """Returns the largest group of nodes that have the same role and that the nemesis may affect."""
+    exposed = nemesis.nodes if isinstance(nemesis, Aimed) else experiment.plan.node_names
+    return max(([node for node in role if node in exposed] for role in experiment.system.roles.values()), key=len)

@@ -13,6 +13,9 @@ A fault that is aimed at an event, such as a sync, needs a working system, so ev
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
+
 from splitbrain.harness.contracts.faults import RESTARTS
 from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
@@ -27,9 +30,26 @@ Reads do not count, because replicas may serve them while nothing can be written
 """
 
 
-def paced(schedule: Generator, nemesis: Nemesis, patience_s: float) -> Generator:
-    """Wraps a fault schedule so that it waits for the system to recover, for at most `patience_s` each time."""
-    return _Paced(schedule, nemesis, round(patience_s * 1e9), False)
+def paced(
+    schedule: Generator, nemesis: Nemesis, patience_s: float, is_awaited: Callable[[Operation], bool] | None = None
+) -> Generator:
+    """Wraps a fault schedule so that it waits for the system to recover, for at most `patience_s` each time.
+
+    `is_awaited` selects the operations after which the schedule waits. By default, faults come in pairs.
+    """
+    return _Paced(schedule, nemesis.family, is_awaited or partial(_in_pairs, nemesis), round(patience_s * 1e9), False)
+
+
+def number_of(op: Operation) -> int:
+    """Returns the number of the fault that a nemesis operation injects or heals."""
+    return int(op.value["fault"].rpartition("-")[2])
+
+
+def _in_pairs(nemesis: Nemesis, op: Operation) -> bool:
+    is_first = number_of(op) % 2 == 1
+    if op.f.startswith("start"):
+        return is_first and nemesis.family not in RESTARTS
+    return not is_first or AIMED_FAULTS in nemesis.needs
 
 
 @node
@@ -37,7 +57,8 @@ class _Paced(Generator):
     """A fault schedule that is running. `waits` is true if it must wait for recovery after the current operation."""
 
     schedule: Generator
-    nemesis: Nemesis
+    family: str
+    is_awaited: Callable[[Operation], bool]
     patience_ns: int
     waits: bool
 
@@ -45,13 +66,13 @@ class _Paced(Generator):
         op, schedule = self.schedule.op(ctx)
         if schedule is None:
             return op, None
-        waits = self._is_awaited(op) if isinstance(op, Operation) else self.waits
+        waits = self.is_awaited(op) if isinstance(op, Operation) else self.waits
         if schedule is self.schedule and waits == self.waits:
             return op, self
-        return op, _Paced(schedule, self.nemesis, self.patience_ns, waits)
+        return op, _Paced(schedule, self.family, self.is_awaited, self.patience_ns, waits)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
-        if event.process is None or event.process >= 0 or event.f.partition("-")[2] != self.nemesis.family:
+        if event.process is None or event.process >= 0 or event.f.partition("-")[2] != self.family:
             return self
         if self.waits and event.type is not Type.INVOKE:
             return _Awaiting(self, event, ctx.time + self.patience_ns, frozenset(), SERVED)
@@ -59,13 +80,7 @@ class _Paced(Generator):
 
     def after(self, ctx: Context, event: Operation) -> Generator:
         """Passes an event of the nemesis to the schedule."""
-        return _Paced(self.schedule.update(ctx, event), self.nemesis, self.patience_ns, self.waits)
-
-    def _is_awaited(self, op: Operation) -> bool:
-        is_first = int(op.value["fault"].rpartition("-")[2]) % 2 == 1
-        if op.f.startswith("start"):
-            return is_first and self.nemesis.family not in RESTARTS
-        return not is_first or AIMED_FAULTS in self.nemesis.needs
+        return _Paced(self.schedule.update(ctx, event), self.family, self.is_awaited, self.patience_ns, self.waits)
 
 
 @node

@@ -43,6 +43,9 @@ A fault with the parameter `reign_s` waits until a new leader has led for that m
 leader.
 """
 
+ROTATION = "rotation"
+"""A marker in a fault's parameters that schedules faults as `harness.running.execution.rotation` describes."""
+
 OPENING_DRAWS = 64
 """The number of random candidates that are generated to choose the first fault of a nemesis.
 

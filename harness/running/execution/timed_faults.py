@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -15,6 +15,7 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.running.execution.handover import handovers, hands_over
 from splitbrain.harness.running.execution.pacing import paced
+from splitbrain.harness.running.execution.rotation import rotates, rotation
 from splitbrain.harness.running.execution.schedule import draw_of, schedule
 from splitbrain.harness.running.planning.plan import FaultTime
 
@@ -28,7 +29,12 @@ class _Timed:
 
 
 def faults_of(
-    nemesis: Nemesis, streams: Streams, only: Collection[str], times: Mapping[str, FaultTime], patience_s: float = 0
+    nemesis: Nemesis,
+    streams: Streams,
+    only: Collection[str],
+    times: Mapping[str, FaultTime],
+    patience_s: float = 0,
+    nodes: Sequence[str] = (),
 ) -> Generator:
     """Returns the generator of a nemesis's faults.
 
@@ -36,12 +42,15 @@ def faults_of(
     the previous fault is still active, the new fault is delayed until the previous fault ends. If `times` lists no
     fault of the family, the seed determines the schedule (`harness.running.execution.schedule`). If `only` is not
     empty, only those faults are injected. If `patience_s` is not 0, a schedule that the seed determines also waits for
-    recovery (`harness.running.execution.pacing`). A handover series has its own waits.
+    recovery (`harness.running.execution.pacing`). Handovers and rotations have their own waits. `nodes` take
+    part in a rotation.
     """
     own = {id: span for id, span in times.items() if family_of(id) == nemesis.family}
     if not own:
         if hands_over(nemesis, streams):
-            return handovers(nemesis, streams, only)
+            return handovers(nemesis, streams, only, patience_s)
+        if rotates(nemesis, streams):
+            return rotation(nemesis, streams, nodes, only, patience_s)
         seeded = schedule(nemesis, streams, only)
         return paced(seeded, nemesis, patience_s) if patience_s else seeded
     timed = [
