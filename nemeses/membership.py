@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import random as _random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
@@ -69,7 +70,7 @@ class Members(Targeted):
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
         node = _one(fault.draw, cluster.nodes)
         resolved = {"nodes": [node]}
-        before = await self._members(cluster)
+        before = await self._members_soon(cluster)
         if why := _refusal(node, before, cluster.nodes):
             return Injection(resolved, {node: Evidence(Status.SKIPPED, {"members": _plain(before)}, why)})
         self._left[fault.id] = node  # recorded first, so that a partial change is also healed
@@ -142,6 +143,15 @@ class Members(Targeted):
                 why = pending or "the target confirmed the change, but its list of members does not show it"
                 return Evidence(Status.INDETERMINATE, seen, why)
             await asyncio.sleep(LOOK_S)
+
+    async def _members_soon(self, cluster: Cluster) -> set[str]:
+        """Returns the members, retrying until the `patience` timeout expires, because there may be no leader."""
+        deadline = asyncio.get_running_loop().time() + self.patience_s
+        while asyncio.get_running_loop().time() < deadline:
+            with suppress(HarnessError):
+                return await self._members(cluster)
+            await asyncio.sleep(LOOK_S)
+        return await self._members(cluster)
 
     async def _members(self, cluster: Cluster) -> set[str]:
         return set(await self._target().members(cluster))

@@ -128,3 +128,17 @@ def test_the_leader_of_a_store_that_reports_none_is_inferred(tmp_path: Path, see
     told, inferred = (attempt(one, RunFolder.create(tmp_path, "raft", seed)) for one in (experiment, hidden))
     assert inferred.faults[0]["resolved"]["nodes"] == told.faults[0]["resolved"]["nodes"]
     assert inferred.faults[0]["start_ns"] > told.faults[0]["start_ns"]
+
+
+def test_the_load_is_extended_until_every_set_has_an_element(tmp_path: Path) -> None:
+    fields = {"workload": {"name": "set", "rate": 10, "keys": 10}, "time": "1s", "expect": ["set-full"]}
+    assert run(tmp_path, **fields).verdict is Verdict.INCONCLUSIVE
+    assert run(tmp_path, **fields, extend="30s").verdict is Verdict.PASS
+
+
+def test_a_membership_change_waits_for_a_leader(tmp_path: Path) -> None:
+    nemeses = [{"name": "kill", "targets": "all", "interval": "500ms"}, {"name": "membership", "interval": "2s"}]
+    outcome = run(tmp_path, nodes=5, nemeses=nemeses, time="4s", faults=["kill-1", "membership-1"])
+    outage, change = outcome.faults
+    assert outage["injected_at_ns"] < change["injected_at_ns"] < outage["end_ns"] + 1e9
+    assert change["status"] == "applied"
