@@ -12,6 +12,9 @@ from splitbrain.harness.contracts.verdict import Verdict
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
+EXCUSED = "maybe_taken"
+"""The statistic that counts the missing values which a pass attributes to indeterminate operations."""
+
 
 @dataclass(frozen=True, slots=True)
 class Budget:

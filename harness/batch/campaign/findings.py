@@ -7,8 +7,9 @@ faults (`harness.batch.gate.answer.fingerprint`). A *call* is one invocation of 
     runs, verdicts           counts for this call;   total: counts for the whole record
     failures[]    fingerprint, target, claim, workload, anomaly, message, times, here (times in this call), new (first
                   seen in this call), first_seed, last_at_s, nemeses, command, run, first_run, smallest_run (paths)
-    claims[]      target, claim, runs, clean, violated, unanswered, here (runs of this call), verdict (of this call),
-                  bound (null once violated), sure (the confidence as a sentence)
+    claims[]      target, claim, runs, clean, excused (clean runs that add no confidence), violated, unanswered, here
+                  (runs of this call), verdict (of this call), bound (null once violated), sure (the confidence as a
+                  sentence)
     limits[]      target, claim, runs, shown
     problems[]    harness errors in this call: seed, target, why, run
     coverage      workloads {name: runs}, faults {family: {runs, applied}}, nodes {number: runs}, mixes (distinct)
@@ -94,6 +95,8 @@ class ClaimSummary:
     claim: str
     count: Counter[Verdict] = field(default_factory=Counter)
     here: Counter[Verdict] = field(default_factory=Counter)
+    excused: int = 0
+    """The passes that may hide a loss (`Run.excused`), and therefore add no confidence."""
 
     @property
     def verdict(self) -> Verdict:
@@ -106,17 +109,19 @@ class ClaimSummary:
         """Returns this summary as an item of the `claims` list in the campaign's JSON document."""
         runs, clean, violated = self.count.total(), self.count[Verdict.PASS], self.count[Verdict.FAIL]
         share = f"violated in {violated} of {runs} runs"
+        uncounted = f" ({self.excused} more passed, but could hide a loss)" if self.excused else ""
         return {
             "target": self.target,
             "claim": self.claim,
             "runs": runs,
             "clean": clean,
+            "excused": self.excused,
             "violated": violated,
             "unanswered": runs - clean - violated,
             "here": self.here.total(),
             "verdict": self.verdict.value if self.here else None,
-            "bound": None if violated else round(bound(clean), 6),
-            "sure": share if violated else sentence(clean),
+            "bound": None if violated else round(bound(clean - self.excused), 6),
+            "sure": share if violated else sentence(clean - self.excused) + uncounted,
         }
 
 
@@ -127,6 +132,7 @@ def promises(runs: Iterable[Run], call: int) -> list[ClaimSummary]:
         for claim, verdict in run.claims.items():
             promise = found.setdefault((run.target, claim), ClaimSummary(run.target, claim))
             promise.count[verdict] += 1
+            promise.excused += verdict is Verdict.PASS and claim in run.excused
             promise.here[verdict] += run.call == call
     return [found[name] for name in sorted(found)]
 

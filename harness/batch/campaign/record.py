@@ -64,7 +64,8 @@ class Run:
     `claims` maps claims to verdicts, and `limits` records whether each known limit occurred. `applied` lists the
     families with at least one applied fault. `folder` is relative to the runs directory, or empty if the run was not
     saved. `at_s` is the end time in Unix seconds. `call` is the zero-based index of the command's invocation.
-    `properties` are the target's assertions and test commands about which this run showed something new.
+    `properties` are the target's assertions and test commands about which this run showed something new. `excused`
+    lists the claims that passed only because indeterminate operations may explain missing data.
     """
 
     seed: int
@@ -85,15 +86,15 @@ class Run:
     at_s: float
     call: int = 0
     properties: tuple[Property, ...] = ()
+    excused: tuple[str, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
         """Returns the run as a JSON object.
 
         Omits `call`, because a reader derives `call` from the run's position in the file.
         """
-        return {
-            name: value for name, value in asdict(self).items() if name != "call" and (value or name != "properties")
-        }
+        omitted = {"call", *(name for name in ("properties", "excused") if not getattr(self, name))}
+        return {name: value for name, value in asdict(self).items() if name not in omitted}
 
     @classmethod
     def from_json(cls, raw: Any, call: int) -> Run | None:
@@ -118,6 +119,7 @@ class Run:
                 _real(raw["at_s"]),
                 call,
                 tuple(map(_property, _list(raw.get("properties", [])))),
+                _strings(raw.get("excused", [])),
             )
         except (KeyError, TypeError, ValueError, AttributeError):
             return None

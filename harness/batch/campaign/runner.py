@@ -148,6 +148,7 @@ def _run(done: Done, runs_root: Path) -> Run:
         ops=found.ops,
         wall_s=round(found.wall_s, 3),
         at_s=round(time.time(), 3),
+        excused=tuple(judged.claim for judged in promised if judged.is_excused),
     )
 
 

@@ -10,7 +10,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any, Protocol
 
-from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.checker import EXCUSED, Anomaly
 from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.observations import Property, properties
@@ -76,6 +76,8 @@ class Judged:
     verdict: Verdict
     why: str
     sightings: tuple[Violation, ...] = ()
+    is_excused: bool = False
+    """Whether the claim passed only because indeterminate operations may explain missing data."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,7 +171,8 @@ def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
         Violation(anomaly.type, anomaly.message, _witness(outcome, anomaly), _subject(anomaly))
         for anomaly in claim.anomalies[:ANOMALIES_MAX]
     )
-    return Judged(claim.id, negated, claim.verdict, claim.why, sightings)
+    is_excused = claim.verdict is Verdict.PASS and bool(claim.stats.get(EXCUSED))
+    return Judged(claim.id, negated, claim.verdict, claim.why, sightings, is_excused)
 
 
 def _subject(anomaly: Anomaly) -> str:
