@@ -9,75 +9,17 @@ from __future__ import annotations
 
 import math
 import os
-import shutil
-import signal
-import subprocess
 import tempfile
-import time
-from dataclasses import dataclass
 from pathlib import Path
 from statistics import median_high
 
-from benchmarks.common import SPLITBRAIN, Parser, one_of, positive
+from benchmarks.common import Parser, one_of, positive
 from benchmarks.mutation.building import build
 from benchmarks.mutation.catalog import CONTROLS, MUTANTS, Mutant
-from benchmarks.mutation.cpu_meter import CpuMeter
-from splitbrain.harness.batch.campaign import record
+from benchmarks.mutation.first_violation import search
 from splitbrain.harness.batch.selftest import APART
-from splitbrain.harness.contracts.verdict import Verdict
 
 SMOKE_MUTANT = "hashicorp-raft/local-reads"
-SAMPLE_S = 0.25
-
-
-@dataclass(frozen=True, slots=True)
-class Search:
-    """The runs of one campaign up to its first violation, and the CPU time that the campaign used."""
-
-    runs: tuple[record.Run, ...]
-    cpu_s: float
-
-    @property
-    def found(self) -> bool:
-        return any(run.failures for run in self.runs)
-
-    def __str__(self) -> str:
-        verdicts = [run.verdict for run in self.runs]
-        wasted = f"{verdicts.count(Verdict.INCONCLUSIVE)} inconclusive, {verdicts.count(Verdict.ERROR)} errors"
-        text = f"{'found' if self.found else 'missed':6} {len(self.runs):3} runs {self.cpu_s:4.0f} s  {wasted}"
-        if not self.found:
-            return text
-        return f"{text}; {self.runs[-1].failures[0].anomaly} under {'+'.join(self.runs[-1].nemeses)}"
-
-
-def search(built: Path, runs: Path, first: int, budget_s: float, runs_max: int) -> Search:
-    """Runs the default campaign on a built mutant, in the directory `runs`, which is replaced."""
-    shutil.rmtree(runs, ignore_errors=True)
-    runs.mkdir(parents=True)
-    options = ["--name", "mutant", "--runs", str(runs), "--jobs", "1", "--from-seed", str(first)]
-    env = {**os.environ, "PYTHONPATH": str(built), "PATH": f"{built}{os.pathsep}{os.environ['PATH']}"}
-    words = [*SPLITBRAIN, "campaign", "mutant:target", *options, "--seeds", str(runs_max)]
-    output = runs / "output.txt"
-    with output.open("w") as log, subprocess.Popen(words, cwd=runs, env=env, stdout=log, stderr=log) as process:
-        meter = CpuMeter(process.pid)
-        try:
-            while True:
-                time.sleep(SAMPLE_S)
-                is_over = process.poll() is not None
-                so_far = Search(_recorded(runs / record.FOLDER / "mutant" / record.FILE), meter.seconds())
-                if is_over and not so_far.runs:
-                    raise SystemExit(f"the campaign ended without a run:\n{output.read_text()}")
-                if is_over or so_far.found or so_far.cpu_s >= budget_s:
-                    return so_far
-        finally:
-            process.send_signal(signal.SIGTERM)
-
-
-def _recorded(file: Path) -> tuple[record.Run, ...]:
-    """Returns the recorded runs up to the first violation."""
-    lines = file.read_bytes().split(b"\n")[:-1] if file.exists() else []
-    runs = record.Record.read(lines, str(file)).runs if lines else ()
-    return runs[: next((place for place, run in enumerate(runs, 1) if run.failures), None)]
 
 
 def chosen(names: list[str]) -> list[Mutant]:
@@ -110,9 +52,11 @@ def main() -> None:
             if options.build_only:
                 print(f"{mutant.label:38} built", flush=True)
                 continue
+            env = {**os.environ, "PYTHONPATH": str(built), "PATH": f"{built}{os.pathsep}{os.environ['PATH']}"}
             seconds = []
             for first in range(options.seed, options.seed + APART * options.repeat, APART):
-                done = search(built, work / "runs" / mutant.label / str(first), first, options.budget, options.runs)
+                runs = work / "runs" / mutant.label / str(first)
+                done = search("mutant:target", runs, first, options.budget, options.runs, env)
                 seconds.append(done.cpu_s if done.found else math.inf)
                 print(f"{mutant.label:38} from seed {first:<7} {done}", flush=True)
             if mutant.edits:

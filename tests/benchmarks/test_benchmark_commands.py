@@ -46,6 +46,7 @@ SMOKE = [
         "1 of 1 suites repeat",
         marks=(needs("go"), pytest.mark.process),
     ),
+    smoke("defects", "pysyncobj-restart (found|missed) 1 runs # s", marks=(pytest.mark.network,)),
     smoke("engines", "1 of 1 seeds: pass as objects, pass as processes"),
     smoke("faults process", *FAULTS, marks=(pytest.mark.process,)),
     smoke("faults docker", *FAULTS, "datagrams per second, 100 ms delay #", marks=(pytest.mark.docker,)),

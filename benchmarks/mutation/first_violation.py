@@ -1,0 +1,72 @@
+"""Runs the default campaign until it finds a violation, and measures the CPU time that this takes."""
+
+from __future__ import annotations
+
+import shutil
+import signal
+import subprocess
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from benchmarks.common import SPLITBRAIN
+from benchmarks.mutation.cpu_meter import CpuMeter
+from splitbrain.harness.batch.campaign import record
+from splitbrain.harness.contracts.verdict import Verdict
+
+SAMPLE_S = 0.25
+
+
+@dataclass(frozen=True, slots=True)
+class Search:
+    """The runs of one campaign up to the violation that was sought, and the CPU time that the campaign used."""
+
+    runs: tuple[record.Run, ...]
+    cpu_s: float
+    found: bool
+
+    def __str__(self) -> str:
+        verdicts = [run.verdict for run in self.runs]
+        wasted = f"{verdicts.count(Verdict.INCONCLUSIVE)} inconclusive, {verdicts.count(Verdict.ERROR)} errors"
+        text = f"{'found' if self.found else 'missed':6} {len(self.runs):3} runs {self.cpu_s:4.0f} s  {wasted}"
+        if not self.found:
+            return text
+        last = self.runs[-1]
+        return f"{text}; {last.failures[0].anomaly} in {last.workload} under {'+'.join(last.nemeses)}"
+
+
+def search(
+    target: str,
+    runs: Path,
+    first: int,
+    budget_s: float,
+    runs_max: int,
+    env: Mapping[str, str] | None = None,
+    is_sought: Callable[[record.Run], bool] = lambda run: bool(run.failures),
+) -> Search:
+    """Runs a campaign from seed `first` until a run `is_sought`. The directory `runs` is replaced."""
+    shutil.rmtree(runs, ignore_errors=True)
+    runs.mkdir(parents=True)
+    options = ["--name", "search", "--runs", str(runs), "--jobs", "1", "--from-seed", str(first)]
+    words = [*SPLITBRAIN, "campaign", target, *options, "--seeds", str(runs_max)]
+    output = runs / "output.txt"
+    with output.open("w") as log, subprocess.Popen(words, cwd=runs, env=env, stdout=log, stderr=log) as process:
+        meter = CpuMeter(process.pid)
+        try:
+            while True:
+                time.sleep(SAMPLE_S)
+                is_over = process.poll() is not None
+                done, cpu_s = _recorded(runs / record.FOLDER / "search" / record.FILE), meter.seconds()
+                if is_over and not done:
+                    raise SystemExit(f"the campaign ended without a run:\n{output.read_text()}")
+                place = next((place for place, run in enumerate(done, 1) if is_sought(run)), None)
+                if is_over or place or cpu_s >= budget_s:
+                    return Search(done[:place], cpu_s, place is not None)
+        finally:
+            process.send_signal(signal.SIGTERM)
+
+
+def _recorded(file: Path) -> tuple[record.Run, ...]:
+    lines = file.read_bytes().split(b"\n")[:-1] if file.exists() else []
+    return record.Record.read(lines, str(file)).runs if lines else ()
