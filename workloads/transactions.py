@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Mapping
-from typing import ClassVar
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, ClassVar
 
 from splitbrain.harness.contracts.generators import Generator
 from splitbrain.harness.contracts.operation import Operation
@@ -31,6 +31,8 @@ class Transactions(BaseWorkload, ABC):
 
     writing: ClassVar[str]
     """The name of the write step, such as `w` or `append`."""
+    revealing: ClassVar[Sequence[Mapping[str, Any]]] = ({"writes_per_key": 4},)
+    """The workload options that campaigns try in order to expose races between inserts, which need new keys."""
 
     def __init__(
         self,

@@ -44,6 +44,7 @@ class Etcd:
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()
     recovery_s: float = 1
+    standalone: ClassVar[bool] = True
     variants: ClassVar[Sequence[Mapping[str, int]]] = ({"snapshot_count": 20, "catch_up_entries": 10},)
 
     @property

@@ -33,6 +33,7 @@ class HashicorpRaft:
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()
     recovery_s: float = 2
+    standalone: ClassVar[bool] = True
     variants: ClassVar[Sequence[Mapping[str, int]]] = ({"snapshot_count": 20}, {"snapshot_count": 100})
 
     @property

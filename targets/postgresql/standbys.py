@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import partial
+from typing import ClassVar
 
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.client import Client
@@ -29,6 +30,7 @@ class Replicated(Database):
     """The PostgreSQL target, with a primary on one node and standbys on all others."""
 
     replication: Replication = field(default_factory=Replication)
+    standalone: ClassVar[bool] = True
 
     @property
     def claims(self) -> Sequence[Claim]:

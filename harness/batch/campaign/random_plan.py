@@ -18,7 +18,7 @@ from collections.abc import Mapping, Sequence
 from random import Random
 from typing import Any
 
-from splitbrain.harness.batch.campaign.scheduled_plan import CLIENTS, EXTENSION, RATES, ROOM, TIME_S, scheduled_plan
+from splitbrain.harness.batch.campaign.scheduled_plan import CLIENTS, EXTENSION, ROOM, TIME_S, scheduled_plan
 from splitbrain.harness.batch.campaign.schedules import FAMILIES_MAX
 from splitbrain.harness.batch.campaign.search_space import STAYS, SearchSpace
 from splitbrain.harness.contracts.randomness import Streams, dealt
@@ -30,6 +30,7 @@ INTERVALS_MS = (500, 1000, 2000, 3000, 5000, 8000)
 """The possible mean intervals between nemesis events. `_interval` skips intervals that are too long for the run."""
 
 NODES = (3, 5)
+RATES = (50, 100, 200)
 
 BLIND_SHARE = 4
 """One in this many new plans is fully random, even if the target has trials. See `draw_or_try`."""

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from random import Random
 from typing import Any
 
-from splitbrain.harness.batch.campaign.schedules import Schedule
+from splitbrain.harness.batch.campaign.schedules import RATES
 from splitbrain.harness.batch.campaign.search_space import NODES_MIN, STAYS, SearchSpace
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
@@ -24,17 +24,19 @@ CLIENTS = (5, 10, 15)
 CROWDS = (24, 48)
 """The possible numbers of clients in a crowded run. Some are still free while others wait for an isolated node."""
 
-RATES = (50, 100, 200)
-QUIET_RATE = 20
-"""A rate at which a new leader often has no entry of its own yet, and logs of different terms have similar lengths."""
-
 RECOVERY_S = 2.0
 RECOVERIES_S = (1.0, 2.0, 4.0)
 """The recovery time that is assumed if a target declares none, and the values to which its faults are then scaled."""
 
 TIME_S = 30.0
-TIMES_S = (12.0, 20.0)
-"""The default load duration, and the shorter ones for simulated programs, whose CPU time grows with the duration."""
+"""The default load duration."""
+
+OPERATIONS = 1200
+TIME_S_MIN = 12.0
+"""The number of operations after which the load of a costly run ends, and the shortest duration of that load.
+
+A run's CPU time depends mostly on its operations, so a run with a low rate can last longer and have more faults.
+"""
 
 ROOM = 4
 """The minimum number of nemesis events per fault family that should occur during the load."""
@@ -61,11 +63,13 @@ def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
     nodes = bounds.nodes or (STAYS + 2 if "membership" in families else nodes)
     is_timed = any(timed >= families for timed in menu.timed.get(workload, ()))
     scale_s = menu.recovery_s or random.choice(RECOVERIES_S)
-    timing = _timing(menu, scale_s, is_timed, random)
+    is_crowded = not is_timed and random.random() < schedule.crowds
+    rate = random.choice(RATES[2:] if is_crowded or workload == COMMANDS else schedule.rates)
+    timing = _timing(menu, scale_s, rate, is_timed, random)
     conditions = (
         swarm.cluster_options(menu.cluster, random, slow=not is_timed, prefers=schedule.prefers) if menu.cluster else {}
     )
-    variant = random.choice(menu.variants) if menu.variants and random.randrange(2) else {}
+    variant = random.choice(menu.variants) if menu.variants and random.random() < schedule.variants else {}
     paces = [min(scale_s * pace, timing["time"] / ROOM) for pace in schedule.paces]
     intervals_s = [bounds.interval_s or random.choice(paces) for _ in faults]
     role = _role(menu, Streams(seed).stream("role"))
@@ -80,7 +84,7 @@ def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
     }
     if workload == COMMANDS:  # the target's own commands set the load, and their exits say nothing about recovery
         return Plan.build(fields | timing | {"workload": workload, "await_recovery": 0})
-    return Plan.build(fields | timing | _load(menu, workload, schedule, is_timed, random))
+    return Plan.build(fields | timing | _load(menu, workload, rate, is_crowded, random))
 
 
 def _role(menu: SearchSpace, random: Random) -> str | None:
@@ -103,12 +107,12 @@ def _nemesis(menu: SearchSpace, fault: PluginSpec, role: str | None, interval_s:
     return PluginSpec(name=fault.name, options=options)
 
 
-def _timing(menu: SearchSpace, scale_s: float, is_timed: bool, random: Random) -> dict[str, Any]:
+def _timing(menu: SearchSpace, scale_s: float, rate: int, is_timed: bool, random: Random) -> dict[str, Any]:
     """Returns the durations of a plan. If the target has trials, it gets at least the time that its first one gets."""
     recovery_s = menu.recovery_s or RECOVERY_S
     usual = menu.trials[0].fields if menu.trials else {}
     is_costly = menu.cluster is not None and issubclass(menu.cluster, SupervisedCluster)
-    time_s = random.choice(TIMES_S) if is_costly or menu.trials else TIME_S
+    time_s = min(max(OPERATIONS / rate, TIME_S_MIN), TIME_S) if is_costly or menu.trials else TIME_S
     time_s = menu.bounds.time_s or max(time_s, scale_s * random.choice((6, 8)))
     timeout_s = duration_s(usual.get("timeout", Plan.model_fields["timeout"].default))
     # With a long timeout, clients still wait for the response that a deposed leader sends after the heal.
@@ -122,14 +126,12 @@ def _timing(menu: SearchSpace, scale_s: float, is_timed: bool, random: Random) -
     }
 
 
-def _load(menu: SearchSpace, workload: str, schedule: Schedule, is_timed: bool, random: Random) -> dict[str, Any]:
+def _load(menu: SearchSpace, workload: str, rate: int, is_crowded: bool, random: Random) -> dict[str, Any]:
     """Returns the workload with its options, and the number of clients."""
     usual, *_ = variants = menu.loads[workload]
-    is_crowded = not is_timed and random.random() < schedule.crowds
     options = random.choice(_with_fewest_keys(variants) if is_crowded else [usual, random.choice(variants)])
     if (revealing := menu.revealing.get(workload)) and random.randrange(2):
         options = {**options, **random.choice(revealing)}
-    rate = random.choice(RATES[1:] if is_crowded else (QUIET_RATE, *RATES))
     return {
         "workload": PluginSpec(name=workload, options={**options, "rate": rate}),
         "concurrency": random.choice(CROWDS if is_crowded else CLIENTS),

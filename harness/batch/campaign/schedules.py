@@ -20,6 +20,12 @@ FAMILIES_MAX = 4
 RECOVERIES = (0.25, 0.5, 1, 2)
 """The possible mean intervals between the events of a nemesis, as multiples of the target's recovery time."""
 
+RATES = (20, 50, 100, 200)
+"""The possible numbers of requests per second.
+
+At the lowest rate, a new leader often has no entry of its own yet, and logs of different terms have similar lengths.
+"""
+
 VICTIMS = ("one", "minority", "majority", "all", "primaries", "followers")
 GRUDGES = ("one", "halves", "majority", "ring", "bridge", "one_way", "primaries")
 
@@ -39,17 +45,27 @@ Alternatives = Sequence[PluginSpec]
 class Schedule:
     """A combination of faults.
 
-    `parts` are the faults that the schedule needs. Each other family is added with the probability `others`. `paces`
-    are the possible intervals, as in `RECOVERIES`. `crowds` is the probability of many clients on few keys.
-    `prefers` lists the simulated conditions that should be slow.
+    Attributes:
+        parts: The faults that the schedule needs.
+        others: The probability with which each other fault family is added.
+        likely: The fault families that are added to half of the runs instead.
+        paces: The possible intervals, as in `RECOVERIES`.
+        nodes: The possible cluster sizes.
+        crowds: The probability of many clients on few keys.
+        rates: The possible request rates.
+        variants: The probability of a variant of the target, which typically takes frequent snapshots.
+        prefers: The simulated conditions that should be slow.
     """
 
     name: str
     parts: Sequence[Alternatives]
     others: float = 0.1
+    likely: Collection[str] = ()
     paces: Sequence[float] = RECOVERIES
     nodes: Sequence[int] = (3, 3, 3, 5)
-    crowds: float = 0.25
+    crowds: float = 0.15
+    rates: Sequence[int] = RATES
+    variants: float = 0.5
     prefers: Sequence[Condition] = ()
 
     def only(self, is_possible: Callable[[PluginSpec], bool]) -> Schedule:
@@ -65,7 +81,8 @@ class Schedule:
         needed = [random.choice([one for one in part if one.name in families]) for part in self.parts]
         rest = [family for family in families if family not in {one.name for one in needed}]
         random.shuffle(rest)
-        added = [family for family in rest if random.random() < self.others] or ([] if needed else rest[:1])
+        chances = {family: 0.5 if family in self.likely else self.others for family in rest}
+        added = [family for family in rest if random.random() < chances[family]] or ([] if needed else rest[:1])
         return [*needed, *(_swarmed(family, random) for family in added)][:FAMILIES_MAX]
 
 
@@ -85,22 +102,44 @@ def _crashes(*targets: Sequence[str]) -> Alternatives:
 
 
 _OUTAGE = (["all"], ["all", "majority"])
-_ACKNOWLEDGED = [
-    _fault("power", targets="all", aim=events, loses="all")
-    for events in (["unsynced-send"], ["unsynced-send", "unsynced-reply"])
-]
+_UNSYNCED = ["unsynced-send", "unsynced-reply"]
+_ALONE = [_fault("power", aim="any"), _fault("power", aim="unsynced-reply", loses="all"), *_crashes(["one"])]
 _WRITING = ["before-sync", "during-sync", "after-sync", "before-rename", "after-rename"]
 
-SWARM = Schedule("swarm", (), others=0.4, nodes=(3, 5))
+SWARM = Schedule("swarm", (), others=0.4, nodes=(3, 3, 4, 5))
 """A random subset of the faults. This schedule fits every target."""
 
 SCHEDULES = (
     # Data that was acknowledged before it was durable survives as long as one node remembers it.
-    Schedule("outage", [_crashes(*_OUTAGE)], paces=(0.25, 0.5, 1)),
+    Schedule("outage", [_crashes(*_OUTAGE)], paces=(0.25, 0.5, 1), rates=RATES[:3]),
     # The longer a sync takes, the likelier a power loss is to come between an early acknowledgement and the sync.
-    Schedule("blackout", [[_fault("power", targets="all")]], others=0.05, paces=(0.25, 0.5), prefers=[SYNC]),
-    # At a random instant a node is almost always idle, so these faults wait for an event.
-    Schedule("unsynced-acknowledgement", [_ACKNOWLEDGED], others=0, paces=(0.25, 0.5), nodes=(3,), prefers=[SYNC]),
+    Schedule(
+        "blackout",
+        [[_fault("power", targets="all"), _fault("power", targets="all", aim=_UNSYNCED, loses="all")]],
+        others=0.05,
+        paces=(0.25, 0.5),
+        prefers=[SYNC],
+    ),
+    # Only one node connects each majority to the next, so whatever that node forgets is lost.
+    Schedule(
+        "rotation",
+        [[_fault(family, when="rotation") for family in ("kill", "power")]],
+        others=0,
+        paces=(0.25,),
+        crowds=0,
+        rates=RATES[:2],
+    ),
+    # At a random instant a node is almost always idle, so the faults of the next two schedules wait for an event.
+    Schedule(
+        "unsynced-acknowledgement",
+        [[_fault("power", when="rotation", aim=_UNSYNCED, loses="all")]],
+        others=0,
+        paces=(0.25,),
+        nodes=(3,),
+        crowds=0,
+        rates=RATES[1:2],
+        prefers=[SYNC],
+    ),
     Schedule(
         "interrupted-write",
         [
@@ -108,10 +147,10 @@ SCHEDULES = (
                 _fault("power", targets=["one", "all"], aim=_WRITING),
                 _fault("power", targets=["one", "primaries"], aim="any"),
                 _fault("kill", targets=["one", "all"], aim=_WRITING),
-                _fault("pause", targets=["one", "primaries"], aim="any"),
             ]
         ],
         paces=(0.25, 0.5, 1),
+        variants=1,
     ),
     # A node that forgets its term, vote or log matters only if the nodes that know better cannot be heard.
     Schedule(
@@ -122,10 +161,19 @@ SCHEDULES = (
         crowds=0,
     ),
     Schedule("crash-in-partition", [[_fault("partition")], _crashes(["one", "primaries", "followers", "majority"])]),
-    # A deposed leader has clients and uncommitted entries, and does not know that it was deposed.
+    # A deposed leader has clients and uncommitted entries, and does not know that it was deposed. A wrong
+    # clock can make it believe that its lease is still valid.
     Schedule(
         "deposed-leader",
-        [[_fault("partition", grudges=["primaries", "primaries", "bridge"]), _fault("pause", targets="primaries")]],
+        [
+            [
+                _fault("partition", grudges=["primaries", "primaries", "bridge"]),
+                _fault("partition", grudges=["primaries"]),
+                _fault("pause", targets="primaries"),
+                _fault("pause", targets="primaries", aim="any"),
+            ]
+        ],
+        likely=["clock"],
         paces=(0.5, 1, 2),
         crowds=0.75,
     ),
@@ -139,15 +187,37 @@ SCHEDULES = (
         paces=(0.5, 1),
         crowds=0.5,
     ),
-    Schedule("handover", [[_fault("partition", when="handover")]], others=0, paces=(0.5,), nodes=(3,), crowds=0.5),
+    # Snapshots would overwrite the logs that this schedule causes to diverge.
+    Schedule(
+        "handover",
+        [[_fault("partition", when="handover")]],
+        others=0,
+        paces=(0.5,),
+        nodes=(3,),
+        crowds=0.5,
+        rates=RATES[1:3],
+        variants=0,
+        prefers=[SYNC],
+    ),
     # A membership change makes the cluster's size even, and a partition then splits it into equal halves.
     Schedule(
         "reconfiguration",
-        [[_fault("membership")], [_fault("partition", grudges=one) for one in (["halves"], ["halves", "primaries"])]],
-        paces=(1, 2),
+        [[_fault("membership")], [_fault("partition", grudges=["halves", "halves", "halves", "primaries"])]],
+        others=0,
+        paces=(2, 4),
         crowds=0,
+        rates=RATES[:2],
     ),
-    SWARM,
+    # A single node cannot repair its state from a replica. It also restarts quickly, so a run has many faults.
+    Schedule(
+        "standalone",
+        [_ALONE],
+        others=0,
+        paces=(0.25, 0.5),
+        nodes=(1,),
+        crowds=0.5,
+        prefers=[SYNC],
+    ),
     SWARM,
     SWARM,
 )

@@ -134,6 +134,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         trials = tuple(map(_with_default_grudges, trials))
     cluster = cluster_class(PluginSpec(name=bounds.cluster), target)
     capabilities = cluster.probe()
+    smallest = 1 if bounds.nodes == 1 or (optional(target, "standalone") and not bounds.nodes) else 2
     return SearchSpace(
         asked,
         bounds,
@@ -147,7 +148,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         timed={name: [one.nemeses for one in _claims(target, name) if _is_timed(one)] for name in regimes},
         variants=[one for one in optional(target, "variants") if _keeps_claims(target, asked, one)],
         cluster=cluster,
-        schedules=[one.only(partial(_is_possible, capabilities)) for one in SCHEDULES],
+        schedules=[one.only(partial(_is_possible, capabilities)) for one in SCHEDULES if smallest <= min(one.nodes)],
         system=system,
     )
 

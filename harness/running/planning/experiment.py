@@ -265,6 +265,8 @@ def claims_of(plan: Plan, target: Target) -> list[Claim]:
         named = zip(_claim_ids(plan.expect), plan.expect, strict=True)
         return [_spelled(Claim.of(id, raw, workload=plan.workload.name, nemeses=plan.families)) for id, raw in named]
     claims = [claim for claim in target.claims if claim.speaks_for(plan.workload.name, plan.families)]
+    if plan.nodes == 1:  # there are no replicas to compare
+        claims = [claim for claim in claims if claim.expect.name != "replicas-agree"] or claims
     if not claims:
         raise UsageError(
             f"{plan.target.name} has no claim for workload {plan.workload.name!r} under "

@@ -52,6 +52,7 @@ STRONG: dict[str, Callable[[Plan], bool]] = {
     "crash in a partition": lambda plan: has(plan, "partition") and (has(plan, "kill") or has(plan, "power")),
     "election": lambda plan: has(plan, "kill", when="election"),
     "handover": lambda plan: has(plan, "partition", when="handover"),
+    "rotation": lambda plan: has(plan, "kill", when="rotation") or has(plan, "power", when="rotation"),
     "all killed": lambda plan: has(plan, "kill", targets="all"),
     "all without power": lambda plan: has(plan, "power", targets="all"),
     "majority": lambda plan: has(plan, "kill", targets="majority") or has(plan, "power", targets="majority"),
@@ -174,3 +175,11 @@ def test_variants_of_a_target_are_used_unless_the_user_set_the_option() -> None:
 
     assert counts() == {None, 20, 100}
     assert counts(snapshot_count=7) == {7}
+
+
+@needs_supervisor
+def test_only_a_standalone_target_is_tested_on_a_single_node() -> None:
+    single = [plan for plan in plans(menu(PluginSpec(name="hashicorp-raft"), Bounds())) if plan.nodes == 1]
+    assert single and all(set(plan.families) <= {"kill", "power"} for plan in single)
+    assert all("replicas" not in claim.id for claim in resolve(single[0]).claims)
+    assert min(plan.nodes for plan in plans(space())) == 3
