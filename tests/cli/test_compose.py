@@ -8,7 +8,8 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -19,6 +20,7 @@ from splitbrain.harness.images import sources
 from tests import images
 from tests.cli.conftest import Splitbrain
 from tests.supervised import needs_supervisor
+from tests.tiers import needs
 
 SERVICES = """\
 services:
@@ -74,16 +76,23 @@ def _project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "compose.yaml").write_text(SERVICES + SETTINGS)
 
 
-@pytest.mark.parametrize(
-    "cluster", [pytest.param("sim", marks=needs_supervisor), pytest.param("docker", marks=pytest.mark.docker)]
-)
-def test_services_start_in_order_and_share_only_their_volumes(splitbrain: Splitbrain, cluster: str) -> None:
+@contextmanager
+def removed_from_the_engine(splitbrain: Splitbrain, cluster: str) -> Iterator[None]:
+    """Removes the test's image from the Docker engine after the block."""
     try:
-        done = splitbrain("run", "compose.yaml", "--cluster", cluster, *SHORT)
+        yield
     finally:
         if cluster == "docker":
             loaded = sources.fetch(f"oci-archive:{splitbrain.folder}/image.tar")
             subprocess.run(["docker", "rmi", loaded], capture_output=True, check=False)
+
+
+@pytest.mark.parametrize(
+    "cluster", [pytest.param("sim", marks=needs_supervisor), pytest.param("docker", marks=pytest.mark.docker)]
+)
+def test_services_start_in_order_and_share_only_their_volumes(splitbrain: Splitbrain, cluster: str) -> None:
+    with removed_from_the_engine(splitbrain, cluster):
+        done = splitbrain("run", "compose.yaml", "--cluster", cluster, *SHORT)
     assert done.returncode == 0, done.stdout + done.stderr
     assert (splitbrain.folder / "host" / "word").read_text() == "original\n"
 
@@ -128,6 +137,52 @@ def test_the_commands_that_execute_many_runs_accept_it(splitbrain: Splitbrain) -
     ):
         done = splitbrain(*words)
         assert done.returncode == code, (words, done.stdout + done.stderr)
+
+
+LINKED = r"""
+#include <string.h>
+void fuzz_json_data(const char *, size_t);
+int main(void) {
+    char *json = "{\"antithesis_assert\": {\"assert_type\": \"always\", \"message\": \"m\", \"condition\": false}}";
+    fuzz_json_data(json, strlen(json));
+}
+"""
+
+
+@needs("cc")
+@pytest.mark.parametrize(
+    "cluster",
+    [pytest.param("sim", marks=needs_supervisor), pytest.param("docker", marks=[pytest.mark.docker, pytest.mark.slow])],
+)
+def test_a_program_that_is_linked_with_the_vendors_stub_reports_assertions(
+    splitbrain: Splitbrain, cluster: str
+) -> None:
+    folder = splitbrain.folder
+    (folder / "stub.c").write_text("void fuzz_json_data(void) {}")
+    (folder / "linked.c").write_text(LINKED)
+    for command in ("cc -shared -fPIC -o libvoidstar.so stub.c", "cc -o linked linked.c -L. -lvoidstar"):
+        subprocess.run(command.split(), cwd=folder, check=True)
+    files = [images.entry(f"usr/lib/{name}", (folder / name).read_bytes()) for name in ("libvoidstar.so", "linked")]
+    image = images.oci_archive(folder / "image.tar", images.programs("sleep"), images.layer(files))
+    service = {"image": image, "command": "sleep 1000", "user": "70"}
+    described = {"services": {"a": service}, "x-splitbrain": {"test": {"command": "/usr/lib/linked", "when": "once"}}}
+    (folder / "compose.yaml").write_text(json.dumps(described))
+    with removed_from_the_engine(splitbrain, cluster):
+        found = splitbrain.json("run", "compose.yaml", "--cluster", cluster, *SHORT)
+    assert {claim["id"]: claim["verdict"] for claim in found["claims"]} == {"exit-codes": "pass", "assertions": "fail"}
+
+
+@needs_supervisor
+@pytest.mark.slow
+def test_a_run_that_crashes_can_be_shrunk(splitbrain: Splitbrain) -> None:
+    script = "test ! -e /tmp/lock && : >/tmp/lock && exec sleep 1000"
+    services = {"db": {"image": "oci-archive:image.tar", "command": ["sh", "-c", script]}}
+    (splitbrain.folder / "compose.yaml").write_text(json.dumps({"services": services, "x-splitbrain": {"test": []}}))
+    found = splitbrain.json("run", "compose.yaml", "--nemesis", "kill,pause", *KILLS[2:])
+    done = splitbrain("shrink", found["run"])
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert "db could not restart after kill-" in done.stdout
+    assert "1 s, was 2 s" in done.stdout
 
 
 @needs_supervisor

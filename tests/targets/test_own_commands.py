@@ -122,10 +122,13 @@ def test_a_setup_that_never_completes_is_an_error(tmp_path: Path, db: str, probl
 
 @needs_supervisor
 def test_a_power_loss_loses_no_assertion(tmp_path: Path) -> None:
-    script = f"test -e once || {{ touch once; sync; sleep 0.98\n{always('false')}}}\nexec sleep 1000"
+    """A line without its line break is read only at the end of the run, and so after the power loss."""
+    unfinished = always("false").replace("echo", "printf %s").replace("<b>holds</b>", "unread")
+    script = f"test -e once || {{ touch once; sync; sleep 0.5\n{always('false')}{unfinished}}}\nexec sleep 1000"
     outcome = run(tmp_path, system("true", db="./db"), {"db": script}, **fault("power", 1, 0.2))
     assert verdicts(outcome) == {"exit-codes": "pass", "assertions": "fail"}
-    assert 0.8 < outcome.claims[1].anomalies[0].details["time_s"] < 1.1
+    early, late = sorted(one.details["time_s"] for one in outcome.claims[1].anomalies)
+    assert 0.2 < early < 1 < late
     report = outcome.folder.report.read_text()
     assert "&lt;b&gt;holds&lt;/b&gt;" in report and "<b>holds" not in report
 
