@@ -1,1 +1,1 @@
-"""Container images: where they come from, how they are cached, and how a node gets one as its root file system."""
+"""Fetches, caches and unpacks container images, and turns them into the root file systems of nodes."""

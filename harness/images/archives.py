@@ -24,7 +24,7 @@ from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.images.unpacking import Tree
 
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
-"""This machine's architecture, as images name it."""
+"""This machine's architecture, under the name that images use, such as `amd64`."""
 
 DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
 
@@ -51,14 +51,14 @@ class Archive:
 
     @property
     def id(self) -> str:
-        """The digest of the configuration, which in turn lists the digest of every layer."""
+        """The image's ID: the digest of its configuration, which lists the digest of every layer."""
         return f"sha256:{hashlib.sha256(self.config).hexdigest()}"
 
     def unpack(self, root: Path) -> None:
         """Unpacks the image into an empty directory, and verifies the digest of each layer."""
         digests = json.loads(self.config)["rootfs"]["diff_ids"] or []
         if len(digests) != len(self.layers):
-            raise ValueError(f"it has {len(self.layers)} layers, but its configuration lists {len(digests)}")
+            raise ValueError(f"the manifest lists {len(self.layers)} layers, but the configuration {len(digests)}")
         tree = Tree(root)
         for name, digest in zip(self.layers, digests, strict=True):
             with self.open(name) as stored, _decompressed(stored, root.parent) as plain:
@@ -84,7 +84,8 @@ class Archive:
 def opened(source: Path | IO[bytes], label: str, name: str = "") -> Iterator[Archive]:
     """Yields the image called `name` in an archive, or its only image for this machine if `name` is empty.
 
-    Raises `UsageError`, with `label` as the subject, if the archive is malformed. That includes errors in the block.
+    Raises `UsageError` if the archive is malformed, even if that is found inside the `with` block. `label` names the
+    archive in the message.
     """
     try:
         with ExitStack() as stack:
@@ -110,13 +111,13 @@ def _tar(file: IO[bytes]) -> tarfile.TarFile:
     try:
         return tarfile.open(fileobj=file)
     except tarfile.ReadError:
-        raise ValueError("it is not a tar file") from None
+        raise ValueError("expected a tar file") from None
 
 
 def _of_directory(directory: Path) -> _Open:
     def open_file(name: str) -> IO[bytes]:
         if not (directory / name).resolve().is_relative_to(directory.resolve()):
-            raise ValueError(f"{name} is outside the directory")
+            raise ValueError(f"the file {name} is outside the image's directory")
         return _regular(directory / name)
 
     return open_file
@@ -127,7 +128,7 @@ def _of_tar(archive: tarfile.TarFile) -> _Open:
 
     def open_file(name: str) -> IO[bytes]:
         if name not in entries or (file := archive.extractfile(entries[name])) is None:
-            raise ValueError(f"it has no file {name}")
+            raise ValueError(f"the archive has no file {name}")
         return file
 
     return open_file
@@ -146,7 +147,7 @@ def _image(open_file: _Open, name: str) -> Archive:
     described = json.loads(image.config)
     built_for = f"{described.get('os') or 'linux'}/{described.get('architecture') or ARCHITECTURE}"
     if built_for != f"linux/{ARCHITECTURE}":
-        raise ValueError(f"it is built for {built_for}, and this machine needs linux/{ARCHITECTURE}")
+        raise ValueError(f"the image is for {built_for}, but this machine needs linux/{ARCHITECTURE}")
     return image
 
 
@@ -161,7 +162,7 @@ def _of_index(open_file: _Open, name: str) -> tuple[str, list[str]]:
         found, name = json.loads(_read(open_file, _blob(_only(named, name)))), ""
         if "manifests" not in found:
             return _blob(found["config"]), [_blob(layer) for layer in found["layers"]]
-    raise ValueError(f"it has more than {INDEXES_MAX} nested indexes")
+    raise ValueError(f"the archive has more than {INDEXES_MAX} nested indexes")
 
 
 def _fits(built_for: Mapping[str, str] | None) -> bool:
@@ -173,9 +174,9 @@ def _only(images: list[tuple[list[str], Any]], name: str) -> Any:
     matching = [image for names, image in images if not name or name in names or f"{name}:latest" in names]
     known = listed(one for names, _ in images for one in names)
     if not matching:
-        raise ValueError(f"it has no image {name or f'for linux/{ARCHITECTURE}'}; its images are: {known}")
+        raise ValueError(f"the archive has no image {name or f'for linux/{ARCHITECTURE}'}; it has: {known}")
     if not name and any(names for names, _ in images[1:]):
-        raise ValueError(f"it has several images: append a colon and one of {known}")
+        raise ValueError(f"the archive has several images: append `:NAME` to its path, with one of {known}")
     return matching[0]
 
 
@@ -209,7 +210,7 @@ def _decompressed(stored: IO[bytes], temporary: Path) -> Iterator[IO[bytes]]:
             yield cast("IO[bytes]", plain)
     elif magic == _ZSTD:
         if shutil.which("zstd") is None:
-            raise ValueError("a layer is compressed with zstd, which is not installed")
+            raise ValueError("a layer is compressed with zstd: install the program zstd")
         with tempfile.TemporaryFile(dir=temporary) as copy:
             shutil.copyfileobj(stored, copy)
             copy.seek(0)

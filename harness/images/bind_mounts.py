@@ -16,7 +16,8 @@ FILES_MAX = 500_000
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """A file, directory or symbolic link of the copy. `source` is None for an empty directory that the host lacks."""
+    """A file, directory or symbolic link in the copy of the bind mounts. `source` is its host path, or None for a
+    directory that does not exist on the host and is created empty."""
 
     name: PurePosixPath
     source: Path | None
@@ -25,8 +26,8 @@ class Entry:
 class BindMounts:
     """The layout of one copy of the host paths `sources`.
 
-    A path inside another one is copied only as part of that path, so services share exactly what they would share on
-    the host.
+    If one path lies inside another, only the outer one is copied. Services therefore share exactly the files that they
+    would share on the host.
     """
 
     def __init__(self, sources: Iterable[str]) -> None:
@@ -36,13 +37,13 @@ class BindMounts:
         self._numbers = {path: str(number) for number, path in enumerate(outermost)}
 
     def place(self, source: str) -> PurePosixPath:
-        """Returns the relative path of a source in the copy."""
+        """Returns the path of a host path's copy, relative to the directory of all copies."""
         path = self._real[source]
         top = next(one for one in (path, *path.parents) if one in self._numbers)
         return PurePosixPath(self._numbers[top], path.relative_to(top))
 
     def entries(self) -> list[Entry]:
-        """Lists the copy, each directory before its contents. Sockets, pipes, devices and splitbrain's own run
+        """Lists the files to copy, each directory before its contents. Sockets, pipes, devices and splitbrain's own run
         directories are left out. Raises `ClusterError` if a source is unreadable or too large."""
         found: dict[PurePosixPath, Path | None] = {}
         for top, number in self._numbers.items():

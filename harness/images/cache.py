@@ -1,7 +1,8 @@
 """The cache of unpacked images, keyed by image ID.
 
-An image is unpacked beside its final place while a lock is held, and then renamed. Concurrent runs therefore unpack it
-once, and a run that is killed leaves only a partial directory, which the next addition removes.
+An image is unpacked into a temporary directory under a lock, and the directory is then renamed. Concurrent runs
+therefore unpack an image only once. A killed run may leave the temporary directory, which is removed when the next
+image is added.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.images.archives import DIGEST, Archive
 
 UNUSED_S_MAX = 30 * 86400
-"""The time after its last use at which an image may be removed."""
+"""The time for which an unused image stays in the cache."""
 
 _PARTIAL = ".partial"
 
@@ -85,7 +86,8 @@ def remember(name: str, image: str) -> None:
 
 @contextmanager
 def locked(name: str, *, wait: bool = True) -> Iterator[None]:
-    """Holds the lock of a name, which ends with the process. Converts OSError in the block to `HarnessError`."""
+    """Holds the file lock for a name. The kernel releases the lock if the process dies. Converts OSError in the block
+    to `HarnessError`."""
     try:
         directory().mkdir(mode=0o700, parents=True, exist_ok=True)
         _name_file(name).parent.mkdir(exist_ok=True)
@@ -98,7 +100,7 @@ def locked(name: str, *, wait: bool = True) -> Iterator[None]:
 
 
 def _drop_unused() -> None:
-    """Removes what killed runs have left, and the images that have not been used for a long time."""
+    """Removes the temporary directories of killed runs, and the images that have not been used for a long time."""
     for entry in list(directory().iterdir()):
         if DIGEST.fullmatch(f"sha256:{entry.stem}"):
             with suppress(HarnessError), locked(entry.stem, wait=False):

@@ -1,4 +1,4 @@
-"""What a cached image says about the program that it runs: its command, environment, user and health check."""
+"""Reads the settings of a cached image: its command, environment, user and health check."""
 
 from __future__ import annotations
 

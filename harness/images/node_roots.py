@@ -66,8 +66,8 @@ def lay_out(directory: Path, containers: Mapping[str, Container]) -> dict[str, d
 
 
 def disk_of(directory: Path, node: str) -> dict[str, Path]:
-    """Returns the host directory of each part of a node's disk, by the path at which the node sees it. `directory` is
-    the one given to `lay_out`. Raises OSError."""
+    """Maps the mount points of a node's writable layer and volumes to their host directories. `directory` is the
+    directory that was passed to `lay_out`. Raises OSError."""
     disk = json.loads((directory / "layers" / node / _DISK).read_text(encoding="utf-8"))
     return {at: Path(path) for at, path in disk.items()}
 

@@ -1,4 +1,4 @@
-"""Resolves paths inside an unpacked image, as a process whose root directory is that image would."""
+"""Resolves paths inside an unpacked image, treating the image as the root directory."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ DEPTH_MAX = 200
 def inside(root: Path, path: str) -> Path:
     """Returns the host path that `path` names inside `root`. The result has no symbolic link below `root`.
 
-    An absolute link starts again at `root`, and `..` stops there. The file need not exist. Raises OSError for a loop of
-    links or a path that is too deep.
+    The target of an absolute symbolic link is resolved from `root`, and `..` never leaves `root`. The file need not
+    exist. Raises OSError for a loop of links or a path that is too deep.
     """
     pending = path.split("/")[::-1]
     done: list[str] = []

@@ -20,7 +20,7 @@ from splitbrain.harness.images import archives, cache, tools
 from splitbrain.harness.images.tools import ToolError
 
 REPOSITORY = "splitbrain-service"
-"""The engine's repository for images that are built from a user's Dockerfile, or loaded from an archive."""
+"""The Docker repository name for images that are built from a user's Dockerfile, or loaded from an archive."""
 
 _ARCHIVE = re.compile(r"(oci-archive|docker-archive|oci):(?!\w[\w.-]*\Z(?<!\.tar)(?<!gz))([^:]+)(?::(.+))?")
 """Matches a reference to an archive, but not an image that is merely called `oci`, such as `oci:1.2`."""
@@ -31,7 +31,8 @@ _log = logging.getLogger(__name__)
 
 
 def anchored(reference: str, folder: Path) -> str:
-    """Returns a reference in which the path of an archive is absolute. Raises `UsageError` if it is malformed."""
+    """Returns the image reference, with the path of an archive resolved against `folder`. Raises `UsageError` if the
+    reference is malformed."""
     if found := _ARCHIVE.fullmatch(reference):
         return ":".join(filter(None, (found[1], str(folder / found[2]), found[3])))
     if not _NAME.fullmatch(reference):
@@ -73,7 +74,8 @@ def ensure(image: str, reference: str) -> None:
 
 
 def for_engine(image: str, reference: str) -> str:
-    """Returns the Docker engine's ID of a cached image, and loads it from `reference` if the engine lacks it.
+    """Returns the Docker engine's ID of a cached image, after loading the image from `reference` if the engine lacks
+    it.
 
     Raises the errors of `ensure`.
     """
@@ -95,7 +97,7 @@ def for_engine(image: str, reference: str) -> str:
 
 def _check_same(image: str, reference: str, found: str) -> None:
     if found != image:
-        raise UsageError(f"the plan needs the image {image[:19]}, but {reference} is now {found[:19]}")
+        raise UsageError(f"the plan needs the image {image[:19]}, but {reference} now refers to the image {found[:19]}")
 
 
 def build(context: str, options: Sequence[str]) -> str:

@@ -1,7 +1,7 @@
 """Runs the programs that build and transfer images: `docker` and `skopeo`.
 
-They apply the user's own credentials, mirrors and proxies. Their output goes to a pipe, so they stop with the next
-write if splitbrain is killed.
+These programs use the user's own credentials, mirrors and proxies. Their output goes to a pipe, so if splitbrain is
+killed, their next write ends them.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ LINES_SHOWN = 10
 
 
 class ToolError(Exception):
-    """A program that is missing or has failed. The message ends with the program's last lines of output."""
+    """The error raised when a program is missing or fails. The message ends with the program's last lines of output."""
 
 
 def run(argv: Sequence[str], *, stdin: IO[bytes] | None = None, timeout_s: float = TRANSFER_S_MAX) -> str:

@@ -16,10 +16,10 @@ from typing import IO
 from splitbrain.harness.images.paths import inside
 
 WHITEOUT = ".wh."
-"""The prefix of an entry that deletes a file of the lower layers."""
+"""The name prefix of a tar entry that deletes a file of the lower layers."""
 
 OPAQUE = ".wh..wh..opq"
-"""The entry that deletes everything that the lower layers have in its directory."""
+"""The name of a tar entry that deletes the lower layers' files from the entry's directory."""
 
 _MODE_BITS = 0o1777
 _TIME_S_MAX = 1 << 33
@@ -27,12 +27,13 @@ _CHUNK_BYTES = 1 << 20
 
 
 class Tree:
-    """A root file system under construction in the empty directory `root`, which nothing else may change meanwhile."""
+    """A root file system that is built from layers in the empty directory `root`. No other process may change that
+    directory meanwhile."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
         self._directories: dict[str, Path] = {}
-        """The resolved form of each directory name seen since a link or directory was last removed."""
+        """A cache of resolved directory names. It is cleared whenever a link or directory is removed."""
         self._times: dict[Path, int] = {}
         self._written: set[Path] = set()
         """The entries of the current layer and their parents. A whiteout does not apply to them."""
@@ -45,7 +46,7 @@ class Tree:
                 self._apply(archive, entry)
 
     def finish(self) -> None:
-        """Gives the directories their times, so that the tree does not depend on when it was unpacked."""
+        """Sets the modification times of the directories, so that the tree does not depend on when it was unpacked."""
         for directory, _, _ in os.walk(self._root):
             time_s = self._times.get(Path(directory), 0)
             os.utime(directory, (time_s, time_s))
@@ -107,7 +108,7 @@ class Tree:
         return self._directories[name]
 
     def _hide(self, paths: list[Path]) -> None:
-        """Removes what the lower layers have at or below these paths."""
+        """Removes the files at or below `paths` that came from lower layers."""
         while paths:
             path = paths.pop()
             if path not in self._written:

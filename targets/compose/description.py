@@ -74,7 +74,7 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def outline(file: Path) -> dict[str, list[int]]:
-    """Returns the first port of each range that the services of each role declare. Raises `PlanError`."""
+    """Returns the declared ports of each role. A port range is represented by its first port. Raises `PlanError`."""
     roles: dict[str, list[int]] = {}
     for name, service in settings.read(file, {})[0].content.services.items():
         for node in references.nodes_of(name, service):
@@ -107,17 +107,17 @@ def _check_names(chosen: Settings, project: Project, document: Document) -> None
         if unknown := [name for name in names if name not in among]:
             raise references.error(document, (field,), no_such(kind, unknown[0], among))
     if chosen.logs:
-        raise references.error(document, ("logs",), "not supported: only the output of each service is collected")
+        raise references.error(
+            document, ("logs",), "not supported in compose files: only standard output and standard error are saved"
+        )
 
 
 def _serving(chosen: Settings, services: Mapping[str, PlannedService], document: Document) -> list[str]:
-    """Returns the services to which clients connect if the settings name none. They must all have the same role."""
+    """Returns the default for the setting `clients`. Raises `PlanError` if the candidates have different roles."""
     lasting = {name: one for name, one in services.items() if not one.one_shot and not one.tests} or services
     port = chosen.port if "port" in chosen.model_fields_set else None
     found = [name for name, one in lasting.items() if (one.has_port(port) if port else one.ports)] or list(lasting)
     if len(roles := dict.fromkeys(map(role_of, found))) > 1:
-        message = (
-            f"say to which services the client connects: add `clients` to {SETTINGS}, with some of {listed(roles)}"
-        )
+        message = f"the client could connect to several roles: add `clients` to {SETTINGS}, with any of {listed(roles)}"
         raise document.error(message, ("client",))
     return found

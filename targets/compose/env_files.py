@@ -30,8 +30,8 @@ _ESCAPED = {
 def read(file: Path, outer: Lookup) -> dict[str, str]:
     """Returns the variables of a file. Raises `PlanError` with the line.
 
-    A value may refer to the `outer` variables, which take precedence, and to earlier ones in the file. A name without a
-    value takes its outer value.
+    A `${NAME}` in a value is looked up with `outer` first, and then among the file's earlier variables. A line that has
+    only a name gets its value from `outer`.
     """
     text = documents.read_text(file)
     found: dict[str, str] = {}

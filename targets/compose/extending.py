@@ -1,4 +1,4 @@
-"""Resolves the field `extends`, with which a service inherits the fields of another, by Compose's rules for merging."""
+"""Resolves `extends`, the field with which a service inherits from another service. Follows Compose's merge rules."""
 
 from __future__ import annotations
 
@@ -14,13 +14,14 @@ from splitbrain.targets.compose import fields, references
 EXTENDS = "extends"
 
 _REPLACED = {("command",), ("entrypoint",), ("healthcheck", "test")}
-"""The lists that replace the inherited ones. All other lists are appended to the inherited ones."""
+"""The fields whose list replaces the inherited list. For all other fields, the two lists are concatenated."""
 
 
 def resolved(document: Document, read: Callable[[Path], Document]) -> Document:
     """Returns a compose file whose services include the fields that they inherit. Raises `PlanError`.
 
-    `read` returns another compose file with its variables replaced. An inherited field has the line of `extends`.
+    `read` returns another compose file with its variables replaced. Errors in an inherited field are reported at the
+    line of `extends`.
     """
     services, lines = dict(document.value["services"]), dict(document.lines)
     changed: set[Location] = set()
@@ -36,12 +37,14 @@ def resolved(document: Document, read: Callable[[Path], Document]) -> Document:
 
 
 def _service(document: Document, name: str, read: Callable[[Path], Document], chain: tuple[Any, ...]) -> Any:
-    """Returns a service with its inherited fields. `chain` holds the file and name of the services that extend it."""
+    """Returns a service with its inherited fields. `chain` lists the services being resolved, to detect cycles."""
     service, location = document.value["services"][name], ("services", name, EXTENDS)
     if not isinstance(service, dict) or EXTENDS not in service:
         return service
-    if (link := (os.path.realpath(document.file), name)) in chain or len(chain) > DEPTH_MAX:
-        raise references.error(document, location, f"{name} extends itself, or a chain of too many services")
+    if (link := (os.path.realpath(document.file), name)) in chain:
+        raise references.error(document, location, f"{name} extends itself, directly or through other services")
+    if len(chain) > DEPTH_MAX:
+        raise references.error(document, location, f"more than {DEPTH_MAX} services extend each other in a chain")
     other, base = _base(document, service[EXTENDS], location, read)
     inherited = _service(other, base, read, (*chain, link)) or {}
     try:

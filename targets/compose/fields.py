@@ -47,7 +47,7 @@ class Section(BaseModel):
             return {name: value for name, value in raw.items() if not name.startswith("x-")}
         if raw is None:
             return {}
-        raise ValueError(f"expected a mapping, read {raw!r:.80}")
+        raise ValueError(f"expected a mapping, got {raw!r:.80}")
 
 
 def _short(kind: type, long_form: Callable[[Any], object]) -> BeforeValidator:
@@ -58,7 +58,7 @@ def _short(kind: type, long_form: Callable[[Any], object]) -> BeforeValidator:
 def _matching(pattern: re.Pattern[str], expected: str) -> AfterValidator:
     def check(text: str) -> str:
         if not pattern.fullmatch(text):
-            raise ValueError(f"expected {expected}, read {text!r}")
+            raise ValueError(f"expected {expected}, got {text!r}")
         return text
 
     return AfterValidator(check)
@@ -72,7 +72,7 @@ def host_path(folder: Path, path: str) -> str:
 def pairs(items: list[Any]) -> dict[str, Any]:
     """Converts a list of `NAME=VALUE` and `NAME` to a mapping. Raises ValueError."""
     if others := [item for item in items if not isinstance(item, str) or not item.partition("=")[0]]:
-        raise ValueError(f"expected NAME=VALUE or NAME, read {others[0]!r:.80}")
+        raise ValueError(f"expected NAME=VALUE or NAME, got {others[0]!r:.80}")
     return {name: value if equals else None for name, equals, value in (item.partition("=") for item in items)}
 
 
@@ -89,16 +89,16 @@ def _seconds(raw: object) -> float:
 
 def _absolute(path: str) -> str:
     if not path.startswith("/"):
-        raise ValueError(f"expected an absolute path in the container, read {path!r}")
+        raise ValueError(f"expected an absolute path in the container, got {path!r}")
     return "/" + posixpath.normpath(path).lstrip("/")
 
 
 def _ports(raw: object) -> object:
-    """Returns the container's side of a port mapping as the first and last port."""
+    """Returns the first and the last container port of a port mapping."""
     text = text_of(raw.get("target") if isinstance(raw, Mapping) else raw)
     found = _PORTS.fullmatch(text) if isinstance(text, str) else None
     if found is None or not 0 < int(found[1]) <= int(found[2] or found[1]) <= 65535:
-        raise ValueError(f"expected a port or a mapping such as 8080:80, read {raw!r:.80}")
+        raise ValueError(f"expected a port or a mapping such as 8080:80, got {raw!r:.80}")
     return int(found[1]), int(found[2] or found[1])
 
 
@@ -112,7 +112,7 @@ def mount(text: str) -> dict[str, Any]:
     """Converts the short form of a volume, `SOURCE:TARGET:OPTIONS`, to its long form. Raises ValueError."""
     parts = text.split(":")
     if len(parts) > 3 or not all(parts):
-        raise ValueError(f"expected SOURCE:TARGET or SOURCE:TARGET:ro, read {text!r}")
+        raise ValueError(f"expected SOURCE:TARGET or SOURCE:TARGET:ro, got {text!r}")
     if len(parts) == 1:
         return {"type": "volume", "target": text}
     modes = parts[2].split(",") if len(parts) == 3 else []
@@ -152,7 +152,7 @@ class EnvFile(Section):
 
 
 class Dependency(Section):
-    """An entry of `depends_on`. `restart` concerns only restarts by Compose's own commands."""
+    """An entry of `depends_on`. `restart` has no effect, because it applies only to `docker compose restart`."""
 
     condition: Literal["service_started", "service_healthy", "service_completed_successfully"] = "service_started"
     required: bool = True
@@ -173,7 +173,7 @@ class Healthcheck(Section):
     @model_validator(mode="after")
     def _has_a_kind(self) -> Healthcheck:
         if self.test and self.test[0] != "NONE" and (self.test[0] not in ("CMD", "CMD-SHELL") or len(self.test) < 2):
-            raise ValueError(f"test: expected CMD or CMD-SHELL and then a command, or NONE, read {self.test!r:.80}")
+            raise ValueError(f"test: expected CMD or CMD-SHELL and then a command, or NONE, got {self.test!r:.80}")
         return self
 
 
@@ -220,7 +220,7 @@ class Deploy(Section):
 
 
 class Service(Section):
-    """A service. The fields from `logging` on have no effect on a test."""
+    """A service. `logging` and the fields listed after it have no effect on a test."""
 
     image: Text | None = None
     build: Annotated[Build | None, _short(str, lambda context: {"context": context})] = None
@@ -272,7 +272,7 @@ class Service(Section):
 
     @property
     def addresses(self) -> dict[str, IPv4Address]:
-        """The service's static address on each network on which it has one."""
+        """The service's static addresses, by network."""
         return {name: one.ipv4_address for name, one in self.networks.items() if one.ipv4_address}
 
 

@@ -1,4 +1,4 @@
-"""A service as a plan stores it: with its image pinned, and nothing left to look up in the compose file."""
+"""The form in which a plan stores a service. The image is pinned, and the compose file is no longer needed."""
 
 from __future__ import annotations
 
@@ -39,12 +39,12 @@ class PlannedHealth(_Strict):
     start_period: float = 0.0
 
     def check(self) -> HealthCheck:
-        """Returns the check as a node has it."""
+        """Converts the check to the `HealthCheck` of a node."""
         return HealthCheck(Command(self.argv, timeout_s=self.timeout), self.interval, self.retries, self.start_period)
 
     @property
     def longest_s(self) -> float:
-        """The time after which a service that never becomes healthy has used up its retries."""
+        """The longest time that the start period and all retries can take."""
         return self.start_period + self.retries * (self.interval + self.timeout)
 
 
@@ -55,7 +55,7 @@ class PlannedService(_Strict):
     - `ports`: the ranges of ports that the compose file declares.
     - `one_shot`: whether another service waits for this one to complete.
     - `tests`: the files of the image's Antithesis test templates, and whether each is executable.
-    - `has_sdk_stub`: whether the image has the library that would swallow the messages of the Antithesis SDKs.
+    - `has_sdk_stub`: whether the image has the vendor's `libvoidstar.so`, which discards the SDKs' messages.
     """
 
     image: str = Field(pattern=f"^{DIGEST.pattern}$")
@@ -131,7 +131,7 @@ def role_of(service: str) -> str:
 
 def escaped(value: Any) -> Any:
     r"""Returns a JSON value in which each `${` is written `$\{`. In a plan, `${NAME}` would refer to a variable of the
-    machine that executes the plan, but here it is meant for a shell in the container."""
+    machine that executes the plan, whereas in a service it is meant for a shell in the container."""
     return _replaced(value, r"\$(\\*\{)", r"$\\\1")
 
 

@@ -17,7 +17,7 @@ from splitbrain.targets.compose.planned import PlannedHealth, PlannedService
 from splitbrain.targets.compose.project import Project
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-"""The search path of an image that sets none."""
+"""The default `PATH` for an image that does not set one."""
 
 TEMPLATES = "/opt/antithesis/test/v1"
 
@@ -25,7 +25,7 @@ SPARING_LABELS = ("com.antithesis.exclude_from_faults", "com.antithesis.exclude.
 """The labels and annotations that list the faults from which a service is spared."""
 
 _FAMILIES = {"network": ("partition", "packet"), "kill": ("kill", "power"), "stop": (), "pause": ("pause",)}
-"""The fault families for each word of such a label. Together, these words are all that Antithesis can exclude."""
+"""Maps each fault that Antithesis can exclude in one of `SPARING_LABELS` to splitbrain's fault families."""
 
 _CONDITIONS: Mapping[str, Condition] = {
     "service_started": "started",
@@ -67,7 +67,7 @@ def planned(
 
 
 def _awaited(project: Project, service: Service) -> list[tuple[str, str, Condition]]:
-    """Returns the service, the node and the condition of each node that `service` waits for."""
+    """Returns (service name, node name, condition) for each node that `service` waits for."""
     return [
         (other, node, _CONDITIONS[dependency.condition])
         for other, dependency in service.depends_on.items()
@@ -126,9 +126,10 @@ def _argv(service: Service, defaults: Defaults) -> list[str]:
 
 
 def _aliases(project: Project, name: str, node: str) -> list[str]:
-    """Returns the other host names of a node. A replica has the name of its service and that of its container."""
+    """Returns the other host names of a node. A replica also has its service name and its container name."""
     service = project.content.services[name]
-    own = [name, service.container_name or f"{project.name}-{node}"] if node != name else [service.container_name]
+    container = service.container_name or f"{project.name}-{node}".lstrip("-")
+    own = [name, container] if node != name else [service.container_name]
     return list(
         dict.fromkeys([*filter(None, own), *(alias for one in service.networks.values() for alias in one.aliases)])
     )

@@ -67,7 +67,7 @@ def load(
 ) -> Project:
     """Loads a parsed compose file. Raises `PlanError` with file and line.
 
-    `ignored` lists the fields, and the host paths of the bind mounts, to leave out.
+    `ignored` lists what to leave out: the names of fields, and the host paths of bind mounts.
     """
     _check_services(document)
     file = Path(os.path.abspath(document.file))  # noqa: PTH100 - Compose does not resolve symbolic links
@@ -130,7 +130,7 @@ def interpolated(document: Document, value: Any, location: Location, lookup: Loo
 
 
 def _active(document: Document, profiles: Collection[str]) -> dict[str, Any]:
-    """Returns the services that have no profile or an active one."""
+    """Returns the services that have an active profile, and those without profiles."""
     active, known = {}, set()
     for name, service in document.value["services"].items():
         own = service.get("profiles") if isinstance(service, dict) else None

@@ -25,7 +25,7 @@ def error(document: Document, location: Location, message: str) -> PlanError:
 def check(document: Document, content: ComposeFile, *, join_networks: bool = False) -> None:
     """Raises `PlanError` if a service refers to something that does not exist or is not supported.
 
-    `join_networks` allows services that have no network in common, although a run connects them.
+    Services that have no network in common are an error too, unless `join_networks` is true.
     """
     for name, service in content.services.items():
         if not NAME.fullmatch(name):
@@ -99,7 +99,7 @@ def _check_dependencies(document: Document, content: ComposeFile) -> None:
             if other not in document.value["services"]:
                 raise error(document, location, no_such("service", other, content.services))
             if other not in content.services and dependency.required:
-                raise error(document, location, f"no profile of {other} is active")
+                raise error(document, location, f"{other} will not run, because none of its profiles is active")
     try:
         graphlib.TopologicalSorter({name: one.depends_on for name, one in content.services.items()}).prepare()
     except graphlib.CycleError as problem:

@@ -16,11 +16,11 @@ from splitbrain.targets.compose.project import Project
 
 
 def of(project: Project, replacements: Mapping[str, str], base: Path) -> dict[str, tuple[Image, str]]:
-    """Returns each active service's image, and the reference by which it can be found again. Raises `PlanError`.
+    """Returns each active service's image, with the reference that was used to fetch it. Raises `PlanError`.
 
-    `replacements` maps the name of a service, or else of an image, to the reference to use instead. Its paths are
-    relative to `base`. As in Compose, a service with both `build` and `image` is built only if that image is missing,
-    and other services may use the result.
+    `replacements` maps the name of a service, or else of an image, to the reference to use instead. Archive paths in
+    `replacements` are relative to `base`. As in Compose, a service with both `build` and `image` is built only if that
+    image is missing, and other services may use the result.
     """
     services, folder = project.content.services, project.files[0].parent
     instead = {name: sources.anchored(reference, base) for name, reference in replacements.items()}

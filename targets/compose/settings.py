@@ -1,4 +1,4 @@
-"""The settings of a test: the section `x-splitbrain` of a compose file, or a separate file that names one."""
+"""The settings of a test. They are in the compose file's `x-splitbrain` section, or in a separate file."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from splitbrain.targets.program.field_types import Names, Strict, Text
 from splitbrain.targets.program.fields import TestFields
 
 COMPOSE = "compose"
-"""The field of a separate file that names the compose file."""
+"""The field in a separate settings file that holds the path of the compose file."""
 
 _Model = TypeVar("_Model", bound=BaseModel)
 
 
 class Reading(Strict):
-    """The settings that say how to read the compose file.
+    """The settings that control how to read the compose file.
 
     - `variables`: values for `${NAME}`, which take precedence over the environment and over `.env`.
     - `ignore`: the fields, and the host paths of the bind mounts, to leave out.
@@ -40,14 +40,15 @@ class Reading(Strict):
 
 
 class Settings(Reading, TestFields):
-    """All settings. `one_shot` lists services that must complete before the load, although nothing depends on them."""
+    """All settings. `one_shot` lists services that must complete before the load, even if no service waits for them."""
 
     name: str | None = None
     one_shot: Names = Field([])
 
 
 def read(file: Path, options: Mapping[str, Any]) -> tuple[Project, Document]:
-    """Loads a compose file, or a separate file and the compose file that it names. Raises `PlanError`.
+    """Loads a compose file and its settings. `file` is the compose file or a separate settings file. Raises
+    `PlanError`.
 
     Returns the project, and the settings as a document whose value is a mapping. `options` override the settings.
     """
@@ -57,7 +58,7 @@ def read(file: Path, options: Mapping[str, Any]) -> tuple[Project, Document]:
     if is_separate:
         own = documents.read(file, Record({COMPOSE: str, **_types()}))
         if not isinstance(named := own.value.pop(COMPOSE), str) or not (file.parent / named).is_file():
-            raise own.error(f"{COMPOSE}: expected the path of one compose file, read {named!r:.200}", (COMPOSE,))
+            raise own.error(f"{COMPOSE}: expected the path of one compose file, got {named!r:.200}", (COMPOSE,))
         document = syntax.read(file.parent / named)
     else:
         own = _section(document)
@@ -91,6 +92,6 @@ def _types() -> dict[str, Any]:
 def _section(document: Document) -> Document:
     value = document.value.get(SETTINGS) or {} if isinstance(document.value, dict) else {}
     if not isinstance(value, dict):
-        raise document.error(f"{SETTINGS}: expected a mapping of settings, read {value!r:.80}", (SETTINGS,))
+        raise document.error(f"{SETTINGS}: expected a mapping of settings, got {value!r:.80}", (SETTINGS,))
     lines = {path[1:]: line for path, line in document.lines.items() if path[:1] == (SETTINGS,)}
     return Document(document.file, conform(value, Settings), lines)

@@ -35,7 +35,7 @@ _MERGE = "<<"
 
 @dataclass(frozen=True, slots=True)
 class _Node:
-    """A scalar, a list of nodes or a dictionary of nodes, with the line of its key or else of its own start."""
+    """A YAML scalar, list or mapping. `line` is the line of the value's key, or of the value if it has no key."""
 
     value: Any
     line: int
@@ -71,13 +71,13 @@ def text_of(value: object) -> object:
 
 
 class _Invalid(Exception):
-    """A message and a line number."""
+    """An error in the YAML text. The arguments are the message and the line number."""
 
 
 def _node(events: Iterator[Any], event: Any, anchors: dict[str, _Node], depth: int) -> _Node:
     line = event.start_mark.line + 1
     if depth > DEPTH_MAX:
-        raise _Invalid(f"has more than {DEPTH_MAX} levels", line)
+        raise _Invalid(f"the file is nested more than {DEPTH_MAX} levels deep", line)
     if isinstance(event, yaml.AliasEvent):
         if event.anchor not in anchors:
             raise _Invalid(f"the anchor &{event.anchor} is not defined above its use", line)
@@ -113,7 +113,7 @@ def _mapping(items: list[_Node], lines: list[int]) -> dict[str, _Node]:
         if not isinstance(name := text_of(key.value), str):
             raise _Invalid("a key must be text; quote a value that begins with a brace", line)
         if name in own:
-            raise _Invalid(f"{name!r} is given twice", line)
+            raise _Invalid(f"the key {name!r} is given twice", line)
         own[name] = _Node(value.value, line)
     merged: dict[str, _Node] = {}
     if merge := own.pop(_MERGE, None):
@@ -127,7 +127,8 @@ def _mapping(items: list[_Node], lines: list[int]) -> dict[str, _Node]:
 def _plain(node: _Node, location: Location, lines: dict[Location, int]) -> Any:
     lines[location] = node.line
     if len(lines) > NODES_MAX or len(location) > DEPTH_MAX:
-        raise _Invalid(f"has more than {NODES_MAX} values or {DEPTH_MAX} levels after expanding aliases", node.line)
+        limits = f"more than {NODES_MAX} values or {DEPTH_MAX} levels"
+        raise _Invalid(f"the file has {limits} after expanding aliases", node.line)
     if isinstance(node.value, list):
         return [_plain(inner, (*location, place), lines) for place, inner in enumerate(node.value)]
     if isinstance(node.value, dict):

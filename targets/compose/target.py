@@ -24,7 +24,7 @@ from splitbrain.targets.program.fields import TestFields
 
 class Planned(TestFields):
     """The option `compose` of a plan's target. `subnet` is set if a service has a static address. `files` lists the
-    files that the plan was made from, which are not read again."""
+    source files of the plan; a run does not read them again."""
 
     files: tuple[str, ...] = ()
     services: dict[ServiceName, PlannedService] = Field(min_length=1)
@@ -74,13 +74,13 @@ class Compose(Described):
             sources.ensure(image, source)
 
     def port_of(self, node: str) -> int | None:
-        """Returns the setting `port` for a service that serves clients, or else the service's first port."""
+        """Returns a service's first port. For the services that serve clients, the setting `port` takes precedence."""
         own = next((first for first, _ in self._services[node].ports), None)
         is_chosen = "port" in self._fields.model_fields_set and node in self._clients
         return self._fields.port if is_chosen or own is None else own
 
     async def ready(self, cluster: Cluster) -> None:
-        """Waits until the services of the clients accept connections, and then for the `ready` check."""
+        """Waits until the services that serve clients accept connections, and then for the `ready` check."""
         for node in self._clients:
             if port := self.port_of(node):
                 failure = f"{node} did not accept connections on port {port}"

@@ -1,5 +1,4 @@
-"""The clients, claims, readiness and leader of a target that a file describes. Target files and compose files share
-this part."""
+"""The behaviour that target files and compose files share: clients, claims, readiness and finding the leader."""
 
 from __future__ import annotations
 
@@ -52,8 +51,8 @@ A claim can cover these faults by listing them under `nemeses`.
 class Described:
     """The base class of targets that a file describes.
 
-    A subclass sets `service`, whose `system` must return a result of `completed`. It overrides `port_of` and `peers_of`
-    if these differ between nodes.
+    A subclass must set `service`, and pass its system through `completed`. It overrides `port_of` and `peers_of` if the
+    port or the peer format differs between nodes.
 
     `templates` lists the test templates in the nodes' images. `has_api` is false if no node serves the default client.
     """
@@ -158,7 +157,7 @@ class Described:
             return HttpClient(workload, described.http[workload], self._connection(cluster, node), results)
         if not isinstance(cluster, StartsClients):
             raise Unsupported(
-                f"cluster {cluster.name} cannot start clients that are programs or classes of a target file: use HTTP "
+                f"cluster {cluster.name} cannot start a client program or a Python client class: use HTTP "
                 "requests there, or --cluster sim, process or docker"
             )
         if self._programs is None:
@@ -223,7 +222,9 @@ class Described:
 
     def _connection(self, cluster: Cluster, node: str, port: int | None = None) -> Requests:
         if (port := port or self.port_of(node)) is None:
-            raise UsageError(f"{node} has no port for HTTP requests: give it one, or name other nodes under clients")
+            raise UsageError(
+                f"{node} has no port for HTTP requests: set its `port`, or list other nodes under `clients`"
+            )
         return Requests(partial(cluster.dial, node, port), f"{node}:{port}")
 
     async def _ask(self, cluster: Cluster, node: str, path: str, port: int | None = None) -> Answer | None:
@@ -256,7 +257,8 @@ class Described:
             )
 
     def _probe(self, f: str) -> tuple[str, Operation]:
-        """Returns a workload, and an operation of it that cannot affect the run's results."""
+        """Returns the workload and the operation for the `ready` check. The operation cannot affect the run's
+        results."""
         if registers := [name for name in self.workloads if name in DELETING]:
             return registers[0], Operation(f, key=readiness.KEY, value=1 if f == "write" else None)
         if f == "read" and f in OPERATIONS.get(self._workload, ()):

@@ -30,13 +30,14 @@ FOLDER = "folder"
 
 
 def invalid(location: Location, message: str) -> ValidationError:
-    """Returns the error for a field that conflicts with other fields. The location gives the message its line."""
+    """Returns the error for a field that conflicts with other fields. `location` determines the line number in the
+    message."""
     error: Any = {"type": "value_error", "loc": location, "input": None, "ctx": {"error": message}}
     return ValidationError.from_exception_data("target file", [error])
 
 
 def missing(location: Location) -> ValidationError:
-    """Returns the error for a field that the other fields require."""
+    """Returns the error for a missing field that other fields make necessary."""
     return ValidationError.from_exception_data("target file", [{"type": "missing", "loc": location, "input": None}])
 
 

@@ -132,7 +132,7 @@ class Request(Strict):
         check_placeholders([self.path, self.body, self.headers], OPERATION, templates.IN_REQUEST)
         for line in (f"{name}: {value}" for name, value in self.headers.items()):
             if not _HEADER.fullmatch(line):
-                raise ValueError(f"headers: expected a name without spaces and a value on one line, read {line!r}")
+                raise ValueError(f"headers: expected a name without spaces and a value on one line, got {line!r}")
         if both := sorted(self.done.keys() & self.refused.keys()):
             raise ValueError(f"status {both[0]} is listed under both done and refused")
         return self
@@ -179,7 +179,7 @@ def _class(raw: str, info: ValidationInfo) -> str:
     """Validates a class reference such as `client.py:Client`, and returns the reference with an absolute file path."""
     file, colon, name = raw.rpartition(":")
     if not colon or not name.isidentifier() or not file.endswith(".py"):
-        raise ValueError(f"write a file and a class in it, such as client.py:Client, not {raw!r}")
+        raise ValueError(f"expected FILE:CLASS, such as client.py:Client, got {raw!r}")
     folder = folder_of(info)
     return f"{beside(folder, file)}:{name}" if folder is not None else raw
 
@@ -282,7 +282,8 @@ def _step(raw: object) -> object:
 
 
 class Step(Strict):
-    """An entry in the `setup` list. The command runs on `node`, which may also be a role, meaning its first node."""
+    """An entry in the `setup` list. The command runs on `node`. If `node` is a role, it runs on the role's first
+    node."""
 
     command: NodeWords
     node: str | None = None
@@ -290,7 +291,7 @@ class Step(Strict):
 
 
 def _spared(raw: object) -> object:
-    """Expands a role, or a list of roles and nodes, to a mapping that spares each of them all faults."""
+    """Expands a role, or a list of roles and nodes, to a mapping that exempts each of them from all faults."""
     names = [raw] if isinstance(raw, str) else raw
     return dict.fromkeys(map(str, names), ALL_FAULTS) if isinstance(names, list) else raw
 
@@ -303,7 +304,7 @@ def _families(names: list[str]) -> list[str]:
 
 
 class TestFields(Strict):
-    """The fields that say how to test a system, as opposed to how to run it. Compose files have the same fields.
+    """The fields that describe how to test a system, rather than how to run it. Compose files have the same fields.
 
     `folder` is the directory of the file. `clients` lists the roles or nodes to which clients are bound.
     """

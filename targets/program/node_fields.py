@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 _NAMING = ("name", "number", "role")
 _MERGED = ("environment", "files", "programs", "after")
-"""The mappings to which a role or an override adds entries. It replaces every other field."""
+"""The fields whose entries a role or an override adds to the defaults. All other fields replace their defaults."""
 
 
 def _each(each: str) -> str:
@@ -48,13 +48,13 @@ def _each(each: str) -> str:
 def _host_name(template: str) -> str:
     check_placeholders(template, _NAMING)
     if not templates.HOST_NAME.fullmatch(templates.fill(template, dict.fromkeys(_NAMING, "a"))):
-        raise ValueError(f"expected a host name such as db{{number}}.example.test, read {template!r}")
+        raise ValueError(f"expected a host name such as db{{number}}.example.test, got {template!r}")
     return template
 
 
 def _identifier(name: str) -> str:
     if not templates.IDENTIFIER.fullmatch(name):
-        raise ValueError(f"expected at most 40 letters, digits, '_' and '-', beginning with a letter, read {name!r}")
+        raise ValueError(f"expected at most 40 letters, digits, '_' and '-', beginning with a letter, got {name!r}")
     return name
 
 
@@ -79,7 +79,7 @@ class Peers(Strict):
 
 
 class NodeList(Peers):
-    """An entry of `lists`: the given roles or nodes, or all nodes, in a format of its own."""
+    """An entry of `lists`: a selection of nodes and their format. An empty `nodes` selects all nodes."""
 
     nodes: Names = []
 
@@ -121,7 +121,7 @@ class Override(NodeFields):
 
 
 class Role(Override):
-    """An entry of `roles`. Its nodes are named after it and numbered from 1. Without `count`, the role has one node,
+    """An entry of `roles`. The role `db` has the nodes `db1`, `db2` and so on. Without `count`, the role has one node,
     which has the role's name."""
 
     count: Count | None = None
@@ -139,13 +139,14 @@ class Member:
 
     @property
     def port(self) -> int | None:
-        """The port for clients, which is that of the first program with a port unless the node names one."""
+        """The port for clients: the node's own `port`, or else the first port among its programs."""
         ports = (self.fields.port, *(program.port for program in self.fields.programs.values()))
         return next(filter(None, ports), None)
 
 
 def nodes_of(fields: Fields, names: Sequence[str] | None = None) -> list[Member]:
-    """Returns the nodes of a target file. A file without roles describes the nodes `names`, by default its `count`."""
+    """Returns the nodes of a target file. For a file without roles, `names` gives the node names; the default is `n1`
+    to `nCOUNT`."""
     if not fields.roles:
         names = names or [f"n{number}" for number in range(1, (fields.count or NODES_MAX) + 1)]
         port = {"port": fields.port} if fields.command and not fields.one_shot else {}
@@ -187,7 +188,7 @@ def check_nodes(fields: Fields) -> None:
             raise invalid((name,), "not allowed beside roles: move it into a role")
     nodes = nodes_of(fields)
     if len(nodes) > NODES_MAX:
-        raise invalid(("roles",), f"a system has at most {NODES_MAX} nodes, these roles have {len(nodes)}")
+        raise invalid(("roles",), f"a system has at most {NODES_MAX} nodes, but the roles have {len(nodes)}")
     counts = Counter([*(node.name for node in nodes), *(role for role, one in fields.roles.items() if one.count)])
     if twice := [name for name, count in counts.items() if count > 1]:
         raise invalid(("roles",), f"the name {twice[0]!r} is used twice: rename one of the roles")

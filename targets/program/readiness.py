@@ -1,4 +1,4 @@
-"""The checks that tell whether a node of a target file is ready for the load."""
+"""The checks that determine whether a node of a target file is ready for the load."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ async def run_command(cluster: RunsCommands, node: str, argv: tuple[str, ...]) -
 
 
 async def perform(client: Client, op: Operation) -> str | None:
-    """Performs an operation `SUCCESSES` times with an unopened client. Nothing is recorded in the history."""
+    """Opens a client, and performs an operation `SUCCESSES` times. Nothing is recorded in the history."""
     try:
         async with asyncio.timeout(ATTEMPT_S_MAX):
             await client.open()

@@ -62,8 +62,8 @@ def result(answer: Answer, path: Any, key: Any = None) -> Any:
 
 
 def text_at(answer: Answer, path: str, key: Any = None) -> str | None:
-    """Returns the value at `path` as text, or None if the response has no such value. Other values than strings are
-    returned as JSON, and an empty body as an empty string."""
+    """Returns the value at `path` as text, or None if the response has no such value. A value that is not a string is
+    returned as JSON. An empty body gives an empty string."""
     if path == "body" and (answer.body is None or isinstance(answer.body, str)):
         return answer.body or ""
     try:

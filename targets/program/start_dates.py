@@ -16,19 +16,19 @@ from splitbrain.targets.program import templates
 YEARS = range(1971, 2200)
 
 MARGIN = timedelta(hours=1)
-"""The time between the start of a certificate's validity and the start of a simulation. It leaves room for clocks that
-a fault sets back."""
+"""The time between the start of a certificate's validity and the start of a simulation. This margin keeps the
+certificate valid when a fault sets a clock back."""
 
 _SUFFIXES = (".crt", ".pem", ".cer", ".cert")
 _FILE_BYTES_MAX = 1 << 20
 _PATH = re.compile(r"/[^\s\"',:;=]+")
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END CERTIFICATE-----")
 _VALIDITY = re.compile(rb"\x30[\x1e\x20]\x17\x0d(\d{12})Z[\x17\x18]")
-"""Matches the validity of a DER certificate (RFC 5280, section 4.1.2.5), and captures its first moment."""
+"""Matches the validity of a DER certificate (RFC 5280, section 4.1.2.5), and captures its `notBefore` time."""
 
 
 def normalized(text: str) -> str:
-    """Returns a date, a time or `now` as a time in UTC. Raises ValueError."""
+    """Converts a date, a timestamp or `now` to a timestamp in UTC. Raises ValueError."""
     with suppress(ValueError, OverflowError):
         moment = datetime.now(UTC) if text == "now" else datetime.fromisoformat(text)
         moment = moment.astimezone(UTC) if moment.tzinfo else moment
@@ -36,17 +36,17 @@ def normalized(text: str) -> str:
             return _text(moment)
     raise ValueError(
         f"expected now, or a date from {YEARS[0]} to {YEARS[-1]} such as 2027-03-01 or 2027-03-01T12:00:00Z, "
-        f"read {text!r}"
+        f"got {text!r}"
     )
 
 
 def seconds(date: str) -> int:
-    """Returns the Unix time of a result of `normalized`."""
+    """Converts a timestamp from `normalized` to Unix time."""
     return round(datetime.fromisoformat(date).timestamp())
 
 
 def after_certificates(fields: Any, folder: Path) -> str | None:
-    """Returns a start date at which the PEM certificates that the fields contain or name have become valid.
+    """Returns a start date at which all PEM certificates in the fields, or in files that the fields name, are valid.
 
     Returns None if they are already valid at the default start date.
     """
@@ -58,7 +58,7 @@ def after_certificates(fields: Any, folder: Path) -> str | None:
 
 
 def _certificate_files(path: Path, folder: Path) -> Iterator[str]:
-    """Yields the text of a certificate file, or of those in a directory below `folder`."""
+    """Yields the text of a certificate file, or of each certificate file in a subdirectory of `folder`."""
     with suppress(OSError, ValueError):
         for file in path.iterdir() if path.is_relative_to(folder) and path.is_dir() else [path]:
             if file.suffix in _SUFFIXES and file.is_file() and file.stat().st_size <= _FILE_BYTES_MAX:

@@ -88,13 +88,14 @@ def suite_of(
 
 
 def _nodes(entry: SuiteEntry, system: System) -> tuple[str, ...]:
-    """Returns the nodes of an entry. By default, that is the first node that no fault affects, if there is one."""
+    """Returns the nodes on which a `test` entry may run. The default is the first node that no fault affects, or else
+    the first node that serves clients."""
     lasting = [node for node in system.nodes if not node.one_shot]
     if entry.node is None:
         return (next((node.name for node in lasting if ALL_FAULTS in node.spared), system.serving[0]),)
     if nodes := tuple(node.name for node in lasting if entry.node in (node.name, node.role)):
         return nodes
-    raise UsageError(f"test: {entry.node!r} does not stay running: expected one of {listed(n.name for n in lasting)}")
+    raise UsageError(f"test: {entry.node!r} is a one-shot node: expected one of {listed(n.name for n in lasting)}")
 
 
 def _name(words: Sequence[str]) -> str:
@@ -112,7 +113,7 @@ def _of_templates(directory: str, files: Mapping[str, bool], nodes: tuple[str, .
         kind = next((kind for prefix, kind in _PREFIXES.items() if name.startswith(prefix)), None)
         where = f"{directory}/{path} on {nodes[0]}"
         if kind is None:
-            raise UsageError(f"{where} is no test command: expected a name that begins with {listed(_ALL_PREFIXES)}")
+            raise UsageError(f"{where} is not a test command: its name must begin with {listed(_ALL_PREFIXES)}")
         if not is_executable:
             raise UsageError(f"{where} is not executable")
         yield SuiteCommand(path, kind, nodes, Command((f"{directory}/{path}",)), template)

@@ -19,8 +19,9 @@ from splitbrain.targets.program.field_types import Names, NodeWords, Strict, fol
 class SuiteEntry(Strict):
     """An entry in the `test` list: one command, or a directory of Antithesis test templates.
 
-    `node` may also be a role, meaning a random one of its nodes. An exit code in `indeterminate` is neither a success
-    nor a violation. `files` is filled in from `templates`: it maps each `TEMPLATE/NAME` to whether it is executable.
+    If `node` is a role, the command runs on a random node of that role. An exit code in `indeterminate` is neither a
+    success nor a violation. `files` is filled in from `templates`: it maps each `TEMPLATE/NAME` to whether it is
+    executable.
     """
 
     command: NodeWords | None = None
@@ -47,9 +48,11 @@ class SuiteEntry(Strict):
             raise ValueError("write one of command and templates")
         if self.templates is not None:
             if extra := sorted(self.model_fields_set & {"when", "name"}):
-                raise ValueError(f"{extra[0]}: not allowed with templates, whose file names say when they run")
+                raise ValueError(f"{extra[0]}: not allowed with templates, whose file names determine when they run")
             if not self.files:
-                raise ValueError("templates: not needed for the templates in an image, which are found by themselves")
+                raise ValueError(
+                    "templates: remove this entry; splitbrain finds the templates in an image automatically"
+                )
         return self
 
 

@@ -166,7 +166,7 @@ def test_a_file_can_allow_exits(tmp_path: Path, more: dict[str, Any], claims: di
         ({"test": [{"command": "true", "when": "often"}]}, r"db.yaml:\d+: .*often"),
         ({"test": [{"when": "once"}]}, r"db.yaml:\d+: .*one of command and templates"),
         ({"test": [{"templates": "nowhere"}]}, r"db.yaml:\d+: .*found none"),
-        ({"test": [{"templates": "a"}]}, "main/load on client is no test command"),
+        ({"test": [{"templates": "a"}]}, "main/load on client is not a test command"),
         ({"test": [{"templates": "b"}]}, "main needs a driver"),
         ({"test": [{"templates": "c"}]}, "is not executable"),
         ({"drop_claims": ["no-crashes"]}, r"db.yaml:\d+: .*did you mean"),

@@ -252,5 +252,5 @@ def test_a_cluster_that_starts_no_programs_says_what_to_use_instead() -> None:
         name = "ssh"
 
     target = Program("x", {"command": ["x"], "client": {"command": ["y"]}})
-    with pytest.raises(Unsupported, match=r"cluster ssh cannot start clients that are programs .*: use HTTP requests"):
+    with pytest.raises(Unsupported, match=r"cluster ssh cannot start a client program .*: use HTTP requests"):
         target.client("read-write", Elsewhere(), "n1")

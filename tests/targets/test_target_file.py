@@ -45,7 +45,7 @@ def program(folder: Path, text: str) -> Any:
         ("command: ./kv 'a", "store.yaml:1: command: no closing quotation"),
         ("command: ./kv\nport: 99999", "store.yaml:2: port: input should be less than"),
         ("command: ./kv\nclient: {}", "store.yaml:2: client: write one of http, command and python, not none"),
-        ("command: ./kv\nclient: {python: c.py}", "client.python: write a file and a class in it, such as client.py:"),
+        ("command: ./kv\nclient: {python: c.py}", "client.python: expected FILE:CLASS, such as client.py:"),
         ("command: ./kv\nclaims: [linearisable]", "no checker is called 'linearisable': did you mean linearizable?"),
         ("command: ./kv\nclaims: [{expect: lock, x: 1}]", "no field 'claims.0.x': expected one of expect, workload"),
         ("command: ./kv\nfiles: {../x: y}", "'../x' is not a path below a node's data directory"),

@@ -77,7 +77,7 @@ def test_an_archive_with_several_images_needs_a_name(tmp_path: Path) -> None:
     both = {"v1": (configuration(LAYERS[:1]), LAYERS[:1]), "v2": (CONFIG, LAYERS)}
     reference = f"oci-archive:{write_tar(tmp_path / 'a.tar', oci_files(both))}"
     assert sources.fetch(f"{reference}:v2") == ID
-    with pytest.raises(UsageError, match="several images: append a colon and one of v1, v2"):
+    with pytest.raises(UsageError, match="several images: append `:NAME` to its path, with one of v1, v2"):
         sources.fetch(reference)
 
 
@@ -85,12 +85,12 @@ def test_an_archive_with_several_images_needs_a_name(tmp_path: Path) -> None:
     ("files", "message"),
     [
         (oci_files({"x": (CONFIG, [LAYERS[0], LAYERS[0]])}), "has the digest sha256:"),
-        (oci_files({"x": (CONFIG, LAYERS[:1])}), "it has 1 layers, but its configuration lists 2"),
+        (oci_files({"x": (CONFIG, LAYERS[:1])}), "the manifest lists 1 layers, but the configuration 2"),
         (oci_files({"x": (CONFIG, [gzip.compress(LAYERS[0])[:30], LAYERS[1]])}), "ended before"),
-        (oci_files({"x": (configuration(LAYERS, "s390x"), LAYERS)}), "built for linux/s390x"),
+        (oci_files({"x": (configuration(LAYERS, "s390x"), LAYERS)}), "is for linux/s390x"),
         (oci_files({"x": (b"[]", LAYERS)}), "malformed"),
         ({"index.json": b'{"manifests": [{"digest": "sha256:../../x"}]}'}, "is not a SHA-256 digest"),
-        ({"readme": b""}, "it has no file index.json"),
+        ({"readme": b""}, "the archive has no file index.json"),
     ],
     ids=["digest", "count", "truncated", "architecture", "configuration", "blob name", "no image"],
 )
@@ -139,7 +139,7 @@ def test_only_images_that_were_long_unused_are_removed(tmp_path: Path) -> None:
 
 def test_a_plan_refuses_another_image_under_the_same_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     only_programs(monkeypatch, tmp_path / "bin")
-    with pytest.raises(UsageError, match=f"the plan needs the image {ID[:19]}, but .* is now sha256:"):
+    with pytest.raises(UsageError, match=f"the plan needs the image {ID[:19]}, but .* now refers to the image sha256:"):
         sources.ensure(ID, oci_archive(tmp_path / "a.tar", LAYERS[0]))
 
 

@@ -201,7 +201,7 @@ def test_the_vendors_library_stub_is_replaced(tmp_path: Path) -> None:
         ("x-splitbrain:\n  port: 1\n  claim: []", 6, "did you mean claims"),
         ("x-splitbrain:\n  images: {b: c}", 5, "no service or image is called 'b'"),
         ("x-splitbrain: [a]", 4, "expected a mapping of settings"),
-        ("  b: {image: IMAGE}\nx-splitbrain:\n  port: 1", 5, "say to which services the client connects"),
+        ("  b: {image: IMAGE}\nx-splitbrain:\n  port: 1", 5, "the client could connect to several roles"),
     ],
     ids=lambda value: str(value).strip()[:24],
 )
