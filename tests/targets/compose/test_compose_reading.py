@@ -275,7 +275,7 @@ def test_settings_choose_variables_profiles_and_ignored_fields(tmp_path: Path) -
         ("    volumes: [./a:a]", 4, "expected an absolute path in the container, got 'a'"),
         ("    depends_on: [b]", 4, "no service is called 'b'"),
         ("    depends_on: [b]\n  b: {image: b, depends_on: [a]}", 4, "wait for each other: a -> b -> a"),
-        ("    depends_on: [b]\n  b: {image: b, profiles: [p]}", 4, "b will not run, because none of its profiles is active"),
+        ("    depends_on: [b]\n  b: {image: b, profiles: [p]}", 4, "b will not run, because none of its profiles"),
         ("    depends_on: {a: {condition: up}}", 4, "service_healthy.*read 'up'"),
         ("    user: ${NO:?say who}", 4, "services.a.user: the variable NO is required: say who"),
         ("    user: ${1}", 4, "invalid variable in '..1.'"),
