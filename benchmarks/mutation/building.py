@@ -32,7 +32,10 @@ from splitbrain.targets.hashicorp_raft import building
 from splitbrain.targets.hashicorp_raft.target import hashicorp_raft as target
 building.binary = lambda version=None: Path(__file__).with_name("raft-server")
 """,
-    ETCD: "from splitbrain.targets.etcd.target import etcd as target\n",
+    ETCD: """from splitbrain.targets.etcd.target import etcd
+def target():
+    return etcd()  # accepts no variant with frequent snapshots, in which the release has bugs of its own
+""",
     PYSYNCOBJ: """from splitbrain.targets.pysyncobj.target import pysyncobj
 def target():
     return pysyncobj(snapshot_count=10_000_000)  # the release has bugs of its own in snapshots
