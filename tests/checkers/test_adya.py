@@ -21,8 +21,8 @@ def test_both() -> None:
     result = judged(AdyaG2(), done(0, "insert", "[3,[1,null]]") + done(1, "insert", "[3,[null,2]]"))
     assert (only(result).type, only(result).ops) == ("G2-predicate", (0, 1, 2, 3))
     assert only(result).message == (
-        "Two inserts for key 3 were acknowledged, to process 0 at 2 ms and to process 1 at 4 ms, though each was to be "
-        "made only if there was none."
+        "Two inserts for key 3 were acknowledged, to process 0 at 2 ms and to process 1 at 4 ms, although each "
+        "required the key to be absent."
     )
 
 

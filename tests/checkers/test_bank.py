@@ -31,7 +31,7 @@ def test_the_total_is_kept() -> None:
 def test_a_wrong_total_beside_a_usual_one() -> None:
     result = judged(Bank(), read(1, 10, 0) + MOVE + read(2, 7, 0) + read(3, 7, 3))
     assert only(result).message == (
-        "The read by process 2 at 6 ms found 7 in all, but that by process 1 at 2 ms found 10."
+        "The read by process 2 at 6 ms found 7 in all, but the read by process 1 at 2 ms found 10."
     )
     assert only(result).ops == (0, 1, 4, 5)
 
@@ -66,7 +66,7 @@ def test_an_account_without_a_balance() -> None:
 def test_too_little() -> None:
     assert judged(Bank(), "").verdict is Verdict.INCONCLUSIVE
     assert judged(Bank(), MOVE).why == "no read returned"
-    assert judged(Bank(), read(1, 10, 0)).why == "one read alone, and the total is not given"
+    assert judged(Bank(), read(1, 10, 0)).why == "only one read returned, and no expected total was given"
 
 
 def test_bad_input_is_refused() -> None:

@@ -21,7 +21,7 @@ def test_within_bounds() -> None:
 def test_below() -> None:
     result = judged(CounterBounds(), ADDS + done(4, "read", "", "6"))
     assert only(result).message == (
-        "Process 4 read 6 at 8 ms, but the adds that certainly came before leave at least 8."
+        "Process 4 read 6 at 8 ms, but the adds that certainly preceded the read sum to at least 8."
     )
     assert only(result).ops == (0, 1, 4, 5, 6, 7), "5 and 2 prove it"
 
@@ -30,7 +30,7 @@ def test_above() -> None:
     failed = "5 invoke add 3\n5 fail add 3\n"
     result = judged(CounterBounds(initial=10), ADDS + failed + done(4, "read", "", "19") + done(0, "add", "9"))
     assert (only(result).type, only(result).ops) == ("above-bounds", (8, 9))
-    assert "all adds that can have come before make at most 18" in only(result).message
+    assert "the adds that may have preceded the read sum to at most 18" in only(result).message
 
 
 def test_decrements() -> None:

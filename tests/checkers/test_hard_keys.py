@@ -54,7 +54,7 @@ def test_hard_keys_are_stopped_once_another_fails(model: str, failing: list[Batc
     result = Linearizable(model=model).check(history, budget=BUDGET)
     assert (result.verdict, [anomaly.key for anomaly in result.anomalies]) == (Verdict.FAIL, ["c"])
     assert result.why.startswith("1 of 3 keys not linearizable, 2 undecided; key c: ")
-    stopped = "its search was stopped, because another key is not linearizable"
+    stopped = "the search of this key was stopped, because another key is not linearizable"
     assert [(key["key"], key["why"]) for key in result.stats["undecided"]] == [("a", stopped), ("b", stopped)]
     assert Linearizable(model=model).decide(history, budget=BUDGET) is Verdict.FAIL
 

@@ -108,7 +108,7 @@ def test_a_monitor_tells_what_a_stack_did_wrong() -> None:
     [anomaly] = check([*ops, done("pop", None, 2, 30)], "stack").anomalies
     assert (anomaly.type, len(anomaly.ops)) == ("out-of-order", 8)
     assert anomaly.message.startswith(
-        "The stack was never empty from the return of the push 1 of process 0 (open from 0 ms to 5 ms) on until all "
+        "The stack was never empty from the return of the push 1 of process 0 (open from 0 ms to 5 ms) until all "
     )
 
 
@@ -116,7 +116,7 @@ def test_a_monitor_tells_what_a_priority_queue_did_wrong() -> None:
     ops = [done("enqueue", 1, 1, 0), done("enqueue", 2, 2, 10), done("dequeue", None, 2, 20)]
     [anomaly] = check([*ops, done("dequeue", None, 1, 30)], "priority-queue").anomalies
     assert anomaly.type == "out-of-order"
-    assert anomaly.message.endswith("but at no moment while it could have was there nothing smaller.")
+    assert anomaly.message.endswith("but the queue held a smaller element at every moment when that was possible.")
 
 
 @pytest.mark.parametrize("model", ["stack", "priority-queue"])
@@ -157,7 +157,7 @@ def test_locks_need_no_search_whoever_waits_crashes_or_is_refused() -> None:
     assert anomaly.type == "double-grant"
     assert anomaly.message == (
         "By the return of the acquire of process 8002 (returned null, open from 39,915 ms to 40,012 ms), at least 1 "
-        "release must have taken effect among these, but none had been invoked."
+        "release must have taken effect, but none had been invoked."
     )
     assert len(anomaly.ops) == 4
 

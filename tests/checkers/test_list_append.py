@@ -43,7 +43,7 @@ def test_a_cycle_is_told_edge_by_edge() -> None:
         ("wr", 0, 1, "y"),
     ]
     assert "read key y as [1], whose last element" in anomaly.message
-    assert "a read by process 2 (event 5) shows in which order" in anomaly.message
+    assert "a read by process 2 (event 5) shows this order" in anomaly.message
     assert result.stats["not"] == ["consistent-view", "repeatable-read"]
     assert "strong-serializable" in result.stats["also_not"]
     assert "parallel-snapshot-isolation" in result.stats["strongest"]

@@ -31,7 +31,7 @@ def test_two_orders() -> None:
     result = judged(LongFork(), WRITES + read(2, "10", "null") + read(3, "null", "20") + read(4, "null", "20"))
     assert only(result).message == (
         "Process 2 saw the write of key 1 at 6 ms but not that of key 2, and process 3 saw that of 2 at 8 ms but not "
-        "that of 1: no order of the two suits both."
+        "that of 1: no order of the writes explains both reads."
     )
     assert only(result).ops == (4, 5, 6, 7)
 

@@ -74,8 +74,8 @@ def test_real_time_orders_what_was_written_blindly() -> None:
 @pytest.mark.parametrize(
     ("txns", "message"),
     [
-        ([Txn([["w", "x", 1]], 0, 1, 0), Txn([["w", "x", 1]], 2, 3, 1)], "event 2: a value is written to key"),
-        ([Txn([["w", "x", None]], 0, 1, 0)], "event 1: null is written"),
+        ([Txn([["w", "x", 1]], 0, 1, 0), Txn([["w", "x", 1]], 2, 3, 1)], "event 2: the same value is written to key"),
+        ([Txn([["w", "x", None]], 0, 1, 0)], "event 1: a transaction writes null"),
         ([Txn([["append", "x", 1]], 0, 1, 0)], "event 1: a transaction is a list of"),
     ],
 )
@@ -151,7 +151,7 @@ def test_an_initial_value_is_what_was_there_before_the_first_write() -> None:
     assert check(txns).verdict is Verdict.FAIL
     assert check(txns, initial={"x": 0, "y": 7}).verdict is Verdict.PASS
     assert check([Txn([["r", "x", None]], 0, 10, 0)], initial=0).anomalies[0].type == "thin-air"
-    with pytest.raises(HistoryError, match="but is its initial value"):
+    with pytest.raises(HistoryError, match="but is also that key's initial value"):
         check([Txn([["w", "x", 0]], 0, 10, 0)], initial=0)
 
 

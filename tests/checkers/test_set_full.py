@@ -69,7 +69,9 @@ def test_duplicates_are_counted_for_real() -> None:
 
 def test_an_element_read_before_it_was_added() -> None:
     result = judged(SetFull(), done(1, "read", "", "[7]") + ADD + done(1, "read", "", "[7]"))
-    assert only(result).message == "Process 1 read 7 at 2 ms, but the first to add it was process 0, not before 3 ms."
+    assert (
+        only(result).message == "Process 1 read 7 at 2 ms, but its first add, by process 0, was not invoked until 3 ms."
+    )
 
 
 def test_many_lost_elements_are_all_counted() -> None:

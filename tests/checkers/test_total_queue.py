@@ -32,8 +32,8 @@ def test_lost_when_the_queue_was_found_empty(empty: str) -> None:
     result = judged(TotalQueue(), PUT + empty)
     assert (only(result).type, only(result).ops) == ("lost", (0, 1, 2, 3))
     assert only(result).message == (
-        "The enqueue of 7 by process 0 was acknowledged at 2 ms, but it was not among what was dequeued when process 9 "
-        "found the queue empty at 4 ms, nor later."
+        "The enqueue of 7 by process 0 was acknowledged at 2 ms, but it was never dequeued, although process 9 "
+        "found the queue empty at 4 ms."
     )
 
 
@@ -58,7 +58,7 @@ def test_a_dequeue_of_unknown_outcome_excuses_one_value() -> None:
     two = judged(TotalQueue(), PUT + done(0, "enqueue", "8") + crashed + EMPTY)
     assert two.stats["lost"] == 1
     assert only(two).ops == (0, 1, 2, 3, 4, 5, 6, 7)
-    assert only(two).message.endswith("One dequeue of unknown outcome can have taken 1 of 2 such values.")
+    assert only(two).message.endswith("One dequeue of unknown outcome can account for only 1 of the 2 missing values.")
     late = judged(TotalQueue(), PUT + EMPTY + crashed)
     assert late.verdict is Verdict.FAIL, "it was gone before that dequeue was invoked"
 

@@ -4,11 +4,9 @@
 //! round to round. Scheduling stops after the first round that finds a violation, so a hard search cannot hold back a
 //! violation that an easy search finds. Because the limit counts steps instead of time, the round in which a search
 //! ends does not depend on the machine or the number of threads.
-use std::cmp::Reverse;
-
-use rayon::prelude::*;
-
 use crate::limits::Limits;
+use crate::parallel;
+use crate::sorting::sort_by_integer;
 
 /// The number of steps that each search may take in the first round. Only hard or long searches need more.
 const FIRST_TURN: u64 = 1 << 15;
@@ -40,11 +38,11 @@ pub fn share_budget<A: Send>(
     sizes: &[usize],
     limits: Limits,
     mut has_violation: bool,
-    turn_of: impl Fn(&A) -> Turn,
-    search: impl Fn(usize, Limits) -> A + Sync,
+    turn_of: fn(&A) -> Turn,
+    search: &(dyn Fn(usize, Limits) -> A + Sync),
 ) -> Vec<Option<A>> {
     let mut open: Vec<usize> = (0..sizes.len()).collect();
-    open.sort_by_key(|&item| Reverse(sizes[item]));
+    sort_by_integer(&mut open, |&item| !(sizes[item] as i64));
     let memory_bytes = limits.memory_bytes / rayon::current_num_threads().min(open.len()).max(1);
     let mut answers: Vec<Option<A>> = sizes.iter().map(|_| None).collect();
     let mut steps = FIRST_TURN;
@@ -61,7 +59,7 @@ pub fn share_budget<A: Send>(
         let take_turn = |&(item, is_first): &(usize, bool)| {
             (is_first || !limits.is_over()).then(|| (item, search(item, Limits { memory_bytes, steps, ..limits })))
         };
-        for (item, answer) in due.par_iter().filter_map(take_turn).collect::<Vec<_>>() {
+        for (item, answer) in parallel::map(&due, take_turn).into_iter().flatten() {
             has_violation |= turn_of(&answer) == Turn::Violation;
             answers[item] = Some(answer);
         }

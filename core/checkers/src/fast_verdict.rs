@@ -5,10 +5,9 @@
 //! to confirm, so it relies on a single algorithm.
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rayon::prelude::*;
-
 use crate::budget_sharing::{share_budget, Turn};
 use crate::limits::Limits;
+use crate::parallel;
 
 /// A verdict without a proof, ordered from best to worst. A history gets the worst verdict of its objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,16 +19,16 @@ pub enum FastVerdict {
     Violation,
 }
 
-/// Returns the worst verdict of all objects, or `None` if there are no objects. Calls `quickly` on each object first,
-/// and then `by_search` on the objects that are still undecided.
+/// Returns the worst verdict of `count` objects, or `None` if there are no objects. Calls `quickly` with the index of
+/// each object first, and then `by_search` for the objects that are still undecided.
 ///
 /// Stops at the first violation, since no other object can make the verdict worse.
-pub fn fast_verdict_of<O: Sync>(
-    objects: &[O],
+pub fn fast_verdict_of(
+    count: usize,
     limits: Limits,
-    size: impl Fn(&O) -> usize,
-    quickly: impl Fn(&O) -> Option<FastVerdict> + Sync,
-    by_search: impl Fn(&O, Limits) -> FastVerdict + Sync,
+    size: &dyn Fn(usize) -> usize,
+    quickly: &(dyn Fn(usize) -> Option<FastVerdict> + Sync),
+    by_search: &(dyn Fn(usize, Limits) -> FastVerdict + Sync),
 ) -> Option<FastVerdict> {
     let refuted = AtomicBool::new(false);
     let is_refuted = || refuted.load(Ordering::Relaxed);
@@ -39,8 +38,8 @@ pub fn fast_verdict_of<O: Sync>(
         }
         verdict
     };
-    let is_open = |object: &&O| !is_refuted() && quickly(object).map(noted).is_none();
-    let open: Vec<&O> = objects.par_iter().filter(is_open).collect();
+    let is_open = parallel::map_indices(count, &|object| !is_refuted() && quickly(object).map(noted).is_none());
+    let open: Vec<usize> = (0..count).filter(|&object| is_open[object]).collect();
     if is_refuted() {
         return Some(FastVerdict::Violation);
     }
@@ -50,11 +49,11 @@ pub fn fast_verdict_of<O: Sync>(
         FastVerdict::Violation => Turn::Violation,
         FastVerdict::Linearizable | FastVerdict::OutOfBudget => Turn::Finished,
     };
-    let verdicts = share_budget(&sizes, limits, false, turn_of, |at, limits| {
+    let verdicts = share_budget(&sizes, limits, false, turn_of, &|at, limits| {
         if is_refuted() {
             return FastVerdict::Violation;
         }
         noted(by_search(open[at], limits))
     });
-    verdicts.into_iter().flatten().max().or((!objects.is_empty()).then_some(FastVerdict::Linearizable))
+    verdicts.into_iter().flatten().max().or((count > 0).then_some(FastVerdict::Linearizable))
 }

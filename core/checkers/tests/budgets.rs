@@ -1,4 +1,4 @@
-//! Out of time or memory is an answer: in about that time, with how far the search came, and never for the other keys.
+//! Tests that a search stops soon after its budget runs out, reports its progress, and does not affect other keys.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -68,7 +68,7 @@ fn shared(items: &[(u64, Turn)], sizes: &[usize], has_violation: bool) -> (Vec<O
         }
     };
     let limits = Limits::within(Duration::from_secs(600), 1 << 20);
-    let answers = share_budget(sizes, limits, has_violation, |&turn| turn, search);
+    let answers = share_budget(sizes, limits, has_violation, |&turn| turn, &search);
     (answers, longest.into_inner())
 }
 
@@ -99,6 +99,6 @@ fn after_the_deadline_every_item_has_one_turn() {
     let turns = AtomicU64::new(0);
     let limits = Limits::until(Instant::now() - Duration::from_secs(1), 1 << 20);
     let search = |_, _| turns.fetch_add(1, Ordering::Relaxed);
-    let answers = share_budget(&[1, 1, 10_000_000], limits, false, |_| Turn::Unfinished, search);
+    let answers = share_budget(&[1, 1, 10_000_000], limits, false, |_| Turn::Unfinished, &search);
     assert_eq!((answers.iter().flatten().count(), turns.into_inner()), (3, 3));
 }

@@ -1,4 +1,4 @@
-//! Counters against every order of their adds; identifiers and banks against their definitions.
+//! Tests the counter checker against brute force, and the unique-ID and bank checkers against their definitions.
 
 use crate::collections::{found, proof, table, Draft, Source};
 use crate::common::{scaled, Random};

@@ -1,4 +1,4 @@
-//! Long forks, causal reverse and G2 on predicates against their definitions, pair by pair.
+//! Tests the long fork, causal reverse and G2 checkers against their definitions.
 
 use crate::collections::{found, list, proof, table, Draft, Source};
 use crate::common::{scaled, scaled_by, Random};

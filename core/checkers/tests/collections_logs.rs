@@ -1,4 +1,4 @@
-//! Logs against the definition of each anomaly, message by message and poll by poll.
+//! Tests the log checker against the definition of each anomaly.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Queues against every choice of what was dequeued and what operations of unknown outcome took.
+//! Tests the queue checker against an oracle that tries every outcome of the indeterminate operations.
 
 use crate::collections::{counted, found, proof, table, Draft, Source, NEVER};
 use crate::common::{scaled, Random};

@@ -1,4 +1,4 @@
-//! Sets against their definitions, element by element and read by read.
+//! Tests the set checkers against their definitions.
 
 use crate::collections::{counted, found, list, proof, sample, table, Draft, Source, NEVER};
 use crate::common::{scaled, scaled_by, Random};

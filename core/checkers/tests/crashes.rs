@@ -1,4 +1,4 @@
-//! Histories in which many clients crashed: what matters of them is how many of a kind were spent, not which.
+//! Tests histories with many crashed clients. The search must treat equal crashed operations as interchangeable.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A verdict that brute force denies is none.
+//! Tests that a violation is not reported if brute force contradicts it.
 
 use std::time::Duration;
 

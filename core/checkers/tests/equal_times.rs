@@ -1,4 +1,4 @@
-//! Objects of every type on coarse clocks: from events to a verdict, against the definition.
+//! Tests every data type against the definition of linearizability, on histories with coarse timestamps.
 //!
 //! Most events share their time with others, or all do. Clients crash, fail and lie; there are several keys, and values
 //! of every kind. The data types are written down once more here, over texts, and every order is tried.

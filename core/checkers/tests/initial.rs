@@ -1,4 +1,4 @@
-//! What objects hold at first: the verdict must be that on the same history with operations before it that put it there.
+//! Tests that an initial value gives the same verdict as setup operations that write that value.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Long histories of types whose states are large, decided in little memory.
+//! Tests that long histories of data types with large states are checked in little memory.
 
 use std::time::Duration;
 

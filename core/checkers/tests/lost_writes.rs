@@ -1,4 +1,4 @@
-//! Lost writes against the definition, tried pair by pair.
+//! Tests the detection of lost writes against the definition.
 
 use crate::common::{random_history, scaled, Random, Shape};
 use splitbrain_checkers::register::{lost_writes, Action, LostWrite, RegisterHistory, RegisterOp, Value};

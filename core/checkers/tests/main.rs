@@ -1,4 +1,4 @@
-//! All tests are one program: as one each, they would compile and optimise the same generic checkers over and over.
+//! The integration tests form one binary, so that the generic checkers are compiled only once.
 //!
 //! Randomized tests run a fraction of their cases unless `SPLITBRAIN_TEST_LONG=1` is set; see `common::scaled`.
 //! Set `CARGO_PROFILE_DEV_OPT_LEVEL=1` for such a run; for the default run, optimization costs more than it saves.

@@ -1,4 +1,4 @@
-//! Every data type against the exhaustive oracle, on random histories of a real object, often corrupted.
+//! Tests every data type against the exhaustive oracle, on random histories that are often corrupted.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Monitors against the exhaustive oracle, on collections whose elements are distinct.
+//! Tests the monitors against the exhaustive oracle, on collections whose elements are distinct.
 
 use std::cell::Cell;
 

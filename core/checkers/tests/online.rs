@@ -1,4 +1,4 @@
-//! Registers judged event by event, against the checker of whole histories and against every order tried.
+//! Tests the online register checker against the offline checker and brute force.
 
 use crate::common::{is_linearizable, random_history, scaled, Random, Shape};
 use splitbrain_checkers::events::{Events, Kind};

@@ -1,4 +1,4 @@
-//! From events to verdicts: what counts as an operation, per key.
+//! Tests how the register checker converts events to the operations of each key.
 
 use std::time::Duration;
 

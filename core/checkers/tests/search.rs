@@ -1,4 +1,4 @@
-//! The search against the exhaustive oracle, on registers of few values.
+//! Tests the search against the exhaustive oracle, on registers with few distinct values.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Weak guarantees against definitions tried out order by order.
+//! Tests the checkers of weak consistency models against oracles that try every order.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Delta-atomicity against the smallest shift that an exhaustive oracle accepts.
+//! Tests the Delta-atomicity checker against the smallest shift that an exhaustive oracle accepts.
 
 use crate::common::{is_linearizable, random_history, scaled, Random, Shape};
 use splitbrain_checkers::register::{staleness, Action, RegisterHistory, RegisterOp, Staleness};

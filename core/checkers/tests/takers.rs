@@ -1,4 +1,4 @@
-//! Queues, stacks and priority queues of distinct elements, some of whose clients crashed while they took something.
+//! Tests queues, stacks and priority queues of distinct elements, on histories with indeterminate removals.
 
 use std::fmt::Debug;
 use std::time::Duration;

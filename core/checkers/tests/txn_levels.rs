@@ -1,5 +1,4 @@
-//! Read committed, snapshot isolation and serializability, of lists and of registers, against oracles that try every
-//! order.
+//! Tests read committed, snapshot isolation and serializability against oracles that try every order.
 
 use crate::common::scaled;
 use crate::txn::{

@@ -1,4 +1,4 @@
-//! Lists against judges that try every order.
+//! Tests the list-append checker against oracles that try every order.
 
 use crate::common::scaled;
 use crate::txn::{breaks, is_serializable, lists, random_txns, show, Demand, Mop, Random, Txn, DEMANDS};

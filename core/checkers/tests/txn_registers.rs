@@ -1,4 +1,4 @@
-//! Registers against judges that try every order.
+//! Tests the checker of transactions on registers against oracles that try every order.
 
 use crate::common::scaled;
 use crate::txn::{

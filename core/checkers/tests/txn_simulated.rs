@@ -1,4 +1,4 @@
-//! Databases of known strength, simulated: thousands of transactions whose verdict follows from how they were made.
+//! Tests long histories of simulated databases whose isolation level is known by construction.
 
 use crate::common::scaled;
 use crate::txn::{breaks, lists, registers, Demand, Mop, Random, Txn};

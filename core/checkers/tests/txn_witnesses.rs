@@ -1,4 +1,4 @@
-//! What is told of an anomaly is what it takes: its transactions show it alone, and without any of them it is gone.
+//! Tests that the witness transactions of an anomaly are sufficient and minimal.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Bounds of k-atomicity against the smallest k that some order of all operations needs.
+//! Tests the bounds on k-atomicity against the exact k that brute force finds.
 
 use crate::common::{random_history, scaled, Random, Shape};
 use splitbrain_checkers::model::NEVER;

@@ -1,4 +1,4 @@
-//! Zones against the exhaustive oracle, and every proof against both.
+//! Tests the zone algorithm against the exhaustive oracle, and checks every proof with both.
 
 use crate::common::{is_linearizable, random_history, scaled, Plain, Random, Shape};
 use splitbrain_checkers::brute;

@@ -83,8 +83,7 @@ impl Correction {
                  several keys is not checked, nor are watches"
             }
             Correction::EtcdCondition => {
-                "a transaction's condition, or that a deleted key existed, is not checked: the responses do not show \
-                 what the key held"
+                "a transaction's condition or a deletion is not checked, because the responses do not show the key's value"
             }
             Correction::EtcdHistorical => "a read of an earlier revision is not checked",
             Correction::EtcdRange => "keys absent from a range are not checked: the report is too large",

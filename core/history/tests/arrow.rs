@@ -1,5 +1,4 @@
-//! Files of releases that wrote them with the arrow crates (version 60): what is written now is the same, byte by byte,
-//! so they can be read by those releases and by all that read theirs.
+//! Tests that the Arrow writer produces the same bytes as version 60 of the arrow crates, which earlier releases used.
 
 use std::fs::{self, File};
 

@@ -1,5 +1,5 @@
-//! The same history as people, programs and spreadsheets write it: read as it is meant, with a note where that takes a
-//! correction, or refused with the cause. And that equal values have one text.
+//! Tests that irregular input is either corrected with a note or rejected with a reason, and that equal values have
+//! identical text.
 
 use splitbrain_history::read::{read, Format};
 use splitbrain_history::History;

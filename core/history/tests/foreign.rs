@@ -1,4 +1,4 @@
-//! Formats of other tools: what is made of their files, and that their content says what they are.
+//! Tests the detection and reading of other tools' formats.
 
 use std::fs;
 use std::path::PathBuf;
@@ -169,7 +169,7 @@ fn the_logs_of_cobras_clients() {
             (1, "ok", Some("[[\"r\",5,70],[\"r\",6,null]]"), None),
         ]
     );
-    assert!(alone.contains("expected their folder"), "{alone}");
+    assert!(alone.contains("expected the folder with the logs of all clients"), "{alone}");
 }
 
 #[test]

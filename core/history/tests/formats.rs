@@ -1,4 +1,4 @@
-//! What each format says, and that a history is the same after a trip through it.
+//! Tests the parsing of each format, and round trips through each format.
 
 use crate::common::{bytes, dump, parse, sample, LOG, SESSIONS};
 use splitbrain_history::read::{sniff, Format};

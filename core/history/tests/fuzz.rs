@@ -1,4 +1,4 @@
-//! No bytes make a reader panic, and what it does read is a history.
+//! Tests that no input makes a reader panic, and that accepted input yields a valid history.
 
 use crate::common::{self, bytes, dump, parse, sample, Random};
 use splitbrain_history::read::{read, Format};

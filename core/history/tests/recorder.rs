@@ -1,4 +1,4 @@
-//! Recording, pairing, selecting, and what is wrong with a history.
+//! Tests recording, pairing, selection and the detection of malformed histories.
 
 use std::fs::{self, File};
 use std::path::PathBuf;

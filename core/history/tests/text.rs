@@ -1,4 +1,4 @@
-//! Text from a history stays text in a spreadsheet, a terminal and the log of a CI job.
+//! Tests that spreadsheets, terminals and CI logs do not interpret the text of a history.
 
 use crate::common::{dump, parse};
 use splitbrain_history::read::Format;

@@ -1,4 +1,4 @@
-//! Which event came first, where the times do not ascend.
+//! Tests the ordering of events whose timestamps do not ascend.
 
 use crate::common::{cases, parse, Random, SESSIONS};
 use splitbrain_history::read::Format;

@@ -92,7 +92,7 @@ trait Question: Sized {
     ) -> PyResult<Self::Answer>;
 }
 
-/// Runs `question` with the model for the given object type.
+/// Runs the check `question` with the model for the given object type.
 fn of_type<Q: Question>(of: &Type<'_>, question: Q) -> PyResult<Q::Answer> {
     let before = of.before;
     match of.name {

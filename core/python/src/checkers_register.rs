@@ -75,7 +75,7 @@ fn decide_registers(
 }
 
 /// The reason reported for a key whose search was stopped before the budget ran out.
-pub const SKIPPED: &str = "its search was stopped, because another key is not linearizable";
+pub const SKIPPED: &str = "the search of this key was stopped, because another key is not linearizable";
 
 /// Converts a `FastVerdict` to the verdict string that Python receives.
 pub fn fast_verdict_text(verdict: FastVerdict) -> &'static str {

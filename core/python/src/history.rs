@@ -284,10 +284,9 @@ impl History {
 
 impl History {
     fn place(&self, row: isize) -> PyResult<usize> {
-        usize::try_from(row)
-            .ok()
-            .filter(|&place| place < self.columns.len())
-            .ok_or_else(|| PyIndexError::new_err(format!("row {row} of a history of {} events", self.columns.len())))
+        usize::try_from(row).ok().filter(|&place| place < self.columns.len()).ok_or_else(|| {
+            PyIndexError::new_err(format!("row {row} is out of range for a history of {} events", self.columns.len()))
+        })
     }
 }
 

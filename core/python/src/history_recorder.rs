@@ -42,7 +42,7 @@ impl From<Refused> for PyErr {
                 PyValueError::new_err(format!("event {index} is not an invocation and cannot be completed"))
             }
             Refused::Record(RecordError::AlreadyCompleted(index)) => {
-                PyValueError::new_err(format!("the invocation of event {index} has been completed"))
+                PyValueError::new_err(format!("the invocation of event {index} has already been completed"))
             }
         }
     }

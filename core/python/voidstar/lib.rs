@@ -4,16 +4,16 @@
 //! discards all messages, and programs in them may be linked against it. This library is mounted over the stub, and
 //! appends the messages to the file that the SDK would have used. It collects no coverage.
 //!
-//! `build.rs` compiles this file on its own. The library names no C library, and uses the one that the program has
-//! loaded, so it works with both glibc and musl.
+//! `build.rs` compiles this file on its own. The library is not linked against a C library. It uses the C library that
+//! the program has loaded, so it works with both glibc and musl.
 #![no_std]
 
 use core::ffi::{c_char, c_int, c_uint, c_void};
 
 const O_WRONLY_CREAT_APPEND_CLOEXEC: c_int = 0o1 | 0o100 | 0o2000 | 0o2000000;
 
-/// A lease that lets the caller skip the next million hits of an edge: bits 0 to 19 are the hits that remain, bits 20
-/// to 39 the hits granted, and the rest is the epoch.
+/// A lease that lets instrumented code skip reporting the next million hits of a coverage edge. Bits 0 to 19 are the
+/// hits that remain, bits 20 to 39 the hits granted, and the rest is the epoch.
 const LONGEST_LEASE: u64 = (1 << 40) - 1;
 
 static LEASE_GENERATION: u64 = 0;

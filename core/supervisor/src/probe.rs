@@ -1,6 +1,6 @@
 //! A test of whether this machine can run simulations. The test runs a tiny simulation in a child process.
 
-/// What a simulation can do on this machine.
+/// The simulation features that this machine supports.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Support {
     /// Whether each node can have its own namespaces.
@@ -55,7 +55,8 @@ mod linux {
         Ok(Support { is_isolated: !leaks.iter().any(|leak| leak == engine::NO_NAMESPACES), leaks })
     }
 
-    /// Returns the report of the simulation, or an object with an `error`. A simulation takes over its process.
+    /// Returns the report of the simulation, or an object with an `error`. Runs in a child process, because a
+    /// simulation needs exclusive use of its process.
     fn simulate_in_child() -> std::io::Result<Value> {
         let (mut ours, mut theirs) = UnixStream::pair()?;
         // SAFETY: the child only runs the simulation and exits. It takes no lock except the allocator's, which the C

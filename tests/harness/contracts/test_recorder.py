@@ -98,7 +98,11 @@ def test_misuse_is_refused() -> None:
     with pytest.raises(TypeError, match="key of type float"):
         recorder.invoke(0, 1, "write", 1.5)  # type: ignore[arg-type]  # the very thing refused
     ok = recorder.complete(write, 1, Type.OK)
-    for index, message in ((write, "has been completed"), (ok, "is not an invocation"), (99, "is not an invocation")):
+    for index, message in (
+        (write, "has already been completed"),
+        (ok, "is not an invocation"),
+        (99, "is not an invocation"),
+    ):
         with pytest.raises(ValueError, match=message):
             recorder.complete(index, 2, Type.OK)
     recorder.close()

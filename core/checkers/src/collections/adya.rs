@@ -50,7 +50,7 @@ fn check<E: Events>(object: &Object<'_, E>) -> Result<Report, Malformed> {
     confirm::adya_g2(object, &mut report);
     let decided = |pair: &Pair| pair.attempted > 1 && !pair.inserted.is_empty();
     if !pairs.iter().any(|(_, pair)| decided(pair)) {
-        report.unproven("no key was inserted and tried by two transactions");
+        report.unproven("no key had both a successful insert and a second attempt to insert it");
     }
     Ok(report)
 }
@@ -65,8 +65,10 @@ fn key<'a, E: Events>(object: &Object<'a, E>, op: &Op) -> Result<&'a str, Malfor
     };
     found.ok_or_else(|| {
         let shape = if own.is_some() { "[a, b]" } else { "[key, [a, b]]" };
-        object
-            .malformed_call(op, format!("an insert needs the value {shape}, one of a and b null, not {}", short(text)))
+        object.malformed_call(
+            op,
+            format!("an insert needs the value {shape} with either a or b null, not {}", short(text)),
+        )
     })
 }
 
@@ -80,7 +82,7 @@ fn explain<E: Events>(object: &Object<'_, E>, key: &str, first: u32, second: u32
         format!("process {} at {}", object.who(row), object.at(op.ret))
     };
     let explanation = format!(
-        "Two inserts for key {} were acknowledged, to {} and to {}, though each was to be made only if there was none.",
+        "Two inserts for key {} were acknowledged, to {} and to {}, although each required the key to be absent.",
         short(key),
         did(first),
         did(second)

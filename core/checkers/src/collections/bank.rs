@@ -82,7 +82,7 @@ fn check<E: Events>(object: &Object<'_, E>, bank: &Bank) -> Result<Report, Malfo
         report.unproven(if reads.is_empty() {
             "no read returned"
         } else {
-            "one read alone, and the total is not given"
+            "only one read returned, and no expected total was given"
         });
     }
     Ok(report)
@@ -262,7 +262,7 @@ impl<E: Events> Right<'_, '_, E> {
         let right = match beside {
             Some(row) => {
                 let other = self.object.op(row);
-                format!("that by process {} at {} found {total}", self.object.who(row), self.object.at(other.ret))
+                format!("the read by process {} at {} found {total}", self.object.who(row), self.object.at(other.ret))
             }
             None => format!("the accounts hold {total}"),
         };

@@ -145,15 +145,17 @@ impl Sums {
 
 fn below<E: Events>(object: &Object<'_, E>, adds: &[Add], read: &Op, value: i128, low: i128) -> (String, Vec<u32>) {
     let explanation = format!(
-        "{}, but the adds that certainly came before leave at least {low}.",
+        "{}, but the adds that certainly preceded the read sum to at least {low}.",
         describe_read(object, read, value)
     );
     (explanation, proof(adds, read, 1, low - value))
 }
 
 fn above<E: Events>(object: &Object<'_, E>, adds: &[Add], read: &Op, value: i128, high: i128) -> (String, Vec<u32>) {
-    let explanation =
-        format!("{}, but all adds that can have come before make at most {high}.", describe_read(object, read, value));
+    let explanation = format!(
+        "{}, but the adds that may have preceded the read sum to at most {high}.",
+        describe_read(object, read, value)
+    );
     (explanation, proof(adds, read, -1, value - high))
 }
 

@@ -120,7 +120,7 @@ pub fn unexpected<E: Events>(object: &Object<'_, E>, read: &Op, text: &str, elem
     let saw = format!("Process {reader} read {value} at {at}");
     if element.may_be_added() {
         let (adder, called) = (object.who(element.caller), object.at(element.called));
-        let explanation = format!("{saw}, but the first to add it was process {adder}, not before {called}.");
+        let explanation = format!("{saw}, but its first add, by process {adder}, was not invoked until {called}.");
         return (explanation, vec![read.row, element.caller]);
     }
     if element.failed != NO_INDEX {

@@ -35,7 +35,7 @@ struct Forks<'o, 'a, E> {
     keys: Interner<'a>,
     names: Vec<&'a str>,
     written: Vec<Written<'a>>,
-    /// A map from a key and a value to a failed write of that value.
+    /// A map from each (key, value) pair to a failed write of that value.
     failed: FastMap<(u32, &'a str), u32>,
     /// A map from each distinct read result to the row of the first read that returned it. A result is a sorted list
     /// with one number per key read: `2 * key` if the value was null, and `2 * key + 1` otherwise.
@@ -208,7 +208,7 @@ impl<'o, 'a, E: Events> Forks<'o, 'a, E> {
             let (first, second) = (object.who(other), object.who(op.row));
             let explanation = format!(
                 "Process {first} saw the write of key {y} at {} but not that of key {x}, and process {second} saw that \
-                 of {x} at {} but not that of {y}: no order of the two suits both.",
+                 of {x} at {} but not that of {y}: no order of the writes explains both reads.",
                 object.at(object.op(other).ret),
                 object.at(op.ret),
             );

@@ -1,9 +1,8 @@
 //! Access to the operations on one object, such as a single set, queue or counter.
-use rayon::prelude::*;
-
 use super::report::Report;
 use crate::events::{invocations_by_key, moment, Events, Kind, Malformed};
 use crate::model::NEVER;
+use crate::parallel;
 
 /// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,8 +38,7 @@ pub fn each_key<'a, E: Events>(
     check: impl Fn(&Object<'_, E>) -> Result<Report, Malformed> + Sync,
 ) -> Result<Report, Malformed> {
     let groups: Vec<(Option<&'a str>, Vec<u32>)> = invocations_by_key(events);
-    let reports: Vec<Result<Report, Malformed>> =
-        groups.par_iter().map(|(_, rows)| check(&Object { events, rows })).collect();
+    let reports = parallel::map(&groups, |(_, rows)| check(&Object { events, rows }));
     let mut all = Report::default();
     for (report, (key, rows)) in reports.into_iter().zip(&groups) {
         all.merge(report?, *key, rows.len());

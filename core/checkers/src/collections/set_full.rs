@@ -19,6 +19,7 @@ use super::object::{each_key, short, Object, Op};
 use super::report::Report;
 use crate::events::{between, milliseconds, Events, Malformed};
 use crate::model::NEVER;
+use crate::sorting::sort_by_integer;
 
 /// Checks a continuously read set. If `linearizable` is set, stale elements are also violations.
 pub fn check_set_full(events: &impl Events, linearizable: bool) -> Result<Report, Malformed> {
@@ -79,7 +80,7 @@ impl Seen {
 
 fn check<E: Events>(object: &Object<'_, E>, linearizable: bool) -> Result<Report, Malformed> {
     let (mut elements, mut reads) = Elements::read(object)?;
-    reads.sort_by_key(|read| std::cmp::Reverse(read.call));
+    sort_by_integer(&mut reads, |read| !read.call);
     let seen = look(object, &mut elements, &reads)?;
     let (texts, known) = elements.into_parts();
     let mut report = Report::default();

@@ -17,6 +17,7 @@
 //! An indeterminate dequeue may take any element, so histories with such a dequeue use the plain queue model.
 use super::{Model, QueueOp};
 use crate::model::Timed;
+use crate::sorting::sort_by_integer;
 
 /// An enqueue.
 struct Element {
@@ -53,7 +54,7 @@ impl LazyQueue {
             });
             order.extend(matches!(timed.op, QueueOp::Enqueue(_)).then_some(i));
         }
-        order.sort_by_key(|&i| ops[i as usize].ret);
+        sort_by_integer(&mut order, |&i| ops[i as usize].ret);
         let mut elements = Vec::with_capacity(order.len());
         for i in order {
             let Timed { call, ret, op, .. } = *ops[i as usize];

@@ -9,6 +9,7 @@
 //! An indeterminate pop may take any element, so histories with such a pop use the plain stack model.
 use super::{Model, StackOp};
 use crate::model::Timed;
+use crate::sorting::sort_by_integer;
 
 /// A push.
 struct Element {
@@ -77,7 +78,7 @@ impl LazyStack {
             });
             order.extend(matches!(timed.op, StackOp::Push(_)).then_some(i));
         }
-        order.sort_by_key(|&i| ops[i as usize].call);
+        sort_by_integer(&mut order, |&i| ops[i as usize].call);
         let mut elements = Vec::with_capacity(order.len());
         for i in order {
             let Timed { call, ret, op, .. } = *ops[i as usize];

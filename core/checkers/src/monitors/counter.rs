@@ -1,7 +1,6 @@
 //! Monitor for counters.
 //!
 //! If every addition is 1, a read of v is linearized directly after the v-th addition. An addition that follows a read
-//! If every addition is 1, a read of v is linearized directly after the v-th addition. An addition that follows a read
 //! of v therefore has rank v + 1 or later, and an addition that precedes the read has rank v or earlier. Assigning
 //! ranks to the additions is the same problem as scheduling unit jobs with release times and deadlines, for which
 //! earliest deadline first is optimal. The real-time order of additions is consistent with both bounds.
@@ -99,9 +98,9 @@ fn find_out_of_bounds(ops: Ops<'_>) -> Option<Judgement<CounterOp>> {
         let others = (0u32..).zip(ops).filter(|(_, timed)| counts(timed)).map(|(index, _)| index);
         let members: Vec<u32> = std::iter::once(index).chain(others).collect();
         let text = if too_low {
-            format!("{{0}}, but additions that came before it make at least {lowest}.")
+            format!("{{0}}, but the additions that preceded it sum to at least {lowest}.")
         } else {
-            format!("{{0}}, but all additions that had begun by then make at most {highest}.")
+            format!("{{0}}, but all additions that had begun by then sum to at most {highest}.")
         };
         Some(Pattern::of(if too_low { "stale-read" } else { "thin-air-read" }, ops, &members, &text))
     })

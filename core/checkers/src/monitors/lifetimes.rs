@@ -3,6 +3,7 @@ use super::{Judgement, Pattern};
 use crate::intern::FastMap;
 use crate::model::Timed;
 use crate::model::NEVER;
+use crate::sorting::sort_by_integer;
 use std::hash::Hash;
 
 /// The effect of an operation on a collection.
@@ -79,10 +80,10 @@ impl<V: Copy + Eq + Hash> Lifetimes<V> {
         for (index, timed) in (0u32..).zip(ops) {
             let Move::Take(value) = movement(&timed.op) else { continue };
             let Some(life) = places.get(&value).map(|&place| &mut lifetimes[place]) else {
-                return Err(Pattern::of("thin-air-read", ops, &[index], "{0}, but that had never been put in."));
+                return Err(Pattern::of("thin-air-read", ops, &[index], "{0}, but that element was never inserted."));
             };
             if let Some(first) = life.take.replace(index) {
-                let text = "{1} and {2} took the same element, which was put in once, by {0}.";
+                let text = "{1} and {2} took the same element, which was inserted only once, by {0}.";
                 return Err(Pattern::of("duplicate-dequeue", ops, &[life.put, first, index], text));
             }
             life.to = timed.call;
@@ -93,8 +94,8 @@ impl<V: Copy + Eq + Hash> Lifetimes<V> {
         }
         let (taken, mut left): (Vec<_>, Vec<_>) = lifetimes.into_iter().partition(|life| life.take.is_some());
         left.retain(|life| life.from < NEVER);
-        left.sort_by_key(|life| life.from);
-        takers.sort_by_key(|&taker| ops[taker as usize].call);
+        sort_by_integer(&mut left, |life| life.from);
+        sort_by_integer(&mut takers, |&taker| ops[taker as usize].call);
         Ok(Self { taken, left, takers })
     }
 }
@@ -106,7 +107,7 @@ impl<V: Copy> Lifetime<V> {
     }
 }
 
-/// Moments at which a collection was certainly not empty: a union of open intervals.
+/// The periods during which a collection was certainly not empty, as a union of open intervals.
 #[derive(Default)]
 pub struct Spans(std::collections::BTreeMap<i64, i64>);
 
@@ -182,6 +183,7 @@ pub fn false_empty<O: Clone, V>(
     let (index, timed) = (0u32..).zip(ops).find(|(_, timed)| is_false(timed))?;
     let cover = shortest_cover(lifetimes, timed.call - 1, timed.ret + 1);
     let members: Vec<u32> = std::iter::once(index).chain(cover.iter().flat_map(|life| life.ops())).collect();
-    let text = format!("{{0}} found the {collection} empty, but at no moment while it was open can it have been.");
+    let text =
+        format!("{{0}} found the {collection} empty, but the {collection} held an element throughout that operation.");
     Some(Pattern::of("non-linearizable", ops, &members, &text))
 }

@@ -22,6 +22,7 @@ use super::{Judgement, Pattern};
 use crate::model::Timed;
 use crate::model::NEVER;
 use crate::models::PermitOp;
+use crate::sorting::sort_by_integer;
 
 type Ops<'a> = &'a [Timed<PermitOp>];
 
@@ -56,7 +57,8 @@ struct Sweep {
     returned: [usize; 2],
     /// The minimum numbers of acquires and of releases that must have taken effect so far.
     forced: [usize; 2],
-    /// The times at which an acquire or release must have taken effect, but has not yet been matched to an operation.
+    /// The times by which an acquire or release must have taken effect. Lists only the times that are not yet matched
+    /// to an operation.
     unclaimed: [BTreeSet<(i64, usize)>; 2],
     known: Option<Known>,
 }
@@ -160,7 +162,7 @@ impl Excess {
         if since.is_full {
             let is_before = |timed: &Timed<PermitOp>| side(&timed.op) == Some(ACQUIRE) && timed.ret <= since.time;
             holders = indices(ops, is_before);
-            holders.sort_unstable_by_key(|&index| std::cmp::Reverse(ops[index as usize].ret));
+            sort_by_integer(&mut holders, |&index| !ops[index as usize].ret);
             holders.truncate(self.all);
         }
         let others = indices(ops, matters).into_iter().filter(|&index| index != self.returning);
@@ -170,7 +172,7 @@ impl Excess {
         let (kind, name) =
             if self.side == RELEASE { ("double-grant", "release") } else { ("release-unheld", "acquire") };
         let text = format!(
-            "By the return of {{0}}, at least {} must have taken effect among these, but {} had been invoked.",
+            "By the return of {{0}}, at least {} must have taken effect, but {} had been invoked.",
             counted(needed, name),
             if needed == 1 { "none".to_owned() } else { format!("only {}", needed - 1) },
         );

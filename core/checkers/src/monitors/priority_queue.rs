@@ -105,7 +105,7 @@ fn find_overtaking(ops: Ops<'_>, elements: &[Lifetime], smaller: &mut Spans) -> 
                 let cover = shortest_cover(by_value[..rank].iter().copied(), first - 1, dequeued.ret + 1);
                 let members: Vec<u32> = element.ops().chain(cover.iter().flat_map(|life| life.ops())).collect();
                 let text =
-                    "{1} took the element of {0}, but at no moment while it could have was there nothing smaller.";
+                    "{1} took the element of {0}, but the queue held a smaller element at every moment when that was possible.";
                 return Some(Pattern::of("out-of-order", ops, &members, text));
             }
         }

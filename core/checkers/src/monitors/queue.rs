@@ -25,6 +25,7 @@ use super::unknown_takes::blame_takers;
 use super::{Judgement, Pattern};
 use crate::model::Timed;
 use crate::models::QueueOp;
+use crate::sorting::sort_by_integer;
 
 type Ops<'a> = &'a [Timed<QueueOp>];
 type Lifetime = lifetimes::Lifetime<u32>;
@@ -62,7 +63,7 @@ fn find_violation(ops: Ops<'_>, elements: &[Lifetime]) -> Option<Judgement<Queue
 /// Finds two elements that were dequeued in the opposite order of their enqueues.
 fn find_overtaking(ops: Ops<'_>, elements: &[Lifetime]) -> Option<Judgement<QueueOp>> {
     let mut by_enqueue: Vec<&Lifetime> = elements.iter().collect();
-    by_enqueue.sort_by_key(|element| element.from);
+    sort_by_integer(&mut by_enqueue, |element| element.from);
     // For each prefix, the element that was taken last.
     let mut last_taken: Vec<&Lifetime> = Vec::with_capacity(by_enqueue.len());
     for &element in &by_enqueue {

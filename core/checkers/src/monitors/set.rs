@@ -7,6 +7,7 @@ use super::{Judgement, Pattern};
 use crate::intern::FastMap;
 use crate::model::Timed;
 use crate::models::SetOp;
+use crate::sorting::sort_by_integer;
 
 type Ops<'a> = &'a [Timed<SetOp>];
 
@@ -26,7 +27,7 @@ pub fn judge(ops: Ops<'_>) -> Judgement<SetOp> {
             }
         }
     }
-    reads.sort_by_key(|(elements, index)| (elements.len(), *index));
+    sort_by_integer(&mut reads, |(elements, _)| elements.len() as i64);
     Chain { ops, added, reads }.judge()
 }
 
@@ -155,8 +156,8 @@ impl Chain<'_> {
         Judgement::Linearizable
     }
 
-    /// Builds the violation for two operations in contradictory order: the reads show that `earlier` took effect first,
-    /// but `later` returned before `earlier` was invoked.
+    /// Builds the violation for two operations whose order is contradictory. The reads show that `earlier` took effect
+    /// first, but `later` returned before `earlier` was invoked.
     fn disorder(&self, earlier: u32, later: u32) -> Judgement<SetOp> {
         match (&self.ops[earlier as usize].op, &self.ops[later as usize].op) {
             (SetOp::Read(_), SetOp::Add(element)) => self.pattern(

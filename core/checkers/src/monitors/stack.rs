@@ -216,8 +216,7 @@ impl<'a> Peeling<'a> {
         let cover = shortest_cover(left, start, end);
         let members: Vec<u32> = cover.iter().flat_map(|life| life.ops()).collect();
         let text =
-            "The stack was never empty from the return of {0} on until all these were popped, so one of them lay \
-                    below all others throughout; but each was pushed too late for that, or popped too early.";
+            "The stack was never empty from the return of {0} until all of these elements were popped, so one of them must have been at the bottom throughout. But each was pushed too late or popped too early.";
         Pattern::of("out-of-order", self.ops, &members, text)
     }
 }

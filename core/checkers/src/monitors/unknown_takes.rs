@@ -14,6 +14,7 @@ use super::{Judgement, Pattern};
 use crate::intern::{FastMap, FastSet};
 use crate::model::Timed;
 use crate::model::NEVER;
+use crate::sorting::sort_by_integer;
 use std::collections::BTreeMap;
 use std::hash::Hash;
 
@@ -30,9 +31,9 @@ pub trait Collection {
 
     fn lifetimes(&self, ops: &[Timed<Self::Op>]) -> Result<Lifetimes<Self::Value>, Judgement<Self::Op>>;
 
-    /// Returns the operation that stands in a proof for the insertion of `value`, an element that was never seen again.
-    /// If it does not matter which of these elements is which, they may all get the same value, which makes the proof
-    /// cheaper to confirm.
+    /// Returns the operation that represents the insertion of `value` in a proof. The element `value` was never seen
+    /// again. If such elements are interchangeable, they may all get the same value, which makes the proof cheaper to
+    /// confirm.
     fn unseen(&self, value: Self::Value) -> Self::Op;
 
     /// Finds a violation, assuming that each element was removed by the operation in its `Lifetime::take`, or never if
@@ -108,7 +109,7 @@ impl<C: Collection> Matching<'_, C> {
     fn matched(&self, deadlines: &[i64]) -> Option<Vec<Lifetime<C::Value>>> {
         let mut left = self.lifetimes.left.clone();
         let mut due: Vec<usize> = (0..left.len()).filter(|&at| deadlines[at] < NEVER).collect();
-        due.sort_by_key(|&at| deadlines[at]);
+        sort_by_integer(&mut due, |&at| deadlines[at]);
         for (rank, at) in due.into_iter().enumerate() {
             let taker = self.lifetimes.takers.get(rank).copied().filter(|&taker| self.call(taker) <= deadlines[at])?;
             left[at] = left[at].taken_by(taker, self.ops);
@@ -176,7 +177,7 @@ fn shorten<C: Collection>(collection: &C, ops: &[Timed<C::Op>]) -> Judgement<C::
     let is_seen = |&op: &u32| is_other[op as usize] && ops[op as usize].ret < NEVER;
     let others = (0..ops.len() as u32).filter(is_seen).map(|op| vec![op]);
     let mut parts: Vec<Vec<u32>> = of_elements.into_iter().chain(others).collect();
-    parts.sort_by_key(|part| ops[part[0] as usize].call);
+    sort_by_integer(&mut parts, |part| ops[part[0] as usize].call);
     let mut work = 0;
     let mut is_impossible = |parts: &[Vec<u32>]| {
         let chosen = parts.iter().flatten().chain(&lifetimes.takers);
@@ -204,8 +205,7 @@ fn shorten<C: Collection>(collection: &C, ops: &[Timed<C::Op>]) -> Judgement<C::
     let end = returns.filter(|&ret| ret < NEVER).max().unwrap_or(i64::MIN);
     let takers = lifetimes.takers.iter().copied().filter(|&taker| ops[taker as usize].call <= end);
     let members: Vec<u32> = parts.iter().flatten().copied().chain(takers).collect();
-    let text = "No order of these operations explains what they returned: of the elements that were never seen again, \
-                more had to be taken than operations of unknown result can have taken in time.";
+    let text = "No order of these operations explains what they returned: more elements disappeared than the indeterminate operations can have removed in time.";
     let unseen: FastMap<u32, C::Value> = lifetimes.left.iter().map(|life| (life.put, life.value)).collect();
     let resolved =
         |op: u32| unseen.get(&op).map_or_else(|| ops[op as usize].op.clone(), |&value| collection.unseen(value));
@@ -237,7 +237,7 @@ pub fn blame_takers<O: Clone, V: Copy + Eq + Hash>(
     let others = left.iter().map(|life| life.put).chain(takers).filter(|op| !known.contains(op));
     let others: Vec<(u32, O)> = others.map(|op| (op, ops[op as usize].op.clone())).collect();
     if !others.is_empty() {
-        pattern.text += " Operations of unknown result do not explain it: too few had been invoked in time.";
+        pattern.text += " Too few indeterminate operations had been invoked by then to explain this.";
     }
     pattern.ops.extend(others);
     let alike: FastMap<u32, V> = left.iter().map(|life| (life.put, life.value)).collect();

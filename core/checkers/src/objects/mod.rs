@@ -5,8 +5,6 @@ mod proof;
 mod reading;
 mod verdict;
 
-use rayon::prelude::*;
-
 use crate::budget_sharing::{share_budget, Turn};
 use crate::events::Events;
 use crate::fast_verdict::{fast_verdict_of, FastVerdict};
@@ -14,6 +12,7 @@ use crate::limits::Limits;
 use crate::model::Timed;
 use crate::models::Readable;
 use crate::monitors::{Judgement, Monitored};
+use crate::parallel;
 use crate::search::{Resource, Stopped};
 pub use reading::{read, read_after};
 
@@ -55,12 +54,12 @@ pub fn check<M: Monitored + Send>(
     limits: Limits,
 ) -> Vec<(Finding, Method)> {
     // A monitor's violation is scheduled like a search, since confirming it may require one.
-    let open_with = |(at, object): (usize, &Object<'_, M>)| match object.model.judge(&object.ops) {
+    let open_with = |at: usize| match objects[at].model.judge(&objects[at].ops) {
         Judgement::Linearizable => None,
         Judgement::Violation(pattern) => Some((at, Some(pattern))),
         Judgement::Undecided => Some((at, None)),
     };
-    let open: Vec<_> = objects.par_iter().enumerate().filter_map(open_with).collect();
+    let open: Vec<_> = parallel::map_indices(objects.len(), &open_with).into_iter().flatten().collect();
     let sizes: Vec<usize> = open
         .iter()
         .map(|(at, pattern)| pattern.as_ref().map_or(objects[*at].ops.len(), |pattern| pattern.ops.len()))
@@ -70,7 +69,7 @@ pub fn check<M: Monitored + Send>(
         Finding::Violation { .. } => Turn::Violation,
         _ => Turn::Finished,
     };
-    let found = share_budget(&sizes, limits, false, turn_of, |item, limits| {
+    let found = share_budget(&sizes, limits, false, turn_of, &|item, limits| {
         let (object, pattern) = (&objects[open[item].0], open[item].1.as_ref());
         match pattern.map(|pattern| object.confirmed(events, pattern, limits.half())) {
             None => (object.searched(events, limits), Method::Search),
@@ -91,11 +90,11 @@ pub fn check<M: Monitored + Send>(
 /// Decides whether all objects are linearizable, stopping at the first violation. Returns `None` if there are no
 /// objects.
 pub fn fast_verdict<M: Monitored + Send>(objects: &[Object<'_, M>], limits: Limits) -> Option<FastVerdict> {
-    let quickly = |object: &Object<'_, M>| match object.model.judge(&object.ops) {
+    let quickly = |at: usize| match objects[at].model.judge(&objects[at].ops) {
         Judgement::Undecided => None,
         Judgement::Linearizable => Some(FastVerdict::Linearizable),
         Judgement::Violation(_) => Some(FastVerdict::Violation),
     };
-    let by_search = |object: &Object<'_, M>, limits: Limits| object.fast_verdict_by_search(limits);
-    fast_verdict_of(objects, limits, |object| object.ops.len(), quickly, by_search)
+    let by_search = |at: usize, limits: Limits| objects[at].fast_verdict_by_search(limits);
+    fast_verdict_of(objects.len(), limits, &|at| objects[at].ops.len(), &quickly, &by_search)
 }

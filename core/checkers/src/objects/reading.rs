@@ -1,12 +1,11 @@
 //! Reads the objects of a history from its events.
 use std::collections::HashMap;
 
-use rayon::prelude::*;
-
 use super::Object;
 use crate::events::{invocations_by_key, Events, Kind, Malformed};
 use crate::model::{Timed, BEFORE, NEVER};
 use crate::models::{Call, Readable, Unreadable};
+use crate::parallel;
 
 /// Reads the objects of a history. If `by_key` is set, each key is a separate object; otherwise keys are ignored.
 pub fn read<'a, M: Readable + Clone + Send>(
@@ -33,30 +32,31 @@ pub fn read_after<'a, M: Readable + Clone + Send>(
         rows.sort_unstable();
         groups = vec![(None, rows)];
     }
-    let objects: Result<Vec<Vec<Object<'a, M>>>, Malformed> = groups
-        .into_par_iter()
-        .map(|(key, rows)| {
-            let mut model = model.clone();
-            let mut ops = Vec::with_capacity(before.len() + rows.len());
-            for (f, argument) in before {
-                let call = Call { f, argument: Some(argument), result: Some(None) };
-                let op = model.read(call).map_err(|wrong| Malformed::at(0, format!("initial: {}", wrong.message)))?;
-                ops.extend(op.map(|op| Timed { call: 0, ret: 0, op, id: BEFORE }));
-            }
-            let held = ops.len();
-            for row in rows {
-                read_op(events, &mut model, row, &mut ops)?;
-            }
-            // The setup operations run sequentially, before all others.
-            let (before, ops_of_clients) = ops.split_at_mut(held);
-            let first = ops_of_clients.iter().map(|timed| timed.call).min().unwrap_or_default();
-            for (place, timed) in (first - held as i64..).zip(before) {
-                (timed.call, timed.ret) = (place, place);
-            }
-            Ok(split(key, &model, ops))
-        })
-        .collect();
-    Ok(objects?.into_iter().flatten().collect())
+    let objects = parallel::map(&groups, |(key, rows)| {
+        let mut model = model.clone();
+        let mut ops = Vec::with_capacity(before.len() + rows.len());
+        for (f, argument) in before {
+            let call = Call { f, argument: Some(argument), result: Some(None) };
+            let op = model.read(call).map_err(|wrong| Malformed::at(0, format!("initial: {}", wrong.message)))?;
+            ops.extend(op.map(|op| Timed { call: 0, ret: 0, op, id: BEFORE }));
+        }
+        let held = ops.len();
+        for &row in rows {
+            read_op(events, &mut model, row, &mut ops)?;
+        }
+        // The setup operations run sequentially, before all others.
+        let (before, ops_of_clients) = ops.split_at_mut(held);
+        let first = ops_of_clients.iter().map(|timed| timed.call).min().unwrap_or_default();
+        for (place, timed) in (first - held as i64..).zip(before) {
+            (timed.call, timed.ret) = (place, place);
+        }
+        Ok(split(*key, &model, ops))
+    });
+    let mut all = Vec::with_capacity(objects.len());
+    for parts in objects {
+        all.append(&mut parts?);
+    }
+    Ok(all)
 }
 
 fn read_op<M: Readable>(

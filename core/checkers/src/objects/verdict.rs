@@ -49,7 +49,7 @@ impl<M: Readable> Object<'_, M> {
                 }
                 let rows = self.rows(ops.iter().copied());
                 let text = format!(
-                    "No order of these {} operations explains what they returned: each gets stuck before {}.",
+                    "No order of these {} operations explains what they returned: every order fails at or before {}.",
                     ops.len(),
                     self.describe(events, stuck)
                 );

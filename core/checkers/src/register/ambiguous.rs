@@ -1,4 +1,4 @@
-//! Reads whose value was written more than once, so that it is unknown which write they saw.
+//! Detection of ambiguous reads. A read is ambiguous if its value was written more than once.
 use super::op::{RegisterHistory, RegisterOp, INITIAL};
 
 /// An operation (`observer`) that saw a value written by both `first` and `second`. The fields are indices into the

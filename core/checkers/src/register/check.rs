@@ -1,6 +1,4 @@
 //! Checks all registers of a history in parallel.
-use rayon::prelude::*;
-
 use super::ambiguous::{ambiguous, Ambiguous};
 use super::columns::{Reading, Register};
 use super::decide::{by_search, by_zones, numbered, Decision, Method, Verdict};
@@ -12,6 +10,7 @@ use crate::budget_sharing::{share_budget, Turn};
 use crate::events::{phase_mark, Events, Malformed};
 use crate::fast_verdict::{fast_verdict_of, FastVerdict};
 use crate::limits::Limits;
+use crate::parallel;
 use crate::search::{self, Resource};
 
 /// The registers of a history, one for each key.
@@ -43,7 +42,7 @@ impl<'a, E: Events> Registers<'a, E> {
     /// Checks all keys with the zone algorithm, then searches the undecided keys. Stops at the first violation.
     pub fn check(&self, limits: Limits) -> Vec<KeyVerdict<'a>> {
         let mut verdicts: Vec<Option<Verdict>> =
-            self.registers.par_iter().map(|register| by_zones(&register.history, register)).collect();
+            parallel::map(&self.registers, |register| by_zones(&register.history, register));
         let open: Vec<usize> = (0..verdicts.len()).filter(|&i| verdicts[i].is_none()).collect();
         let sizes: Vec<usize> = open.iter().map(|&i| self.registers[i].history.ops.len()).collect();
         let turn_of = |verdict: &Verdict| match &verdict.outcome {
@@ -52,7 +51,7 @@ impl<'a, E: Events> Registers<'a, E> {
             _ => Turn::Finished,
         };
         let has_violation = verdicts.iter().flatten().any(|verdict| turn_of(verdict) == Turn::Violation);
-        let answers = share_budget(&sizes, limits, has_violation, turn_of, |at, limits| {
+        let answers = share_budget(&sizes, limits, has_violation, turn_of, &|at, limits| {
             let register = &self.registers[open[at]];
             Verdict { outcome: by_search(&register.history, register, limits), method: Method::Search }
         });
@@ -69,16 +68,17 @@ impl<'a, E: Events> Registers<'a, E> {
 
     /// Decides whether all keys are linearizable, stopping at the first violation. Returns `None` if there are no keys.
     pub fn fast_verdict(&self, limits: Limits) -> Option<FastVerdict> {
-        let quickly = |register: &Register<'a, E>| match judge(&register.history) {
+        let history = |at: usize| &self.registers[at].history;
+        let quickly = |at: usize| match judge(history(at)) {
             Outcome::Linearizable => Some(FastVerdict::Linearizable),
             Outcome::Undecided => None,
             Outcome::Violation(_) => Some(FastVerdict::Violation),
         };
-        let by_search = |register: &Register<'a, E>, limits: Limits| {
-            let (mut machine, ops) = numbered(&register.history);
+        let by_search = |at: usize, limits: Limits| {
+            let (mut machine, ops) = numbered(history(at));
             search::fast_verdict(&mut machine, &ops, limits)
         };
-        fast_verdict_of(&self.registers, limits, |register| register.history.ops.len(), quickly, by_search)
+        fast_verdict_of(self.registers.len(), limits, &|at| history(at).ops.len(), &quickly, &by_search)
     }
 
     /// Returns the staleness of each key's reads in nanoseconds, or in events if the history has no timestamps.
@@ -97,7 +97,7 @@ impl<'a, E: Events> Registers<'a, E> {
                 aborted: aborted.clone(),
             })
         };
-        self.registers.par_iter().map(of).collect()
+        parallel::map(&self.registers, of)
     }
 
     /// Returns the lost writes of each key. The list may be incomplete if an operation saw a value that was written
@@ -110,7 +110,7 @@ impl<'a, E: Events> Registers<'a, E> {
             let history = &register.history;
             (lost_writes(history, final_from), ambiguous(history, |op| decides(op, final_from)))
         };
-        self.registers.par_iter().map(answer).collect()
+        parallel::map(&self.registers, answer)
     }
 }
 

@@ -1,12 +1,11 @@
 //! Reads the registers of a history from its events.
-use rayon::prelude::*;
-
 use super::explain::Labels;
 use super::op::{Action, RegisterHistory, RegisterOp, Value};
 use crate::events::{moment, Events, Invocations, Kind, Malformed};
 use crate::intern::Interner;
 use crate::json;
 use crate::model::NEVER;
+use crate::parallel;
 
 /// The interpretation of a failed compare-and-set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,8 +57,7 @@ impl<'a, E: Events> Register<'a, E> {
     pub fn read_all(events: &'a E, reading: &Reading<'a>) -> Result<Vec<Register<'a, E>>, Malformed> {
         let invocations = Invocations::of(events);
         let shards = rayon::current_num_threads().clamp(1, invocations.keys.len().max(1));
-        let read: Vec<_> =
-            (0..shards).into_par_iter().map(|shard| read_shard(events, reading, &invocations, shard, shards)).collect();
+        let read = parallel::map_indices(shards, &|shard| read_shard(events, reading, &invocations, shard, shards));
         let first_wrong = read.iter().filter_map(|shard| shard.as_ref().err()).min_by_key(|malformed| malformed.row);
         if let Some(malformed) = first_wrong {
             return Err(malformed.clone());

@@ -1,4 +1,4 @@
-//! Decides one register by the fastest algorithm that applies.
+//! Checks the linearizability of one register with the fastest algorithm that applies.
 use super::explain::{explain, Labels};
 use super::machine::RegisterMachine;
 use super::op::{Action, RegisterHistory, RegisterOp};

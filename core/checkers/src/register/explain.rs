@@ -111,7 +111,7 @@ impl<S: Labels> Explainer<'_, S> {
     fn cycle(&self, ops: &[u32]) -> String {
         let phrases: Vec<String> = ops.iter().map(|&op| self.phrase(op)).collect();
         format!(
-            "{}: each found what another of them left, and nothing else wrote these values.",
+            "{}: each found a value that another of them wrote, and nothing else wrote these values.",
             capitalized(&phrases.join(", "))
         )
     }
@@ -136,7 +136,7 @@ impl<S: Labels> Explainer<'_, S> {
             _ => (
                 "non-linearizable",
                 format!(
-                    "{} by {}, which needs what was there only after {} - and that was not invoked before {}.",
+                    "{} by {}, which is possible only after {}, but that operation was not invoked until {}.",
                     capitalized(&self.phrase(later)),
                     self.returned(later),
                     self.phrase(earlier),

@@ -6,6 +6,7 @@
 //! that write is lost. If a value was written once but several compare-and-sets replaced it, all but one of those
 //! compare-and-sets are also lost.
 use super::op::{RegisterHistory, RegisterOp, Value, INITIAL};
+use crate::sorting::sort_by_integer;
 
 /// An acknowledged write, and the operation that shows it was lost. Both fields are indices into `ops`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +24,7 @@ pub fn lost_writes(history: &RegisterHistory, final_from: Option<u32>) -> Vec<Lo
     let written = last_written(history);
     let mut lost = overlooked(history, &written, final_from);
     lost.extend(forked(history, &lost));
-    lost.sort_unstable_by_key(|lost| lost.write);
+    sort_by_integer(&mut lost, |lost| lost.write as i64);
     lost
 }
 

@@ -51,7 +51,7 @@ pub struct RegisterOp {
     pub call: i64,
     pub ret: i64,
     pub action: Action,
-    /// The caller's id for the operation: the index of its invocation.
+    /// The operation's ID, which is the index of its invocation.
     pub id: u32,
 }
 

@@ -132,14 +132,19 @@ impl OnlineRegisters {
             return match self.open.insert(process, running) {
                 None => Ok(None),
                 Some(earlier) => {
-                    let what = format!("process {process} invokes while its event {} is still open", earlier.event);
+                    let what = format!(
+                        "process {process} invokes an operation while its operation of event {} is still open",
+                        earlier.event
+                    );
                     Err(Malformed::at(row, what))
                 }
             };
         }
         match self.open.remove(&process) {
             Some(running) => Ok(self.completed(events, row, running)),
-            None => Err(Malformed::at(row, format!("process {process} completes but has no operation open"))),
+            None => {
+                Err(Malformed::at(row, format!("process {process} records a completion but has no operation open")))
+            }
         }
     }
 

@@ -14,7 +14,7 @@ use super::zones::{judge, Outcome};
 use crate::brute;
 use crate::model::Interval;
 
-/// The size up to which a proof may keep the earlier compare-and-sets that led to the conflicting values.
+/// The maximum size of a proof that includes the compare-and-sets leading up to the conflicting values.
 const READABLE_OPS_MAX: usize = 6;
 
 /// A sub-history that is not linearizable, confirmed by brute force.

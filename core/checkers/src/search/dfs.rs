@@ -122,8 +122,8 @@ impl Dfs {
         self.configurations
     }
 
-    /// Returns the index of the operation at which the search got stuck. At each point of the search, one remaining
-    /// operation returns first. The result is the latest such operation over all points visited.
+    /// Returns the index of the operation at which the search got stuck. This is the first remaining operation to
+    /// return, at the furthest point that the search reached.
     pub fn stuck_at(&self) -> Option<u32> {
         self.farthest.map(|(_, op)| self.remaining.origin(op))
     }

@@ -10,7 +10,11 @@ const SMALL_MAX: usize = 10_000;
 /// Frees a value made of `parts` allocations, in the background if there are many.
 pub fn discard<T: Send + 'static>(parts: usize, whole: T) {
     if parts > SMALL_MAX {
-        // If the thread cannot be spawned, the value is dropped immediately.
-        let _ = Builder::new().name("discard".to_owned()).spawn(move || drop(whole));
+        drop_in_background(Box::new(whole));
     }
+}
+
+fn drop_in_background(value: Box<dyn Send>) {
+    // If the thread cannot be spawned, the value is dropped immediately.
+    let _ = Builder::new().name("discard".to_owned()).spawn(move || drop(value));
 }

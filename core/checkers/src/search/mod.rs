@@ -57,7 +57,7 @@ pub struct Refutation {
     /// The time at which the conflict starts, if known. The operations conflict whatever the state was at that time.
     /// Operations that were called earlier may already have taken effect.
     pub span_start: Option<i64>,
-    /// The operation that no linearization gets past. The operations that returned before it are linearizable.
+    /// The first operation that cannot be linearized. The operations that returned before it are linearizable.
     pub stuck_at: u32,
 }
 
@@ -200,7 +200,8 @@ impl Searches {
     }
 }
 
-/// Like `is_span_impossible`, but tries every order. Returns `None` if there are too many operations.
+/// Returns whether a time span has no linearization, like `is_span_impossible` but by brute force. Returns `None` if
+/// there are too many operations.
 pub fn is_span_impossible_by_brute_force(
     machine: &mut impl Machine,
     ops: &[Interval],

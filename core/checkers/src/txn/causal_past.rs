@@ -15,15 +15,14 @@ use rayon::prelude::*;
 use super::graph::Graph;
 use super::history::NONE;
 use super::sessions::{Forced, Sessions};
+use crate::parallel;
 
 /// Returns the orderings that causal consistency forces, or `None` if the deadline passes.
 pub fn causal(sessions: &Sessions, before: &Graph, deadline: Instant) -> Option<Vec<Forced>> {
     let past = Past::new(sessions, before);
     let blocks = past.sessions.div_ceil(WIDTH);
-    let parts: Option<Vec<Vec<Forced>>> = (0..blocks)
-        .into_par_iter()
-        .map(|block| (Instant::now() < deadline).then(|| past.block(block * WIDTH)))
-        .collect();
+    let part = |block: usize| (Instant::now() < deadline).then(|| past.block(block as u32 * WIDTH));
+    let parts: Option<Vec<Vec<Forced>>> = parallel::map_indices(blocks as usize, &part).into_iter().collect();
     Some(parts?.concat())
 }
 

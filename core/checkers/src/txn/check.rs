@@ -49,7 +49,7 @@ pub struct Report {
     pub anomalies: Vec<Anomaly>,
     /// The number of anomalies of each name, in order of discovery.
     pub counts: Vec<(&'static str, usize)>,
-    /// Kinds of cycles that could be neither found nor excluded.
+    /// The kinds of dependency cycle for which the search was inconclusive.
     pub undecided: Vec<&'static str>,
     /// The names of anomalies that the independent check did not confirm. Either the analysis or that check is wrong.
     pub unconfirmed: Vec<&'static str>,
@@ -197,7 +197,10 @@ fn weak_answer(
 fn report_weak<E: Events>(answer: Option<Option<WeakAnswer>>, explainer: &Explainer<E>, report: &mut Report) {
     match answer {
         None => {}
-        Some(None) => report.stopped = Some("out of time while computing the level's forced order".to_owned()),
+        Some(None) => {
+            report.stopped =
+                Some("out of time while computing the orderings that the isolation level requires".to_owned())
+        }
         Some(Some(answer)) => {
             report.add_anomalies(
                 answer.witnesses.iter().map(|cycle| (cycle.name, explainer.weak_cycle(cycle))),

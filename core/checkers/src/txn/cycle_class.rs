@@ -64,8 +64,8 @@ pub fn name(class: Class, variant: Variant) -> &'static str {
     NAMES[class as usize][variant as usize]
 }
 
-/// Returns the name of an anomaly in which at least one of several cycles must exist. Each cycle is given as the kinds
-/// of its edges.
+/// Returns the anomaly name for a set of cycles of which at least one must exist. Each cycle is given as the kinds of
+/// its edges.
 ///
 /// The name combines the least severe class among the cycles with the strongest order (process or real time) that any
 /// cycle needs.

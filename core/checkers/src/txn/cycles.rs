@@ -9,14 +9,14 @@
 //! step limit may end the search before all such edges are tried. The witness may then not be the shortest cycle.
 use std::time::Instant;
 
-use rayon::prelude::*;
-
 use super::components::{components, Components};
 use super::cycle_class::{name, Class, Variant, CLASSES, VARIANTS};
 use super::cycle_search::{Seen, Walk};
 use super::graph::{Edge, Graph, Masked, Nonadjacent, PROCESS, REALTIME, RW, WR, WW};
 use super::history::NONE;
 use crate::intern::FastMap;
+use crate::parallel;
+use crate::sorting::sort_by_integer;
 
 /// A cycle, as a list of transactions, each with the kind of its edge to the next. The last edge leads to the first.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ pub struct Cycles {
     /// For each class, the number of components that contain a cycle of that class. A component is not counted if a
     /// more severe class already implies the cycle.
     pub counts: Vec<(&'static str, usize)>,
-    /// Classes that could be neither found nor excluded.
+    /// The classes of cycle for which the search was inconclusive.
     pub undecided: Vec<&'static str>,
     /// The number of transactions on a cycle of any kind.
     pub entangled: usize,
@@ -132,8 +132,8 @@ pub fn compact(graph: &Graph, all: &Components) -> (Graph, Vec<u32>) {
 /// The strongly connected components of the twelve subgraphs, indexed by [`Class::row`] and then by [`Variant`].
 struct Grid {
     plain: [[Components; 3]; 4],
-    /// The components of row 2, whose cycles have no two consecutive anti-dependencies. They are computed on demand,
-    /// because these subgraphs have twice as many nodes.
+    /// The components of the subgraphs in which no cycle has two consecutive anti-dependencies (row 2). They are
+    /// computed on demand, because these subgraphs have twice as many nodes.
     nonadjacent: [Option<Components>; 3],
 }
 
@@ -162,7 +162,7 @@ impl Grid {
                 let mask = [WW, WW | WR, WW | WR | RW][place] | VARIANTS[variant].mask();
                 components(&Masked { graph, mask })
             };
-            let found: Vec<Components> = possible.par_iter().map(subgraph).collect();
+            let found: Vec<Components> = parallel::map(&possible, subgraph);
             for ((place, variant), components) in possible.into_iter().zip(found) {
                 grid.plain[ROWS[place]][variant] = components;
             }
@@ -207,7 +207,7 @@ impl Search<'_> {
             return;
         };
         let mut order: Vec<usize> = (0..components.len()).collect();
-        order.sort_by_key(|&component| components.get(component).len());
+        sort_by_integer(&mut order, |&component| components.get(component).len() as i64);
         let (mut reported, mut count, mut is_exhausted) = (0, 0, true);
         let mut steps = self.effort.steps_max;
         for component in order {

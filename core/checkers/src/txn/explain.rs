@@ -45,7 +45,7 @@ pub enum Evidence<'a> {
         order: Vec<Precedes>,
         assume: Assumptions,
     },
-    /// Only the text of the events.
+    /// No evidence is needed besides the text of the events.
     Events,
 }
 
@@ -136,7 +136,7 @@ impl<'a, E: Events> Explainer<'a, E> {
         }
         rows.sort_unstable();
         rows.dedup();
-        keys.sort();
+        keys.sort_unstable();
         keys.dedup();
         let who: Vec<String> =
             cycle.steps.iter().zip(&names).map(|(step, name)| format!("{name} = {}", self.name(step.0))).collect();
@@ -147,7 +147,8 @@ impl<'a, E: Events> Explainer<'a, E> {
         Some(Anomaly { name: cycle.name(), key, message, rows, steps })
     }
 
-    /// Explains a cycle in the order that a weak level requires. Returns `None` if a step cannot be justified.
+    /// Explains a cycle among the orderings that a weak isolation level requires. Returns `None` if a step cannot be
+    /// justified.
     pub fn weak_cycle(&self, cycle: &WeakCycle) -> Option<Anomaly> {
         let initial = self.txns.len() as u32;
         let length = cycle.steps.len();
@@ -233,7 +234,7 @@ impl<'a, E: Events> Explainer<'a, E> {
             }
             "cyclic-versions" => {
                 let all: Vec<String> = (0..txns.len()).map(name_at).collect();
-                format!("The assumptions made contradict each other on key {key}: {}.", all.join("; "))
+                format!("The assumptions about version order contradict each other on key {key}: {}.", all.join("; "))
             }
             other => format!("{other} on key {key}: {}.", name_at(0)),
         };

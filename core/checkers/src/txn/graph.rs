@@ -68,7 +68,7 @@ impl Graph {
         self.first[node as usize + 1] - self.first[node as usize]
     }
 
-    /// Returns whether the next transaction is in the same region.
+    /// Returns whether the transaction with the next number is in the same region of the graph.
     pub fn follows(&self, txn: u32) -> bool {
         txn + 1 < self.txns && self.region[txn as usize] == self.region[txn as usize + 1]
     }

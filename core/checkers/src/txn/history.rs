@@ -1,11 +1,10 @@
 //! Transactions in flat arrays, with interned keys and values and fixed-size micro-operations.
 use std::time::Instant;
 
-use rayon::prelude::*;
-
 use super::parser::{last_element, list_inside, Tokens};
 use crate::events::{Events, Kind, Malformed};
 use crate::intern::Interner;
+use crate::parallel;
 
 /// The marker for an absent number, such as the value of an unwritten key, a missing predecessor or an unknown
 /// position.
@@ -84,15 +83,12 @@ impl<'a> Txns<'a> {
         }
         // Chunks are small enough that the deadline is checked often.
         let size = (txns.len() / (rayon::current_num_threads() * 32)).clamp(1024, 1 << 16);
-        let chunks: Vec<Option<Chunk<'a>>> = txns
-            .invoke
-            .par_chunks(size)
-            .zip(txns.status.par_chunks(size))
-            .map(|(invoke, status)| match Instant::now() < deadline {
-                true => Chunk::read(events, dialect, invoke, status).map(Some),
-                false => Ok(None),
-            })
-            .collect::<Result<_, Malformed>>()?;
+        let rows: Vec<_> = txns.invoke.chunks(size).zip(txns.status.chunks(size)).collect();
+        let chunks = parallel::map(&rows, |&(invoke, status)| match Instant::now() < deadline {
+            true => Chunk::read(events, dialect, invoke, status).map(Some),
+            false => Ok(None),
+        });
+        let chunks: Vec<Option<Chunk<'a>>> = chunks.into_iter().collect::<Result<_, Malformed>>()?;
         let Some(chunks) = chunks.into_iter().collect() else { return Ok(None) };
         let values = txns.merge(chunks);
         Ok(Some((txns, values)))
@@ -147,7 +143,8 @@ impl<'a> Chunk<'a> {
                 let mop = match (token.f, dialect) {
                     ("append", Dialect::Append) | ("w", Dialect::Register) => {
                         if token.value == "null" {
-                            let message = "null is written, but null is what a key holds before the first write";
+                            let message =
+                                "a transaction writes null, which is reserved for keys that were never written";
                             return Err(Malformed::at(row, message));
                         }
                         let (key, value) = (keys.number(token.key), values.number(token.value));

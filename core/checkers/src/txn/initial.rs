@@ -44,8 +44,10 @@ impl<'a, E: Events> Emptied<'a, E> {
                 let first = initial.of_key(token.key);
                 if token.f != "r" {
                     if first == token.value && token.f == "w" && first != "null" {
-                        let message =
-                            format!("{} is written to key {}, but is its initial value", token.value, token.key);
+                        let message = format!(
+                            "{} is written to key {}, but is also that key's initial value",
+                            token.value, token.key
+                        );
                         return Err(Malformed::at(row, message));
                     }
                     continue;

@@ -29,7 +29,7 @@ impl<'a, E: Events> Explainer<'a, E> {
             return None;
         }
         let why = format!(
-            "{a} comes before {b}, because {} read key {} as {}, of {b}, although it {} {a}, which wrote that key too",
+            "{a} comes before {b}, because {} read key {} as {}, written by {b}, although it {} {a}, which wrote that key too",
             self.name(reader),
             plain(key),
             seen.value,
@@ -128,7 +128,7 @@ impl<'a, E: Events> Explainer<'a, E> {
                     (Some(after), Some((reader, _))) if before.wrapping_add(1) <= after => {
                         let process = self.events.process(self.row(*reader));
                         let event = self.events.index(self.describing_row(*reader));
-                        (format!("a read by process {process} (event {event}) shows in which order"), vec![*reader])
+                        (format!("a read by process {process} (event {event}) shows this order"), vec![*reader])
                     }
                     (None, Some((reader, _))) => ("which no read shows".to_owned(), vec![*reader]),
                     (None, None) if kind == RW => ("which no read shows".to_owned(), Vec::new()),

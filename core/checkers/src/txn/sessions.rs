@@ -1,13 +1,12 @@
 //! The sessions and reads of transactions, in the form that the checks of weak isolation levels use.
 use std::time::Instant;
 
-use rayon::prelude::*;
-
 use super::graph::{Edge, PROCESS, WR};
 use super::history::{Status, Txns, NONE};
 use super::order_search::Order;
 use super::orders::Orders;
 use super::write_index::Writes;
+use crate::parallel;
 
 /// A constraint that transaction `from` precedes transaction `to`. It follows from the read of `key` by `reader`.
 #[derive(Clone, Copy)]
@@ -81,12 +80,13 @@ impl<'a> Sessions<'a> {
     /// passes.
     pub fn each(&self, deadline: Instant, find: impl Fn(u32, &mut Vec<Forced>) + Sync) -> Option<Vec<Forced>> {
         let all: Vec<u32> = (0..self.initial).filter(|&txn| self.txns.status[txn as usize] == Status::Ok).collect();
-        let part = |txns: &[u32]| {
+        let part = |txns: &&[u32]| {
             let mut forced = Vec::new();
             txns.iter().for_each(|&txn| find(txn, &mut forced));
             (Instant::now() < deadline).then_some(forced)
         };
-        let parts: Option<Vec<Vec<Forced>>> = all.par_chunks(4096).map(part).collect();
+        let chunks: Vec<&[u32]> = all.chunks(4096).collect();
+        let parts: Option<Vec<Vec<Forced>>> = parallel::map(&chunks, part).into_iter().collect();
         Some(parts?.concat())
     }
 

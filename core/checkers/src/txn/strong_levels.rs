@@ -1,4 +1,5 @@
-//! Decides serializability and snapshot isolation of registers exactly, with a proof.
+//! Exact checks of serializability and snapshot isolation for transactions on registers. A violation comes with a
+//! proof.
 use super::explain::{Anomaly, Explainer};
 use super::history::{Txns, NONE};
 use super::order_search::{minimal, solve, Answer, Effort, Facts, Isolation, Order, Problem};
@@ -34,7 +35,7 @@ pub fn decide<E: Events>(
     }
 }
 
-/// Decides a level that does not require session order.
+/// Checks an isolation level that does not require session order.
 ///
 /// The search needs far less memory with session order, so it first looks for an order that respects sessions. Such an
 /// order also satisfies the level. If none exists, the failure is reduced to a few transactions, which usually have no

@@ -1,4 +1,4 @@
-//! Decides monotonic atomic view, read atomic and causal consistency exactly.
+//! Exact checks of three weak isolation levels: monotonic atomic view, read atomic and causal consistency.
 //!
 //! The axioms are those of Biswas and Enea ("On the complexity of checking transactional consistency", OOPSLA 2019).
 //! There must be a total order of transactions that contains the session and write-read orders and satisfies one rule.
@@ -21,6 +21,7 @@ use super::graph::{Edge, Graph, Masked, PROCESS, WR, WW};
 use super::order_search::Order;
 use super::sessions::{Forced, Sessions};
 use crate::intern::FastMap;
+use crate::sorting::sort_by_integer;
 
 /// The weak isolation levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +91,7 @@ pub fn check(
     let graph = graph(&edges);
     let cyclic = components(&Masked { graph: &graph, mask });
     let mut order: Vec<usize> = (0..cyclic.len()).collect();
-    order.sort_by_key(|&component| cyclic.get(component).len());
+    sort_by_integer(&mut order, |&component| cyclic.get(component).len() as i64);
     let reasons = if cyclic.is_empty() { Vec::new() } else { forced };
     let reasons: FastMap<(u32, u32), Forced> = reasons.into_iter().map(|edge| ((edge.from, edge.to), edge)).collect();
     let witnesses = order.iter().take(witnesses_max).filter_map(|&component| {

@@ -13,7 +13,7 @@ pub struct Writes {
     pub value: Vec<u32>,
     /// Whether each write is its transaction's last write to its key.
     pub is_final: Vec<bool>,
-    /// The write of each micro-operation, `NONE` for reads.
+    /// The write number of each micro-operation, or `NONE` if the micro-operation is a read.
     pub of_mop: Vec<u32>,
     /// For each micro-operation, the previous one in its transaction on the same key.
     pub before: Vec<u32>,
@@ -108,7 +108,7 @@ impl Writes {
                 if !is_failed(other) && !is_failed(txn) {
                     let row = txns.invoke[txn as usize] as usize;
                     let message = format!(
-                        "a value is written to key {} that was written to it before; values must be unique",
+                        "the same value is written to key {} twice; values must be unique",
                         txns.keys[key as usize]
                     );
                     return Err(Malformed::at(row, message));

@@ -4,12 +4,11 @@
 //! transactions wrote it. For these, the text of all transactions is scanned once for all findings.
 use std::collections::{HashMap, HashSet};
 
-use rayon::prelude::*;
-
 use super::explain::Explainer;
 use super::finding::Finding;
 use crate::events::{Events, Kind};
 use crate::json::elements;
+use crate::parallel;
 
 /// The writers of each (key, value) pair. Each writer is represented by a flag that is true if its transaction failed.
 pub struct Writers<'a>(HashMap<(&'a str, &'a str), Vec<bool>>);
@@ -45,8 +44,11 @@ impl<'a, E: Events> Explainer<'a, E> {
             return Writers(writers);
         }
         let events = self.events;
-        let found: Vec<_> = self.txns.invoke.par_iter().flat_map_iter(|&row| writes(events, row, &wanted)).collect();
-        for (pair, is_failed) in found {
+        let chunks: Vec<&[u32]> = self.txns.invoke.chunks(1024).collect();
+        let found = parallel::map(&chunks, |rows| {
+            rows.iter().flat_map(|&row| writes(events, row, &wanted)).collect::<Vec<_>>()
+        });
+        for (pair, is_failed) in found.into_iter().flatten() {
             writers.entry(pair).or_default().push(is_failed);
         }
         Writers(writers)

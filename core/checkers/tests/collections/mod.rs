@@ -1,4 +1,4 @@
-//! Histories of collections for differential tests: operations with intervals, laid out as events.
+//! Random histories of collections, for differential tests.
 #![allow(dead_code)] // every test file uses a part of it
 
 use splitbrain_checkers::collections::Report;

@@ -1,4 +1,4 @@
-//! What differential tests share: a small random generator, random register histories and an exhaustive oracle.
+//! Support for differential tests: a random number generator, random register histories and an exhaustive oracle.
 #![allow(dead_code)] // every test file uses a part of it
 
 pub mod objects;

@@ -1,5 +1,4 @@
-//! What tests of transactions share: small histories, made at random by an unreliable database, and judges that try
-//! every order.
+//! Support for tests of transactions: random histories of an unreliable database, and oracles that try every order.
 #![allow(dead_code)] // every test file uses a part of it
 
 use std::time::Duration;

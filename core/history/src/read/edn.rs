@@ -128,7 +128,7 @@ fn push_field(events: &mut Events, cursor: &mut Cursor<'_>, draft: &mut Draft, f
         }
         _ => {}
     }
-    if draft.knows(field) {
+    if draft.has_value(field) {
         return Ok(());
     }
     // The field is not in its usual form, so use the general parser.

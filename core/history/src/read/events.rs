@@ -81,7 +81,7 @@ impl Draft {
 
     /// Returns whether the draft already has a value for `field`. Always returns false for fields other than the time,
     /// the process and the type.
-    pub fn knows(&self, field: Field) -> bool {
+    pub fn has_value(&self, field: Field) -> bool {
         match field {
             Field::Time => self.time.is_some(),
             Field::Process => self.process.is_some(),
@@ -148,7 +148,7 @@ impl Events {
             Field::Type => draft.kind = Kind::from_name(json::inside(json)),
             _ => {}
         }
-        if draft.knows(field) {
+        if draft.has_value(field) {
             return Ok(());
         }
         let text = std::str::from_utf8(json).unwrap_or_default();
@@ -232,7 +232,7 @@ impl Events {
             [b'"', inside @ .., b'"'] if !inside.contains(&b'\\') => column.open().extend_from_slice(inside),
             [b'"', ..] => {
                 let Some(text) = unquoted(json) else {
-                    return Err(Stop::Bad(at, "a name with half a surrogate pair".to_owned()));
+                    return Err(Stop::Bad(at, "a name contains half a surrogate pair".to_owned()));
                 };
                 column.open().extend_from_slice(text.as_bytes());
             }
@@ -264,7 +264,7 @@ impl Events {
     pub fn finish(&mut self, cursor: &mut Cursor<'_>, at: usize, draft: &Draft) -> Step<()> {
         let bad = |error: Error| Stop::Bad(at, error.to_string());
         let Some(kind) = draft.kind else {
-            return cursor.bad(at, "an event without a type: invoke, ok, fail or info");
+            return cursor.bad(at, "an event without a type; expected invoke, ok, fail or info");
         };
         let row = self.columns.len();
         if row >= EVENTS_MAX {

@@ -142,7 +142,7 @@ impl<'a> File<'a> {
             PIECES if levels_left > 0 => data.get(8..).unwrap_or_default().chunks_exact(12).try_for_each(|piece| {
                 self.push_events(integer(piece, 8, 4).unwrap_or_default(), out, seen, levels_left - 1)
             }),
-            other => Err(damaged(&format!("a block of type {other} where the history should be"))),
+            other => Err(damaged(&format!("expected a history block, got a block of type {other}"))),
         }
     }
 }

@@ -9,7 +9,7 @@ pub fn push_canonical(text: &str, out: &mut Vec<u8>) -> Result<(), String> {
     let mut cursor = Cursor::new(text.as_bytes());
     skip_blank(&mut cursor);
     let wrong = |stop| match stop {
-        Stop::Short => "it ends unexpectedly".to_owned(),
+        Stop::Short => "the text ends unexpectedly".to_owned(),
         Stop::Bad(_, message) => message,
     };
     if matches!(cursor.peek(), Ok(b'-' | b'0'..=b'9')) {

@@ -68,7 +68,7 @@ fn logged(line: &[u8]) -> Option<&[u8]> {
 pub fn read_log<R: Read>(source: Source<R>) -> Result<History> {
     let history = read(source, |line, _| Ok(logged(line).filter(|text| is_event(text))))?;
     if history.is_empty() {
-        let expected = "expected `jepsen.util - PROCESS :type :f value`, with a date and a thread or without";
+        let expected = "expected `jepsen.util - PROCESS :type :f value`, optionally with a date and a thread";
         return Err(Error::malformed(format!("the log contains no events; {expected}")));
     }
     Ok(history)

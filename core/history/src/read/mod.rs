@@ -80,7 +80,7 @@ pub fn read(reader: impl Read, format: Option<Format>) -> Result<History> {
         Format::Dbcop => dbcop::read(source),
         Format::EtcdReport => etcd::read(source),
         Format::Cobra => Err(Error::malformed(
-            "the file is the log of one of Cobra's clients, and a history needs them all; expected their folder",
+            "the file is the log of a single Cobra client; expected the folder with the logs of all clients",
         )),
     }
 }

@@ -1,4 +1,4 @@
-//! A small `test.jepsen`, as Jepsen writes one: a run with its history in two pieces.
+//! Builds a small `test.jepsen` file whose history has two chunks.
 
 /// Blocks of a file in the making, and where they are.
 struct Blocks {

@@ -1,4 +1,4 @@
-//! A history with everything in it, and a generator of chance that is the same on every machine.
+//! Test support: a history that uses every feature, and a deterministic random number generator.
 
 pub mod jepsen;
 

@@ -34,7 +34,7 @@ pub struct Config {
     pub namespaces: bool,
     /// Whether programs may complete some system calls without the supervisor.
     pub shortcuts: bool,
-    /// Whether the standard input of Maelstrom programs is split and coalesced, as a pipe may do it.
+    /// Whether a Maelstrom program may read partial lines, or several lines at once, from its standard input.
     pub split_input: bool,
     pub trace: Option<String>,
     pub messages: Option<String>,

@@ -25,7 +25,7 @@ pub enum MountSource {
     Temporary,
     /// A file or directory of the host.
     Host { path: String, is_read_only: bool },
-    /// A directory of the host whose files are added, read-only, to those at the mount point.
+    /// A host directory whose files are overlaid, read-only, on the files at the mount point.
     Merged(String),
     /// A symbolic link with this target.
     Link(String),

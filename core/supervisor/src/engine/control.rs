@@ -10,7 +10,7 @@ use serde_json::{json, Value};
 
 type Reply = Result<Value, String>;
 
-/// The prefix of the names of programs that do not keep their node in the state `running`.
+/// The name prefix of short-lived commands. A node that runs only such commands is not reported as `running`.
 const COMMAND: &str = "command:";
 
 impl Engine {

@@ -27,15 +27,15 @@ impl Engine {
         self.config.call_ns
     }
 
-    /// Selects the costs for `process`, which is about to run. The calls of the harness also stay out of the run's
-    /// hash.
+    /// Sets whether clock reads take virtual time for `process`, which is about to run. Also excludes the harness's
+    /// system calls from the run's hash.
     pub(super) fn set_costs(&mut self, process: usize) {
         let is_outside = self.is_outside(self.processes[process].node);
         self.clock.allow_free_reads(is_outside);
         self.record.is_muted = is_outside || self.launch == Launch::Preparing(process);
     }
 
-    /// Renews the allowance if `process`, which has blocked, belongs to the harness.
+    /// Renews the harness's allowance of free calls and clock reads, if the blocked `process` belongs to the harness.
     pub(super) fn renew_allowance(&mut self, process: usize) {
         if self.is_outside(self.processes[process].node) {
             self.free_calls = ALLOWANCE;

@@ -59,7 +59,8 @@ impl Engine {
         self.wake_robust_futexes(self.processes[process].node);
         self.notify_children(process);
     }
-    /// Waits until an exit that the tracer does not report has reached a state, or the process is gone.
+    /// Polls until `is_reached` holds for process `pid`, or the process is gone. Used for exits that the tracer does
+    /// not report.
     fn await_kernel(&mut self, pid: i32, is_reached: impl Fn(Relatives) -> bool) {
         let began = Instant::now();
         while !Relatives::of(pid).is_none_or(&is_reached) {
@@ -136,8 +137,8 @@ impl Engine {
         self.notify_parent(parent);
     }
 
-    /// Follows what the kernel has done to the children of a process in which a thread has exited. It may have given
-    /// them to another parent, and sent them their `PR_SET_PDEATHSIG`.
+    /// Updates the children of a process after one of its threads has exited. The kernel may have reparented the
+    /// children and sent them their `PR_SET_PDEATHSIG` signal.
     fn notify_children(&mut self, process: usize) {
         for child in process + 1..self.processes.len() {
             if self.processes[child].parent != process || self.processes[child].is_reaped {
@@ -164,7 +165,7 @@ impl Engine {
         }
     }
 
-    /// Wakes a process whose child has changed its state, and which has been sent `SIGCHLD`.
+    /// Wakes a parent process that has been sent `SIGCHLD` because a child changed state.
     pub(super) fn notify_parent(&mut self, parent: usize) {
         if parent == 0 {
             return;

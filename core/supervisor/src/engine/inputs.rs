@@ -1,4 +1,5 @@
-//! The files that programs load, read or examine. A history depends on them, so a run records which they were.
+//! Tracking of the files that programs load, read or examine. A run records their paths, because its history depends on
+//! these files.
 use super::kernel::memory;
 use super::syscalls::Caller;
 use super::tracer::cpu::{self, sites::Sites};
@@ -9,7 +10,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::SeqCst;
 
-/// The maximum number of paths for each node. Programs load their code long before they reach it.
+/// The maximum number of paths to record for each node. Programs load their code long before reaching this limit.
 const PATHS_MAX: usize = 50_000;
 /// Directories whose contents the simulator provides.
 const SIMULATED: [&str; 3] = ["/proc/", "/sys/", "/dev/"];
@@ -23,9 +24,11 @@ enum Use {
 
 #[derive(Default)]
 pub struct Inputs {
-    /// The absolute paths that each node has named, whether or not they exist, with the most significant use of each.
+    /// The absolute paths that each node has passed to system calls, including nonexistent paths. Each path maps to its
+    /// most significant use.
     paths: BTreeMap<usize, BTreeMap<String, Use>>,
-    /// The threads that have opened a shared library. A loader closes the file after mapping it, and before running it.
+    /// The threads that have opened a shared library. The dynamic loader closes a library after mapping its code and
+    /// before running that code.
     loading: BTreeSet<i32>,
     sites: Sites,
 }
@@ -58,7 +61,7 @@ impl Engine {
         }
     }
 
-    /// Returns the paths by which a node has looked for shared libraries.
+    /// Returns the paths at which a node has looked for shared libraries.
     pub(super) fn library_paths(&self, node: usize) -> impl Iterator<Item = String> + '_ {
         self.inputs.paths.get(&node).into_iter().flat_map(BTreeMap::keys).filter(|path| is_library(path)).cloned()
     }

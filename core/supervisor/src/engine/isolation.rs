@@ -1,4 +1,4 @@
-//! The separation of nodes from the host and from each other, and what the report says where that is impossible.
+//! Isolation of nodes from the host and from each other. The final report lists any isolation that was unavailable.
 use super::kernel::{filter, root::Root};
 use super::record::Record;
 use super::syscalls::table::{self, Treatment};
@@ -13,7 +13,7 @@ use std::rc::Rc;
 pub const NO_NAMESPACES: &str =
     "namespaces are unavailable, so nodes see the host's process IDs and paths, and share its /tmp";
 
-/// Starts the zygote, with namespaces if possible. Also returns whether it has them.
+/// Starts the zygote (the process that launches all programs). Also returns whether namespaces could be used.
 pub fn start_zygote(config: &Config) -> Result<(Zygote, bool), String> {
     let mut filter = filter::program(|number| table::treatment(number) == Treatment::Kernel);
     let needs_namespaces = config.nodes.iter().any(|node| node.image.is_some() || !node.mounts.is_empty());

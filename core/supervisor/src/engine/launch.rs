@@ -40,7 +40,7 @@ impl Engine {
         })
     }
 
-    /// Queues a program for launch. The zygote starts the program the next time that the zygote runs.
+    /// Queues a program for launch. The program starts when the zygote is next scheduled.
     pub(super) fn launch(&mut self, program: Program) {
         self.world.nodes[program.node].is_off = false;
         if program.is_maelstrom {
@@ -67,14 +67,14 @@ impl Engine {
         Ok(Wait(WaitFor::Objects(vec![]), None))
     }
 
-    /// Returns whether a call is one with which the zygote or its child prepares a program. Such a call refers to the
+    /// Returns whether the zygote or its child made a system call to set up a new program. Such a call operates on the
     /// host, and is not emulated.
     pub(super) fn is_preparation(&self, c: Caller) -> bool {
         let is_launcher = c.process == 0 || self.launch == Launch::Preparing(c.process);
         is_launcher && !matches!(c.number, libc::SYS_clone | libc::SYS_execve | libc::SYS_exit_group)
     }
 
-    /// Lets the zygote start the next program, if `process` was being prepared.
+    /// Lets the zygote start the next program, if `process` is the program that it was starting.
     pub(super) fn finish_launch(&mut self, process: usize) {
         if self.launch == Launch::Preparing(process) {
             self.launch = Launch::None;

@@ -26,7 +26,8 @@ const NEVER_RESTARTED: [i64; 15] = [
 /// The waits that have no timeout, although the supervisor may poll for their end.
 const ALWAYS_RESTARTED: [i64; 4] = [SYS_wait4, SYS_waitid, SYS_flock, SYS_fcntl];
 const TERMINAL_STOPS: u64 = bit(SIGTSTP) | bit(SIGTTIN) | bit(SIGTTOU);
-/// The signals that interrupt no call without a handler. The supervisor emulates those that stop a process.
+/// The signals that interrupt a system call only if they have a handler. The supervisor emulates the stop signals among
+/// them.
 const HARMLESS: u64 = bit(SIGCHLD) | bit(SIGURG) | bit(SIGWINCH) | bit(SIGCONT) | TERMINAL_STOPS;
 
 /// Returns the set that contains only `signal`.
@@ -59,7 +60,8 @@ impl Signals {
     pub fn may_take_shared(&self) -> bool {
         self.shared & self.effective() & !self.blocked != 0
     }
-    /// Returns the signals that run a handler or end the process. A traced process queues the others too.
+    /// Returns the signals that run a handler or terminate the process. The kernel also queues ignored signals for a
+    /// traced process.
     fn effective(&self) -> u64 {
         self.caught | !(self.ignored | HARMLESS)
     }
@@ -97,7 +99,8 @@ impl Engine {
             self.process_signalled(process);
         }
     }
-    /// Notes that a call on `descriptor` may make the kernel signal the node's processes, if that is a terminal.
+    /// Marks the node's processes as possibly signalled if `descriptor` is a terminal, because terminal I/O can raise
+    /// signals.
     pub(super) fn expect_terminal_signals(&mut self, process: usize, descriptor: i32) {
         if self.world.terminals.is_empty() {
             return;
@@ -154,7 +157,8 @@ impl Engine {
             }
         }
     }
-    /// Makes a thread handle its process's `signals`. The kernel does not reveal which of several threads it has chosen.
+    /// Directs the process-wide `signals` to one thread. The supervisor must choose the thread, because the kernel does
+    /// not reveal its own choice.
     fn redirect(&self, tid: i32, signals: u64) {
         if signals != 0 && self.processes[self.threads[&tid].process].threads_made > 1 {
             self.channel.interrupt(tid, Action::CheckSignals);

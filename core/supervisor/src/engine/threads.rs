@@ -152,7 +152,7 @@ pub struct Descriptor {
 pub struct Process {
     pub pid: i32,
     pub inner_id: i32,
-    /// The process's node and its position among that node's processes. Unlike an index into `Engine::processes`, it
+    /// The process's node, and its sequence number on that node. Unlike an index into `Engine::processes`, this number
     /// does not depend on the harness.
     pub serial: u64,
     /// The simulated user and group IDs, or `None` if the process sees its real IDs.

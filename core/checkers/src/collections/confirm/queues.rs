@@ -4,6 +4,7 @@ use crate::collections::object::Object;
 use crate::collections::report::Report;
 use crate::events::Events;
 use crate::model::NEVER;
+use crate::sorting::sort_by_integer;
 
 /// Confirms findings of `total-queue`. `drained` means that the queue is empty when the history ends.
 pub fn queue<E: Events>(object: &Object<'_, E>, report: &mut Report, drained: bool) {
@@ -38,7 +39,7 @@ fn puts<'c, 'a>(claim: &Claim<'c, 'a>, value: &'c str) -> impl Iterator<Item = &
 fn excess_dequeues(claim: &Claim<'_, '_>) -> Roles {
     let got = |op: &Operation<'_>| times(&taken(op), claim.about);
     let mut gets: Vec<_> = claim.witness.iter().filter(|op| got(op) > 0).collect();
-    gets.sort_by_key(|op| op.ret);
+    sort_by_integer(&mut gets, |op| op.ret);
     let count = |until: i64| gets.iter().filter(|op| op.ret <= until).map(|op| got(op)).sum::<usize>();
     let fed = |until: i64| puts(claim, claim.about).filter(move |put| put.call <= until);
     let until = match claim.kind {

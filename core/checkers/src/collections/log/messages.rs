@@ -215,10 +215,7 @@ impl<'o, 'a, E: Events> Messages<'o, 'a, E> {
                 (format!("{}, although its send by process {} had failed.", saw(), by()), vec![op.row, message.send])
             }),
             Some(_) if op.row == message.send => report.find("precommitted-read", message.value, || {
-                (
-                    format!("{}, which it sent in the same transaction, so before that was committed.", saw()),
-                    vec![op.row],
-                )
+                (format!("{}, which it had sent in the same transaction and not yet committed.", saw()), vec![op.row])
             }),
             Some(_) if op.ret < message.call => report.find("thin-air", message.value, || {
                 let called = object.at(message.call);
@@ -259,7 +256,7 @@ impl<'o, 'a, E: Events> Messages<'o, 'a, E> {
                 let poller = object.who(last.poll);
                 format!("no process polled it, although process {poller} polled the later offset {}", last.offset)
             }
-            None => "no process polled it to the end".to_owned(),
+            None => "no process ever polled it".to_owned(),
         };
         let value = short(message.value);
         let explanation =

@@ -44,7 +44,7 @@ fn report_reordered<E: Events>(
     report.find(if one == other { "nonmonotonic-send" } else { "reordered" }, second.value, || {
         let explanation = format!(
             "The send of {} by process {one} was acknowledged at {}, before process {other} sent {} at {}, but in key {} \
-             it is behind, at offset {} and not before {}.",
+             the earlier message has offset {} and the later message has offset {}.",
             short(first.value),
             object.at(first.ret),
             short(second.value),

@@ -121,8 +121,7 @@ impl<E: Events> Follower<'_, '_, '_, E> {
             report.find(if is_internal { "int-poll-skip" } else { "poll-skip" }, key, || {
                 let message = &messages.all[skipped.message as usize];
                 let explanation = format!(
-                    "Process {process} polled offset {} of key {key} and then {offset} at {}, past {} at offset {}, which \
-                     process {} knew to be there.",
+                    "Process {process} polled offset {} of key {key} and then {offset} at {}, skipping {} at offset {}, which process {} had reported.",
                     last.offset,
                     object.at(op.ret),
                     short(message.value),

@@ -1,4 +1,4 @@
-//! Explains violations of queues in words.
+//! Explanations of queue violations.
 use super::{Queue, ValueOp};
 use crate::collections::object::{short, Op};
 use crate::events::Events;
@@ -62,7 +62,7 @@ impl<E: Events> Queue<'_, '_, E> {
         let end = match empty {
             Some(empty) => {
                 let (by, at) = (object.who(empty.row), object.at(empty.ret));
-                format!("was not among what was dequeued when process {by} found the queue empty at {at}, nor later")
+                format!("was never dequeued, although process {by} found the queue empty at {at}")
             }
             None => "was never dequeued".to_owned(),
         };
@@ -71,8 +71,10 @@ impl<E: Events> Queue<'_, '_, E> {
         if !maybe_taken.is_empty() {
             let count = maybe_taken.len();
             let dequeues = if count == 1 { "One dequeue".to_owned() } else { format!("{count} dequeues") };
-            explanation +=
-                &format!(" {dequeues} of unknown outcome can have taken {count} of {} such values.", count + 1);
+            explanation += &format!(
+                " {dequeues} of unknown outcome can account for only {count} of the {} missing values.",
+                count + 1
+            );
         }
         let mut ops = vec![enqueue.row];
         ops.extend(empty.map(|op| op.row));

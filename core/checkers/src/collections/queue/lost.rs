@@ -4,12 +4,13 @@ use crate::collections::object::{Op, Outcome};
 use crate::collections::report::Report;
 use crate::events::Events;
 use crate::model::NEVER;
+use crate::sorting::sort_by_integer;
 
-/// Chooses which `count` acknowledged enqueues of a value to treat as missing. Chooses the enqueues acknowledged last,
+/// Selects `count` acknowledged enqueues of a value to treat as missing. Prefers the enqueues acknowledged last,
 /// because their loss is the hardest to prove.
 pub fn left_over(put: &[ValueOp], count: usize) -> Vec<ValueOp> {
     let mut sure: Vec<ValueOp> = put.iter().copied().filter(|(_, op)| op.outcome == Outcome::Ok).collect();
-    sure.sort_by_key(|(_, op)| std::cmp::Reverse(op.ret));
+    sort_by_integer(&mut sure, |(_, op)| !op.ret);
     sure.truncate(count);
     sure
 }
@@ -28,7 +29,7 @@ pub fn find_lost<E: Events>(queue: &Queue<'_, '_, E>, report: &mut Report, left:
     }
     missing.sort_by_key(|(proved, enqueue, _)| (*proved, enqueue.1.row));
     let mut takers = queue.takers.clone();
-    takers.sort_by_key(|op| op.call);
+    sort_by_integer(&mut takers, |op| op.call);
     let drained_from = queue.drains.iter().map(|op| op.call).min().unwrap_or(NEVER);
     let mut maybe_taken: Vec<(ValueOp, Op)> = Vec::new();
     let mut candidates = takers.iter().peekable();
@@ -62,15 +63,15 @@ pub fn find_lost<E: Events>(queue: &Queue<'_, '_, E>, report: &mut Report, left:
 
 /// An index of the operations that found the queue empty.
 struct Proofs {
-    /// One entry for each operation that found the queue empty, sorted by call time. An entry holds the call time and
-    /// the result of a lookup from that time: of the operations called then or later, the first to return.
+    /// One entry for each operation that found the queue empty, sorted by call time. An entry holds that call time, and
+    /// the first of these operations to return among those called at that time or later.
     by_call: Vec<(i64, Op)>,
 }
 
 impl Proofs {
     fn of(empties: &[Op]) -> Self {
         let mut by_call: Vec<(i64, Op)> = empties.iter().map(|op| (op.call, *op)).collect();
-        by_call.sort_by_key(|(call, _)| *call);
+        sort_by_integer(&mut by_call, |(call, _)| *call);
         for place in (1..by_call.len()).rev() {
             if by_call[place].1.ret < by_call[place - 1].1.ret {
                 by_call[place - 1].1 = by_call[place].1;

@@ -1,10 +1,10 @@
 //! Checker for the contents of a queue: no value may be lost, fabricated or delivered twice. The order of delivery is
 //! not checked.
 //!
-//! An acknowledged value that was never dequeued may still be in the queue. It can be *lost* only if the queue was
-//! found empty after the acknowledgement. A completed drain, a dequeue that returned nothing, and a dequeue that failed
-//! with an "empty" error all show an empty queue. The `drained` option declares the queue empty at the end of the
-//! history.
+//! An acknowledged value that was never dequeued may still be in the queue. The value can be *lost* only if the queue
+//! was found empty after the acknowledgement. A completed drain, a dequeue that returned nothing, and a dequeue that
+//! failed with an "empty" error all show an empty queue. The `drained` option declares the queue empty at the end of
+//! the history.
 //!
 //! Indeterminate operations invoked before the queue was found empty can account for missing values. A dequeue may have
 //! removed one value, and a drain any number. The checker matches missing values with such operations and reports the

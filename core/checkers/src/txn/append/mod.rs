@@ -7,12 +7,11 @@ mod lists;
 mod order;
 mod reads;
 
-use rayon::prelude::*;
-
 use super::finding::Dependencies;
 use super::history::{Status, NONE};
 use super::internal;
 use crate::intern::Interner;
+use crate::parallel;
 pub use lists::Lists;
 use reads::Part;
 
@@ -22,21 +21,20 @@ impl<'a> Lists<'_, 'a> {
         let mut found = Dependencies { nodes: self.txns.len() as u32, ..Dependencies::default() };
         let chunk = (self.txns.len() / (rayon::current_num_threads() * 8)).max(1024);
         let starts: Vec<usize> = (0..self.txns.len()).step_by(chunk).collect();
-        let odd: Vec<u32> = starts
-            .par_iter()
-            .flat_map_iter(|&from| {
-                let span = self.txns.first[from]..self.txns.first[self.txns.len().min(from + chunk)];
-                span.filter(|&at| {
-                    let mop = &self.txns.mops[at as usize];
-                    !mop.is_write && !self.is_prefix(mop.key, mop.list)
-                })
+        let odd: Vec<u32> = parallel::map(&starts, |&from| {
+            let span = self.txns.first[from]..self.txns.first[self.txns.len().min(from + chunk)];
+            span.filter(|&at| {
+                let mop = &self.txns.mops[at as usize];
+                !mop.is_write && !self.is_prefix(mop.key, mop.list)
             })
-            .collect();
+            .collect::<Vec<u32>>()
+        })
+        .concat();
         self.odd_reads(&odd, &mut values, &mut found.findings);
         let texts = values.into_texts();
         found.is_node = self.nodes();
         let parts: Vec<Part> =
-            starts.par_iter().map(|&from| self.part(from..self.txns.len().min(from + chunk), &found.is_node)).collect();
+            parallel::map(&starts, |&from| self.part(from..self.txns.len().min(from + chunk), &found.is_node));
         let mut tails: Vec<(u32, u32)> = Vec::new();
         for part in parts {
             found.edges.extend(part.edges);

@@ -56,7 +56,7 @@ impl Lists<'_, '_> {
         }
     }
 
-    /// Returns the appends that no read shows, as sorted (key, transaction) pairs. Only transactions that took effect
+    /// Returns the appends that were never read, as sorted (key, transaction) pairs. Only transactions that took effect
     /// are included.
     pub fn unread(&self, is_node: &[bool]) -> Vec<(u32, u32)> {
         let mut unseen: Vec<(u32, u32)> = (0..self.position.len() as u32)

@@ -1,5 +1,5 @@
-//! Finds out why a schedule is stuck. Each chain (a sequence of transactions in a fixed order) waits for other chains,
-//! and a cycle of such waits is a deadlock.
+//! Deadlock detection for a partial order of transactions that cannot be extended. Each chain (a sequence of
+//! transactions in a fixed order) waits for other chains, and a cycle of such waits is a deadlock.
 use std::collections::VecDeque;
 
 use super::choices::Choice;
@@ -31,7 +31,8 @@ pub fn wait_cycles(waits: &[Vec<Wait>]) -> Vec<Vec<Choice>> {
     found
 }
 
-/// A cycle is discarded if it has more than this many choices beyond those of the cycle with the fewest.
+/// The maximum number of extra choices in a cycle of waits, relative to the cycle with the fewest. Longer cycles are
+/// discarded.
 const LONGER_MAX: usize = 1;
 
 /// Returns the choices on a cycle of waits through the chain `start`. A breadth-first search finds the cycle with the

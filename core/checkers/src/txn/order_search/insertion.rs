@@ -4,19 +4,20 @@
 //! Transactions are therefore taken in completion order, and each is inserted before the first write that it failed to
 //! see. This is a heuristic; the caller must verify that the order explains every read.
 use super::problem::Problem;
+use crate::sorting::sort_by_integer;
 use crate::txn::compressed_rows::Rows;
 
 /// Returns an order of all points, or `None` if completion times are unavailable or the heuristic fails.
 pub fn order(problem: &Problem) -> Option<Vec<u32>> {
     let hint = problem.hint.as_ref()?;
     let mut queue: Vec<u32> = (1..problem.len()).collect();
-    queue.sort_by_key(|&txn| hint[txn as usize]);
+    sort_by_integer(&mut queue, |&txn| i64::from(hint[txn as usize]));
     let mut insertion = Insertion::new(problem);
     for txn in queue {
         insertion.add(txn)?;
     }
     let mut order: Vec<u32> = (0..problem.len()).collect();
-    order.sort_by_key(|&txn| insertion.place[txn as usize]);
+    sort_by_integer(&mut order, |&txn| insertion.place[txn as usize] as i64);
     Some(order.into_iter().flat_map(|txn| problem.begin(txn)..=problem.commit(txn)).collect())
 }
 

@@ -62,14 +62,17 @@ pub fn solve(problem: &Problem, effort: &Effort) -> Answer {
         return Answer::Order;
     }
     if 2 * Clocks::bytes(problem) > effort.memory_bytes {
-        return Answer::Open(format!("out of memory for the order of {} transactions", problem.len() - 1));
+        return Answer::Open(format!(
+            "out of memory while searching for an order of {} transactions",
+            problem.len() - 1
+        ));
     }
     match search(problem, effort) {
         Ok(Search::Order(order)) if replay::is_order(problem, &order) => Answer::Order,
         Ok(Search::Order(_)) => Answer::Open("the order that was found does not explain every read".to_owned()),
         Ok(Search::Impossible) | Err(Contradiction) => Answer::NoOrder,
         Ok(Search::Open(placed)) => {
-            Answer::Open(format!("out of time with {placed} of {} transactions in order", problem.len() - 1))
+            Answer::Open(format!("out of time after ordering {placed} of {} transactions", problem.len() - 1))
         }
     }
 }

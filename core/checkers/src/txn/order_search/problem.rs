@@ -58,7 +58,7 @@ impl Problem {
             chain.resize(names.len(), number as u32 + 1);
             first.push(names.len() as u32);
         }
-        // Instants are numbered after transactions, each according to the transaction that begins at it.
+        // Instants are numbered after the transactions, in the order of the transactions that begin at them.
         let mut place = vec![NONE; 2 * facts.len()];
         names.iter().enumerate().skip(1).for_each(|(at, &name)| place[name as usize] = at as u32);
         let known = known.iter().map(|&(from, to)| (place[from as usize], place[to as usize])).collect();
@@ -172,7 +172,7 @@ impl Problem {
         !self.is_snapshot() || point & 1 == 1
     }
 
-    /// Returns the previous point in the chain, or the initial state for a chain's first point.
+    /// Returns the point that precedes a point in its chain. The initial state precedes the first point of every chain.
     #[inline]
     pub fn previous(&self, point: u32) -> u32 {
         let txn = self.txn(point);

@@ -23,7 +23,7 @@ pub struct Contradiction;
 pub enum Saturated {
     /// No further ordering can be derived.
     Fully,
-    /// The last pass over the points added so few edges that saturation paused.
+    /// Saturation paused because its last pass added too few edges.
     Mostly,
     Late,
 }

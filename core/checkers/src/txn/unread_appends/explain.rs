@@ -1,4 +1,4 @@
-//! Explains why appends that no read shows have no valid order.
+//! Explains why the appends that were never read have no valid order.
 //!
 //! The explanation gives the cycle that each order would close. Every edge is confirmed from the events.
 use super::points::CHOSEN;

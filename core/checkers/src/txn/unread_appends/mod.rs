@@ -1,4 +1,4 @@
-//! Decides snapshot isolation of lists when the reads do not determine the order of some appends.
+//! Checks snapshot isolation of list-append transactions when the reads do not determine the order of some appends.
 //!
 //! If two transactions append to the same key, one must commit before the other begins, even if no read shows which is
 //! first. Either order may close a cycle. This matters only for writers in the same strongly connected component of the

@@ -26,7 +26,7 @@ enum Action {
     Read(String),
     Write(String),
     Swap(String, String),
-    /// A compare-and-set that etcd refused even though the key still had the expected revision.
+    /// A compare-and-set that etcd rejected even though the key still had the expected revision.
     Refuse(String),
 }
 

@@ -101,14 +101,14 @@ impl Clock {
             self.set(NOW, time);
         }
     }
-    /// Selects whether the thread that runs next may use the free reads.
+    /// Sets whether the next thread to run may read the clock without advancing it. See `cost`.
     pub fn allow_free_reads(&self, is_allowed: bool) {
         self.set(MAY_BE_FREE, is_allowed.into());
     }
     pub fn set_free_reads(&self, reads: u64) {
         self.set(FREE_READS, reads);
     }
-    /// Advances the clock by the cost of a read that the running thread made in another way, unless the read is free.
+    /// Charges virtual time for a clock read that bypassed the vDSO replacement, unless the read is free (see `cost`).
     pub fn charge(&self, cost: u64) {
         match self.word(FREE_READS) {
             left @ 1.. if self.word(MAY_BE_FREE) != 0 => self.set(FREE_READS, left - 1),

@@ -8,7 +8,7 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
 const PAGE: u64 = 4096;
-/// The size of the largest mapping that is saved. Larger ones are reservations of address space.
+/// The size of the largest mapping to save in a core file. Larger mappings usually just reserve address space.
 const MAPPING_MAX: u64 = 64 << 30;
 
 const NT_PRSTATUS: u32 = 1;
@@ -55,8 +55,8 @@ pub fn write(path: &Path, tid: i32, pid: i32, threads: &[(i32, Registers)]) -> R
     file.set_len(at)
 }
 
-/// Returns how many bytes of a mapping the core file holds, and the numbers of the pages among them that may have data.
-/// A debugger reads the rest from the mapped file.
+/// Returns the number of bytes of a mapping to save in the core file, and the numbers of the pages that may hold data.
+/// A debugger reads the unsaved bytes from the mapped file.
 fn saved_pages(mapping: &Mapping, pagemap: &File) -> Result<(u64, Vec<u64>)> {
     let size = mapping.end - mapping.start;
     if !mapping.is_readable || size > MAPPING_MAX || (mapping.is_shared && has_file(mapping)) {

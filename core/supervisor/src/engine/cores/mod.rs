@@ -20,7 +20,8 @@ const INDEX: &str = "cores.jsonl";
 const DEPTH_MAX: usize = 4;
 
 impl Engine {
-    /// Writes the core files in the configuration's `cores` field, once the virtual clock has passed the requested time.
+    /// Writes the core files that the configuration's `cores` field requests, once the virtual clock has passed the
+    /// requested time.
     pub(super) fn dump_cores(&mut self) {
         let now = self.clock.now();
         let Some(cores) = self.config.cores.take_if(|cores| START + cores.at_ns < now) else { return };
@@ -66,8 +67,8 @@ impl Engine {
     }
 }
 
-/// Makes a thread that stopped in the clock code appear in that code's caller. A debugger cannot unwind the clock code,
-/// which keeps only return addresses on the stack.
+/// Unwinds a thread's registers out of the vDSO replacement (`clock::code`), which a debugger cannot unwind. That code
+/// keeps only return addresses on the stack.
 fn leave_clock_code(tid: i32, state: &mut Registers) {
     let registers = &mut state.general;
     for _ in 0..DEPTH_MAX {

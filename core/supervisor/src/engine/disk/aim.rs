@@ -1,19 +1,20 @@
-//! Faults that are aimed at events. A node that meets the event is paused at that very moment, and stays so until the
-//! harness kills it, cuts its power or resumes it.
+//! Faults that an event triggers, such as a sync or a rename. The node is paused when the event occurs, and stays
+//! paused until the harness kills it, cuts its power or resumes it.
 use super::Disk;
 use crate::engine::Engine;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// The number of sites that are counted on one disk.
+/// The maximum number of sites to track for each kind of event. See `Aiming::visits`.
 const SITES_MAX: usize = 1024;
-/// A site is rare if another site has been reached this many times as often.
+/// The threshold for rare sites (see `Aiming::visits`). A site is rare if another has at least this many times its
+/// visits.
 const RARITY: u64 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Moment {
     BeforeSync,
-    /// The sync's time has passed, but it has not taken effect.
+    /// A sync is about to complete, but has not yet made any data durable.
     DuringSync,
     AfterSync,
     BeforeRename,
@@ -44,18 +45,18 @@ impl Moment {
 pub struct Aim {
     pub fault: String,
     pub moment: Moment,
-    /// The time until which only rare sites count.
+    /// The time until which only events at rare sites (see `Aiming::visits`) trigger the fault.
     pub selective_until: u64,
     /// The time that is added to each sync, which widens the window in which data are unsynced.
     pub sync_delay: u64,
-    /// The file at which the node met the event.
+    /// The file whose event triggered the fault.
     pub hit: Option<String>,
 }
 
 #[derive(Default)]
 pub struct Aiming {
     pub aim: Option<Aim>,
-    /// How often each site has been reached. A site is a moment and a file's name without its digits.
+    /// The number of visits to each *site*. A site is a kind of event together with a file name, ignoring digits.
     visits: BTreeMap<Moment, BTreeMap<Vec<u8>, u64>>,
 }
 
@@ -77,14 +78,14 @@ impl Aiming {
 }
 
 impl Disk {
-    /// Returns the time that an aimed fault adds to a sync.
+    /// Returns the delay that is added to each sync while a fault is waiting for its triggering event.
     pub fn aimed_delay(&self) -> u64 {
         self.aiming.waiting().map_or(0, |aim| aim.sync_delay)
     }
 }
 
 impl Engine {
-    /// Reports that `node` has reached `moment` at the file `path`. Returns `true` if that has paused the node.
+    /// Handles the event `moment` on the file `path`. Returns `true` if the event triggered a fault and paused `node`.
     pub(crate) fn reach(&mut self, node: usize, moment: Moment, path: &Path) -> bool {
         let Some(disk) = self.disks.get_mut(&node) else { return false };
         let (is_rare, now) = (disk.aiming.visit(moment, path), self.clock.now());
@@ -93,7 +94,7 @@ impl Engine {
         let name = disk.short_name(path);
         for (other, disk) in &mut self.disks {
             if let Some(aim) = disk.aiming.aim.as_mut().filter(|aim| aim.fault == fault) {
-                // The fault's other nodes have little time left, so any site will do for them.
+                // The fault will be injected soon, so its other nodes may now pause at any site.
                 aim.selective_until = 0;
                 aim.hit = aim.hit.take().or_else(|| (*other == node).then(|| name.clone()));
             }

@@ -12,7 +12,7 @@ type Reply = Result<Value, String>;
 
 /// The ID of the first random number stream for power losses. Each power loss of each node has its own stream.
 const POWER_STREAMS: u64 = 1 << 48;
-/// The number of files and of names that the reply to `power` describes.
+/// The maximum number of files, and of reverted directory changes, that the reply to the `power` command lists.
 const DETAILS_MAX: usize = 8;
 
 impl Engine {
@@ -86,7 +86,8 @@ impl Engine {
         Ok(json!({"hits": total}))
     }
 
-    /// Arms a node to pause at an event. The reply is `false` if another fault is already aimed at the node.
+    /// Arms a fault that pauses a node when an event occurs. The reply is `false` if the node already has an armed
+    /// fault.
     fn aim(&mut self, command: &Value) -> Reply {
         let node = self.node(&command["node"])?;
         let duration = |name: &str| (command[name].as_f64().unwrap_or(0.0).min(1e9) * MILLISECOND as f64) as u64;
@@ -102,7 +103,7 @@ impl Engine {
         armed.get_or_insert(aim);
         Ok(is_free.into())
     }
-    /// Returns the file at which each node of a fault has met its event.
+    /// Returns, for each node that an armed fault has paused, the file whose event triggered the fault.
     fn hits(&self, command: &Value) -> Reply {
         let fault = Self::fault(command)?;
         let hit = |(node, disk): (&usize, &Disk)| {

@@ -27,8 +27,8 @@ pub fn pin(path: impl AsRef<Path>, flags: i32) -> Result<File> {
     File::options().read(true).custom_flags(libc::O_PATH | flags).open(path)
 }
 
-/// Opens a regular file again. A program may write to a file whose mode forbids that, so the mode is lifted if
-/// necessary.
+/// Reopens a regular file, relaxing its permissions if necessary. A program with an open descriptor can write to a file
+/// whose mode forbids writing.
 pub fn reopen(link: &Path, is_writable: bool) -> Result<File> {
     let open = || OpenOptions::new().read(true).write(is_writable).open(link);
     match open() {
@@ -72,7 +72,8 @@ pub fn file_system_of(file: &File) -> i64 {
     }
 }
 
-/// Fills `bytes` from offset `at` and returns the number of bytes that the file holds there. The rest becomes zero.
+/// Reads into `bytes` from offset `at`, and returns the number of bytes read. Zeros the part of `bytes` that lies past
+/// the end of the file.
 pub fn read_padded(file: &File, bytes: &mut [u8], at: u64) -> usize {
     let mut filled = 0;
     while filled < bytes.len() {

@@ -16,10 +16,10 @@ use std::path::{Path, PathBuf};
 
 /// The capacity of the journal. When it is full, its older half is committed.
 const ENTRIES_MAX: usize = 1024;
-/// The number of removed files that the journal can bring back. Each needs a descriptor.
+/// The maximum number of deleted files that the journal can restore. Each file holds one descriptor open.
 const REMOVED_MAX: usize = 32;
 
-/// A file that has lost a name.
+/// A file that was unlinked, or replaced by a rename.
 pub struct Removed {
     pub id: FileId,
     /// An `O_PATH` descriptor, which preserves the file's contents.
@@ -99,7 +99,7 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Adds an entry. If the journal is then too full, returns the stamp up to which it must be committed.
+    /// Adds an entry. If the journal overflows, returns the stamp up to which the caller must commit the journal.
     pub fn add(&mut self, entry: Entry) -> Option<Stamp> {
         self.entries.push(entry);
         if self.entries.len() > ENTRIES_MAX {
@@ -134,7 +134,7 @@ pub struct Reverter<'a> {
     root: &'a Root,
     /// The copy of each removed file that had to be created again.
     copies: BTreeMap<FileId, File>,
-    /// The files that were deleted, and the files that were created again with the IDs of their copies, in order.
+    /// The files that were deleted or recreated, in order. A recreated file is paired with the ID of its copy.
     pub replaced: Vec<(FileId, Option<FileId>)>,
 }
 
@@ -151,8 +151,8 @@ impl<'a> Reverter<'a> {
     pub fn new(root: &'a Root) -> Self {
         Reverter { root, copies: BTreeMap::new(), replaced: vec![] }
     }
-    /// Reverts `entry`. Fails if something other than the node has since changed the names, which then stay as they
-    /// are.
+    /// Reverts `entry`. Fails without changing anything if a process outside the node has since changed the entry's
+    /// paths.
     pub fn revert(&mut self, entry: &Entry) -> Result<()> {
         match &entry.action {
             Action::Create(path) => self.remove(path),

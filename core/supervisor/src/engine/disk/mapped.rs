@@ -10,9 +10,10 @@ use std::fs::File;
 use std::ops::Range;
 use std::path::Path;
 
-/// The number of pages, other than pages of zeros, in a file that can have a shadow.
+/// The maximum number of nonzero pages in a file's shadow copy.
 const PAGES_MAX: usize = 1 << 16;
-/// The number of shadows on one disk, each of which needs a descriptor. Stores to other files are durable at once.
+/// The maximum number of shadow copies per disk. Each holds one descriptor open. Stores to a mapped file without a
+/// shadow copy are durable immediately.
 const SHADOWS_MAX: usize = 128;
 
 pub struct Shadow {
@@ -24,7 +25,7 @@ pub struct Shadow {
 }
 
 impl Shadow {
-    /// Updates the shadow of the pages that overlap `bytes`, and returns the changes that it has missed.
+    /// Refreshes the shadow copy of the pages that overlap `bytes`, and returns the changes since the last refresh.
     fn update(&mut self, bytes: Range<u64>) -> Vec<Overwritten> {
         let (mut changes, mut chunk) = (vec![], vec![]);
         let Range { start: mut next, end } = pages_of(bytes);

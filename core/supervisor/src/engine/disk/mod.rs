@@ -1,5 +1,5 @@
-//! A node's simulated disk, which knows what is durable and what a power loss may take. `docs/disk-model.md` states the
-//! rules and the file systems that follow them.
+//! A node's simulated disk, which tracks the changes that are durable and the changes that a power loss may discard.
+//! `docs/disk-model.md` states the rules and the file systems that follow them.
 //!
 //! The real files play the part of the page cache, and syncs never reach the real disk. For everything that is not yet
 //! durable, the disk remembers the earlier states: `pages` does so for data and sizes, and `journal` for names. Every
@@ -37,18 +37,17 @@ use std::path::{Path, PathBuf};
 
 /// The device and inode numbers of a file on the host. They differ between runs, so nothing may depend on their order.
 pub type FileId = (u64, u64);
-/// The position of a change in the order of all changes to a disk.
+/// The sequence number of a change to a disk.
 type Stamp = u64;
 
 /// The age at which a change is written back without a sync, as by Linux's default `vm.dirty_expire_centisecs`.
 const DIRTY_EXPIRY: u64 = 30 * SECOND;
-/// The memory, in bytes, that the earlier states of one disk may occupy. Beyond it, the oldest changes are written
-/// back.
+/// The maximum memory, in bytes, for the undo data of one disk. Above this limit, the oldest changes become durable.
 const MEMORY_MAX: usize = 64 << 20;
 /// Every byte of a file.
 pub const WHOLE: Range<u64> = 0..u64::MAX;
 
-/// What a sync makes durable.
+/// The scope of a sync: the changes that it makes durable.
 #[derive(Clone, Debug)]
 pub enum Scope {
     Everything,
@@ -96,7 +95,7 @@ pub struct Disk {
     shadows: BTreeMap<FileId, Shadow>,
     /// Whether a program has mapped a file in a way that `mprotect` can make writable.
     pub has_protected_mapping: bool,
-    /// A time and the latest stamp at that time, about once a second.
+    /// Samples of (virtual time, latest stamp), taken about once a second to determine the age of changes.
     ages: VecDeque<(u64, Stamp)>,
     /// An upper bound on the memory that `files` occupies.
     memory: usize,
@@ -135,7 +134,7 @@ impl Disk {
         self.stamp += 1;
         self.stamp
     }
-    /// Returns `false` for a file that has no name and that no power loss can bring back.
+    /// Returns `false` if a file is unlinked and no power loss can restore it.
     fn can_survive(&self, data: &Metadata) -> bool {
         data.nlink() > 0 || self.journal.removed(id_of(data)).is_some()
     }
@@ -182,7 +181,7 @@ impl Disk {
         }
         self.limit_memory();
     }
-    /// Records a successful change to a name of the file `file`.
+    /// Records that a directory entry for `file` was created, removed or renamed.
     pub fn renamed(&mut self, file: FileId, action: Action) {
         let stamp = self.next_stamp();
         self.add_entry(Entry { stamp, file, action });
@@ -206,7 +205,7 @@ impl Disk {
             Scope::Everything => self.write_back(stamp),
             Scope::Directory(path) => self.commit(stamp, |entry| entry.is_in(&path) || entry.leads_to(&path)),
             Scope::File { id, path, bytes, size, is_data_only } => {
-                // Data that only replace other data need no metadata, so a file system may skip its journal.
+                // An overwrite in place changes no metadata, so a file system may skip its journal.
                 let has_names = !is_data_only || self.files.get(&id).is_some_and(|file| file.allocates(stamp));
                 self.commit(stamp, |entry| match entry.action {
                     Action::Create(_) | Action::Resize(_) if entry.file == id => true,
@@ -228,7 +227,8 @@ impl Disk {
         let files = self.files.iter_mut().filter(|(id, _)| only.is_none_or(|only| only == **id));
         files.filter_map(|(id, file)| file.fail(now, bytes.clone()).then_some(*id)).collect()
     }
-    /// Makes a file durable before something other than the node changes it, so that no power loss reverts that change.
+    /// Makes a file durable before a process outside the node changes it, so that a power loss cannot revert the
+    /// change.
     pub fn hand_over(&mut self, id: FileId) {
         self.find_stores(id, WHOLE);
         self.commit(self.stamp, |entry| entry.concerns(id));

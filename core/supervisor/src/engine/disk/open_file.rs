@@ -1,4 +1,4 @@
-//! What the supervisor remembers about a program's descriptor for a regular file or a directory.
+//! The supervisor's state for a program's open regular file or directory.
 use super::FileId;
 use std::cell::{Cell, RefCell};
 use std::ffi::OsString;
@@ -14,8 +14,8 @@ pub struct OpenFile {
     pub flags: i32,
     /// The file's path, as the node sees it, when the supervisor first saw the descriptor.
     pub path: PathBuf,
-    /// A readable descriptor for the file, and the descriptor's entry in `/proc/TID/fdinfo`. Only the most recently
-    /// opened are kept.
+    /// A readable descriptor for the file, and the descriptor's entry in `/proc/TID/fdinfo`. The supervisor keeps this
+    /// pair open only for the most recent files.
     pub handles: RefCell<Option<Rc<(File, File)>>>,
     /// The write-back error that the next sync through this descriptor reports.
     pub error: Cell<Option<i32>>,

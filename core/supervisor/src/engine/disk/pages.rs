@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 pub const PAGE: u64 = 4096;
 /// The number of bytes that are read from a file at once.
 pub const CHUNK: u64 = 64 * PAGE;
-/// The memory that a change occupies in addition to the bytes that it replaced, including its share of the map.
+/// The memory overhead of recording one change, including its map entry but not the bytes that it replaced.
 const CHANGE_MEMORY: usize = 128;
 
 /// One change to one page.
@@ -30,7 +30,8 @@ pub struct Change {
 pub type Overwritten = (u64, Change);
 
 impl Change {
-    /// Describes a change to the bytes that start at the file offset `at`, hold `old` and lie within one page.
+    /// Creates the undo record for overwriting the bytes `old` at the file offset `at`. The bytes must lie within one
+    /// page.
     pub fn of(at: u64, old: &[u8]) -> Overwritten {
         let (start, needs_journal) = ((at % PAGE) as u16, is_zero(old));
         let within = start..start + old.len() as u16;
@@ -57,7 +58,7 @@ pub fn pages_of(bytes: Range<u64>) -> Range<u64> {
     bytes.start / PAGE..bytes.end.div_ceil(PAGE).max(bytes.start / PAGE)
 }
 
-/// Returns the changes that describe overwriting `bytes` of a file whose size is `size`.
+/// Returns the undo records for overwriting the range `bytes` of a file whose size is `size`.
 pub fn overwritten(file: &File, bytes: Range<u64>, size: u64) -> Vec<Overwritten> {
     let mut changes = vec![];
     let mut chunk = vec![0; (bytes.end - bytes.start).min(CHUNK) as usize];
@@ -150,7 +151,7 @@ impl DirtyFile {
             *before = bytes.end.max(*before);
         }
     }
-    /// Makes the truncation or `fallocate` at `stamp` durable, so that what it discarded cannot return.
+    /// Makes the truncation or `fallocate` at `stamp` durable, so that a power loss cannot restore the discarded data.
     pub fn commit_resize(&mut self, stamp: Stamp, bytes: Range<u64>) {
         self.drop_changes(stamp, bytes, |_| true);
         self.sizes.retain(|(changed, _)| *changed > stamp);

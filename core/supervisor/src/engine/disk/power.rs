@@ -1,4 +1,4 @@
-//! Power loss: the seeded choice of which unsynced changes survive, and its application to the real files.
+//! Simulated power loss. Randomly selects the unsynced changes that survive, and reverts the others in the real files.
 use super::handles::{id_of, link_to, read_padded, reopen};
 use super::journal::{Action, Entry, Reverter};
 use super::pages::{Change, DirtyFile, PAGE};
@@ -14,12 +14,13 @@ use std::path::{Path, PathBuf};
 
 /// The unit that a disk writes atomically.
 const SECTOR: usize = 512;
-/// The probability that a power loss takes everything, as it usually does on a machine that has just written the data.
+/// The probability that a power loss discards all unsynced changes, which is the usual outcome for recently written
+/// data.
 const TOTAL_LOSS: f64 = 0.25;
 /// The probability that a page that was being written is torn.
 const TEARING: f64 = 0.2;
 
-/// What a power loss did to one file.
+/// The effect of a power loss on one file.
 #[derive(Default, Debug)]
 pub struct FileLoss {
     pub name: String,
@@ -31,25 +32,25 @@ pub struct FileLoss {
     pub sizes: [u64; 3],
 }
 
-/// What a power loss did to a disk.
+/// The effect of a power loss on a disk.
 #[derive(Default, Debug)]
 pub struct Loss {
     pub files: Vec<FileLoss>,
-    /// A description of each change to a name that was lost.
+    /// A description of each lost directory change, such as a rename.
     pub lost_names: Vec<String>,
     pub kept_names: usize,
-    /// Whether a change to a name was lost although a later one was durable.
+    /// Whether a directory change was lost although a later directory change survived.
     pub is_reordered: bool,
     /// See [`Reverter::replaced`].
     pub replaced: Vec<(FileId, Option<FileId>)>,
 }
 
-/// How far the write-back of one file had come when the power failed.
+/// The progress of one file's write-back at the moment of a power loss.
 #[derive(Clone, Copy)]
 enum Progress {
     /// The changes up to this stamp were written, and no others.
     UpTo(Stamp),
-    /// Each page was written with this probability, and the size independently of the pages.
+    /// Each page reached the disk with this probability. Whether the file size did is decided independently.
     Scattered(f64),
 }
 
@@ -100,7 +101,7 @@ fn differences(first: &[u8], second: &[u8]) -> u64 {
     first.iter().zip(second).filter(|(first, second)| first != second).count() as u64
 }
 
-/// Leaves in `file` what survives of its unsynced changes.
+/// Reverts the unsynced changes of `file` that do not survive the power loss.
 fn damage(file: &File, dirty: &DirtyFile, mut chooser: Chooser) -> Result<FileLoss> {
     let before = file.metadata()?.len();
     let size = chooser.size(&dirty.sizes, before);
@@ -138,8 +139,8 @@ fn damage(file: &File, dirty: &DirtyFile, mut chooser: Chooser) -> Result<FileLo
 }
 
 impl Disk {
-    /// Discards a seeded part of the unsynced changes, or all of them if `loses_all` is set. No process of the node may
-    /// be alive.
+    /// Discards a random subset of the unsynced changes, or all of them if `loses_all` is set. No process of the node
+    /// may be alive.
     pub fn lose_power(&mut self, root: &Root, random: &mut Random, loses_all: bool) -> Loss {
         self.check_mapped_files(|_| false);
         let loses_all = loses_all || random.bernoulli(TOTAL_LOSS);
@@ -195,7 +196,7 @@ impl Disk {
         })
     }
 
-    /// Opens the dirty file `id` for writing, if it is at `path` or the journal preserves it.
+    /// Opens the dirty file `id` for writing, either at `path` or through the journal's descriptor for a deleted file.
     fn open_dirty_file(&self, root: &Root, id: FileId, path: &Path) -> Option<File> {
         match self.journal.removed(id) {
             Some(removed) => reopen(&link_to(&removed.file), true).ok(),

@@ -14,7 +14,8 @@ const NUMBERS_MAX: u32 = 0x4000_0000;
 const CALLS_MAX: i64 = 600;
 
 /// Builds the BPF program of the seccomp filter. The kernel executes a system call directly if `is_free` returns `true`
-/// for the call's number. All other calls, including unknown calls, go to the supervisor.
+/// for the call's number. All other calls, including unknown calls, go to the supervisor. The exceptions are `mmap`,
+/// `mprotect` and `lseek`, which the filter decides by their arguments.
 pub fn program(is_free: impl Fn(i64) -> bool) -> Vec<sock_filter> {
     let step = |code: u16, jt: u8, jf: u8, k: u32| sock_filter { code, jt, jf, k };
     let (load, equals, at_least, has_bit, answer) = (0x20, 0x15, 0x35, 0x45, 0x06);
@@ -38,19 +39,13 @@ pub fn program(is_free: impl Fn(i64) -> bool) -> Vec<sock_filter> {
         step(has_bit, 0, 1, libc::MAP_SHARED as u32),
     ]);
     program.extend(verdicts);
-    if !is_free(libc::SYS_mprotect) {
+    for (call, test, value) in
+        [(libc::SYS_mprotect, has_bit, libc::PROT_WRITE), (libc::SYS_lseek, equals, libc::SEEK_SET)]
+    {
         program.extend([
-            step(equals, 0, 4, libc::SYS_mprotect as u32),
+            step(equals, 0, 4, call as u32),
             step(load, 0, 0, argument(2)),
-            step(has_bit, 0, 1, libc::PROT_WRITE as u32),
-        ]);
-        program.extend(verdicts);
-    }
-    if !is_free(libc::SYS_lseek) {
-        program.extend([
-            step(equals, 0, 4, libc::SYS_lseek as u32),
-            step(load, 0, 0, argument(2)),
-            step(equals, 0, 1, libc::SEEK_SET as u32),
+            step(test, 0, 1, value as u32),
         ]);
         program.extend(verdicts);
     }

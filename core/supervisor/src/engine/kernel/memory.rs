@@ -11,8 +11,8 @@ fn piece(address: u64, length: usize) -> iovec {
     iovec { iov_base: address as *mut c_void, iov_len: length }
 }
 
-/// Returns whether the latest call was refused, as the default profile of Docker before version 23 refuses
-/// `process_vm_readv` and `process_vm_writev`. The slower `/proc/TID/mem` still works there.
+/// Returns whether the latest `process_vm_readv` or `process_vm_writev` call was forbidden. Docker before version 23
+/// forbids both by default, but allows the slower `/proc/TID/mem`.
 fn was_refused() -> bool {
     matches!(std::io::Error::last_os_error().raw_os_error(), Some(libc::EPERM | libc::ENOSYS))
 }

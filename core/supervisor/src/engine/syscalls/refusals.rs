@@ -6,7 +6,8 @@ use crate::engine::Engine;
 use std::collections::BTreeSet;
 
 const FCHMODAT2: &str = "call 452";
-/// The calls that C libraries and language runtimes try on their own and do without. They explain no failure.
+/// The system calls that C libraries and language runtimes probe for and have fallbacks for. Refusing them never
+/// explains a program's failure.
 const PROBES: [&str; 5] = ["rseq", "get_mempolicy", "pkey_alloc", "openat2", FCHMODAT2];
 
 impl Engine {
@@ -19,7 +20,7 @@ impl Engine {
         })
     }
 
-    /// Records that the caller asked for a feature that Linux has, and that its call fails with an error.
+    /// Records that a system call failed because it needs a Linux feature that is not emulated.
     pub(crate) fn refused(&mut self, c: Caller, what: impl Into<String>) {
         let what = what.into();
         if !PROBES.contains(&what.as_str()) {

@@ -52,7 +52,7 @@ pub struct Channel {
     pub loading_node: AtomicUsize,
     /// The hint page for the program that is calling `execve`, or 0 for none.
     pub loading_hint_page: AtomicUsize,
-    /// Whether the kernel's vDSO stayed mapped in some program.
+    /// Whether the tracer failed to unmap the kernel's vDSO in any program.
     pub vdso_remained: AtomicBool,
     /// The ID of the running thread, or 0 if there is none.
     pub running: AtomicU64,

@@ -1,5 +1,5 @@
-//! Stops that the supervisor requests with `PTRACE_INTERRUPT`, to change a thread in ways that a reply to a system call
-//! cannot. A thread that is blocked in an emulated call stops when the call returns, before it handles any signal.
+//! Interruption of threads with `PTRACE_INTERRUPT`, for changes that a reply to a system call cannot make. A thread
+//! that is blocked in an emulated call stops when the call returns, before it handles any signal.
 use super::channel::{Channel, Notice};
 use super::setup::{registers, set_registers};
 use super::spinning::{Finding, Inspection};
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 const SYSCALL_LENGTH: u64 = 2;
 
-/// What the tracer does with an interrupted thread.
+/// The action that the tracer takes on an interrupted thread.
 #[derive(Clone, Copy)]
 pub enum Action {
     /// Nothing. The interrupt alone makes the thread look for signals that were sent to its process.
@@ -23,10 +23,10 @@ pub enum Action {
     Suspend(u64),
     /// Overwrites a result of the system call with zeros.
     Clear { address: u64, length: usize },
-    /// Holds the thread if it is spinning. The number is `Channel::resumptions`: if it has changed, the thread has made
-    /// a system call in the meantime, and is left alone.
+    /// Preempts the thread if it is spinning. The field is the value of `Channel::resumptions` at the time of the
+    /// request. If that counter has changed, the thread has since made a system call and is not preempted.
     Inspect(u64),
-    /// Holds the thread. The number is as for `Inspect`.
+    /// Preempts the thread even if it is not spinning. The field has the same meaning as in `Inspect`.
     Preempt(u64),
 }
 

@@ -40,8 +40,8 @@ pub(super) fn set(tid: i32, registers: &user_regs_struct) -> Result<()> {
     }
 }
 
-/// Stops threads for good, and returns their registers. For the main loop. A thread stops only once its system call has
-/// returned, which `end_calls` must bring about.
+/// Stops threads permanently and returns their registers. Must be called from the main loop. A thread stops only after
+/// its system call returns, so `end_calls` must complete the pending calls.
 pub fn stop_and_read(channel: &Channel, tids: &[i32], end_calls: impl FnOnce()) -> Result<Vec<Registers>> {
     let ((interrupted, is_interrupted), (sender, result)) = (mpsc::channel(), mpsc::channel());
     let tids = tids.to_vec();
@@ -77,7 +77,7 @@ fn read_once_stopped(tid: i32) -> Result<Registers> {
     }
 }
 
-/// Returns the registers that `/proc` shows of a thread that waits for its `vfork` child. Such a thread cannot stop.
+/// Reads a thread's registers from `/proc`. Used for a thread that is blocked in `vfork`, which ptrace cannot stop.
 fn of_vfork_parent(tid: i32) -> Option<user_regs_struct> {
     let line = std::fs::read_to_string(format!("/proc/{tid}/syscall")).ok()?;
     let (number, rest) = line.trim_end().split_once(' ')?;

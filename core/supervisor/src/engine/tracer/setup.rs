@@ -1,5 +1,5 @@
 //! Preparation of a program between `execve` and the program's first instruction. The tracer maps the virtual clock,
-//! replaces the vDSO and the auxiliary vector, and makes the instructions fault that would reveal the host.
+//! replaces the vDSO and the auxiliary vector, and traps the instructions that would reveal details of the host.
 use super::cpu;
 use super::mappings::{self, Mapping};
 pub(super) use super::registers::{get as registers, set as set_registers};
@@ -77,7 +77,7 @@ impl Tracer {
         program.call(SYS_prctl, [PR_SET_TSC as u64, PR_TSC_SIGSEGV as u64, 0, 0, 0, 0]).map(drop)
     }
 
-    /// Puts the replacement vDSO in place of the kernel's at `kernels`, and returns the address for the program to use.
+    /// Replaces the kernel's vDSO, which is at the address `kernels`. Returns the vDSO address for the program to use.
     fn replace_vdso(&self, program: &Injector, mappings: &[Mapping], kernels: u64) -> Result<u64> {
         let (rights, flags) = ((PROT_READ | PROT_EXEC) as u64, (MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED) as u64);
         let cover = |start| program.call(SYS_mmap, [start, vdso::REGION, rights, flags, u64::MAX, 0]).ok();
@@ -124,7 +124,7 @@ fn run_to_breakpoint(tid: i32) -> Result<()> {
             return Ok(());
         }
         if stopped != -1 || Error::last_os_error().raw_os_error() != Some(EINTR) {
-            return Err(Error::other(format!("it stopped with status {status:x}")));
+            return Err(Error::other(format!("the program stopped unexpectedly with wait status {status:x}")));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Detection of busy waiting, by single-stepping a thread that has run for long without a system call.
+//! Detection of busy waiting, by single-stepping a thread that has run for a long time without a system call.
 //!
 //! A thread that waits for another passes through the same states again and again, whereas a computation reaches new
 //! ones. A spinning thread is always stopped in the same state of its cycle. The number of rounds that it has made then
@@ -45,7 +45,7 @@ impl Inspection {
         set_signal_mask(tid, self.signal_mask);
     }
 
-    /// Examines the stopped thread. If there is no finding yet, lets the thread execute one instruction.
+    /// Checks whether the stopped thread is spinning. If that is still undecided, single-steps the thread.
     pub fn step(&mut self, tid: i32) -> Option<Finding> {
         let finding = state_of(tid).map_or(Some(Finding::Progresses), |state| self.add(state));
         if finding.is_none() {

@@ -8,7 +8,7 @@ use libc::*;
 use std::collections::BTreeMap;
 use std::io::{Error, Result};
 
-/// The most words that are read at a time.
+/// The maximum number of words to read from the stack at a time.
 const WORDS: usize = 512;
 /// The user and group ID in the auxiliary vector. Loaders only compare the real with the effective ID.
 const USER: u64 = 1000;
@@ -25,7 +25,7 @@ impl Stack {
         let blocks = (0..).map(|i| memory::read(tid, pointer + (8 * WORDS * i) as u64, 8 * WORDS));
         let decode = |block: Vec<u8>| (0..block.len() / 8).map(move |i| memory::u64_at(&block, 8 * i));
         let mut words = blocks.take_while(|block| !block.is_empty()).flat_map(decode);
-        let mut next = || words.next().ok_or_else(|| Error::other("cannot read its stack"));
+        let mut next = || words.next().ok_or_else(|| Error::other("cannot read the program's stack"));
         let mut stack = Stack { pointer, arrays: vec![next()?], auxiliary: BTreeMap::new() };
         let mut ends = 0;
         while ends < 2 {
@@ -80,6 +80,8 @@ impl Stack {
         let mut bytes = [vec![0; (pointer - start) as usize], vectors].concat();
         bytes.resize((end - start) as usize, 0);
         bytes.extend(random);
-        memory::write(tid, start, &bytes).then_some(pointer).ok_or_else(|| Error::other("cannot write its stack"))
+        memory::write(tid, start, &bytes)
+            .then_some(pointer)
+            .ok_or_else(|| Error::other("cannot write the program's stack"))
     }
 }

@@ -11,12 +11,14 @@ use std::time::{Duration, Instant};
 /// The real time for which a thread may stay blocked in the kernel. After this time, the simulation ends as stuck.
 const STUCK: Duration = Duration::from_secs(30);
 const INTERVAL: Duration = Duration::from_millis(50);
-/// The CPU time after which a thread is first inspected for spinning. Each further inspection comes twice as late.
+/// The CPU time after which a thread is first inspected for spinning. The CPU time doubles before each further
+/// inspection.
 const FIRST_INSPECTION: u64 = 50 * MILLISECOND;
-/// The interval for a thread that has been found spinning, which may have to be preempted many times.
+/// The inspection interval for a thread that has been found spinning. Such a thread may have to be preempted many
+/// times.
 const SPINNER_INTERVAL: Duration = Duration::from_millis(2);
-/// The factor by which the CPU time limit grows until the first nondeterministic preemption, and while no other thread
-/// is runnable.
+/// The multiplier for the CPU time after which a thread is preempted. It applies until the first nondeterministic
+/// preemption, and whenever no other thread is runnable.
 const PATIENCE: u64 = 10;
 /// The factor by which the CPU time limit shrinks after the first nondeterministic preemption. A thread whose waiting
 /// looks like a computation may need to be preempted many times.
@@ -63,7 +65,8 @@ fn watch(channel: &Weak<Channel>, compute_ns: u64) {
                 has_preempted = true;
                 channel.interrupt(tid, Action::Preempt(turn));
             } else if used >= inspection && (used >= compute_ns || !Signals::of(tid).may_take_shared()) {
-                // Any stop makes a thread take its process's signals, which would differ between runs.
+                // A ptrace stop makes a thread dequeue its process's pending signals, at a moment that varies between
+                // runs.
                 (interval, inspection) = (SPINNER_INTERVAL, FIRST_INSPECTION.max(2 * used));
                 channel.interrupt(tid, Action::Inspect(turn));
             }

@@ -49,8 +49,8 @@ impl From<Vec<u8>> for Delivery {
     }
 }
 
-/// The messages in a Unix stream whose boundaries matter: those with ancillary data, and all of a `SOCK_SEQPACKET`
-/// socket.
+/// The message boundaries in a Unix stream. Boundaries are tracked for messages with ancillary data, and for all
+/// messages of a `SOCK_SEQPACKET` socket.
 #[derive(Default)]
 pub struct Records {
     /// The number of bytes read from the stream so far.

@@ -1,11 +1,11 @@
-//! Reading and writing, in the same way for pipes and sockets.
+//! Read and write operations that are common to pipes and sockets.
 use super::ancillary::{Ancillary, Delivery};
 use super::object::Kind;
 use super::World;
 
 impl World {
-    /// Receives up to `count_max` bytes. Fails with `EAGAIN` if the call has to wait, which a stream socket does for
-    /// `least` bytes.
+    /// Receives up to `count_max` bytes. Fails with `EAGAIN` if the call would block. A stream socket blocks until it
+    /// has at least `least` bytes.
     pub fn take(&mut self, object: usize, count_max: usize, least: usize, is_peek: bool) -> Result<Delivery, i32> {
         match self.object(object).kind {
             Kind::PipeEnd(end) => self.read_pipe(end, count_max, is_peek).map(Delivery::from),

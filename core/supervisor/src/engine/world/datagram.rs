@@ -30,8 +30,8 @@ pub struct Datagrams {
     pub remote: Option<Address>,
     /// The socket to which a Unix socket is connected.
     pub peer: Option<usize>,
-    /// The unread messages, each with the socket whose buffer it occupies. That is the receiver for UDP, which drops
-    /// what does not fit, and the sender for Unix sockets, which block instead.
+    /// The unread messages, each with the socket that is charged for its buffer space. UDP charges the receiver, and
+    /// drops messages when the buffer is full. A Unix socket charges the sender, and blocks instead.
     pub received: VecDeque<(usize, Delivery)>,
     /// The buffer space that is charged to this socket.
     pub charged: usize,
@@ -152,7 +152,7 @@ impl World {
             Delivery { from, ancillary: Ancillary { ip, ..Ancillary::default() }, ..bytes.into() },
         );
     }
-    /// Gives a UDP socket an immediate reply from the supervisor's address `from`.
+    /// Delivers a reply from the supervisor to a UDP socket, without latency. `from` is the reply's source address.
     pub fn reply_to_udp(&mut self, object: usize, from: Address, bytes: Vec<u8>) -> Result<(), i32> {
         self.udp_source(object, from)?;
         let from = self.socket(object).map(|socket| SocketAddress::Inet(from, socket.is_v6()));

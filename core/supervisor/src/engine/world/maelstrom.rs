@@ -21,8 +21,9 @@ use std::collections::BTreeMap;
 /// The port number that marks a datagram as a Maelstrom message. No socket can be bound to this port.
 pub const PORT: u16 = 0;
 
-/// The latency from which arrival times are rounded up to a whole millisecond. With rounding, a program that receives
-/// the same broadcast from two neighbors wakes only once. This halves the cost of a broadcast among many nodes.
+/// The minimum latency at which arrival times are rounded up to a whole millisecond. With rounding, a program that
+/// receives the same broadcast from two neighbors wakes only once. This halves the cost of a broadcast among many
+/// nodes.
 pub const SLOW: u64 = 10 * MILLISECOND;
 
 /// The maximum length of an output line. A longer line is not routed. The harness receives its first `SHOWN` bytes.

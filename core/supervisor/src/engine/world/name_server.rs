@@ -1,5 +1,5 @@
-//! A DNS server for the names of the nodes. It serves the resolvers that do not read `/etc/hosts`, and tells all
-//! resolvers at once that other names do not exist.
+//! A DNS server for the names of the nodes. The server is needed by resolvers that do not read `/etc/hosts`. It also
+//! makes lookups of any other name fail immediately.
 
 pub const PORT: u16 = 53;
 

@@ -56,7 +56,8 @@ pub struct PipeEnd {
     pub pipe: usize,
     pub reads: bool,
     pub writes: bool,
-    /// The value of `opened` for the other side, if that side was closed when this end of a FIFO was opened.
+    /// The open count (`opened`) of the FIFO's other side when this end was opened. Set only if the other side was
+    /// closed at that time.
     awaited: Option<u64>,
 }
 

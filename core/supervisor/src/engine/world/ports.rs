@@ -47,7 +47,8 @@ pub struct Ports {
     taken: BTreeMap<Place, Vec<Owner>>,
     /// The port of each bound socket.
     places: BTreeMap<usize, Place>,
-    /// The ephemeral port that was last allocated, by node, protocol and whether it was for another node.
+    /// The last allocated ephemeral port. The key is the node, the protocol, and whether the port is for traffic to
+    /// another node.
     last: BTreeMap<(usize, Protocol, bool), u16>,
     /// Unix sockets, by node and name. The file stays open so that its inode is not reused.
     names: BTreeMap<(usize, UnixName), (usize, Option<File>)>,

@@ -50,7 +50,7 @@ pub(super) unsafe fn run(launch: &Launch, init: c_int) -> ! {
     fail(c"cannot execute", executable)
 }
 
-/// Creates a directory and its parents, unless they exist. An image need not contain its working directory.
+/// Creates a directory and any missing parents. A container image may lack its own working directory.
 unsafe fn make_directories(path: *const c_char) {
     let path = std::ffi::CStr::from_ptr(path).to_bytes_with_nul();
     let mut prefix = [0u8; PATH_MAX as usize];

@@ -8,7 +8,7 @@ use std::ffi::CStr;
 
 /// A directory that exists on every host. File systems are mounted there briefly, within the new namespace.
 const STAGING: &CStr = c"/dev";
-/// The entry index of a failure that no entry caused.
+/// The placeholder index for a failure that is not caused by a particular mount.
 const NO_ENTRY: i32 = -1;
 
 /// The index of the entry that could not be created, and the errno.
@@ -42,8 +42,8 @@ pub(super) unsafe fn create(view: &mut View) -> Result<c_int, Failure> {
     }
 }
 
-/// Opens every source on the host, makes the first one the root, and attaches the others. Mount points are created only
-/// after the host's root is gone, so a symbolic link in an image cannot lead to the host.
+/// Opens the source of every mount on the host, makes the first mount the root, and attaches the other mounts. Mount
+/// points are created only after the host's root is gone, so a symbolic link in an image cannot lead to the host.
 unsafe fn mount_all(view: &mut View) -> Result<(), Failure> {
     let null = std::ptr::null();
     check(mount(null, c"/".as_ptr(), null, MS_REC | MS_PRIVATE, null.cast())).map_err(|errno| (NO_ENTRY, errno))?;

@@ -52,7 +52,7 @@ pub(super) unsafe fn main(shared: &Shared, filter: &mut [sock_filter], views: &m
     _exit(0)
 }
 
-/// Waits for the supervisor, but not forever: it may have died before the parent-death signal was set.
+/// Waits for the supervisor, with a timeout. The supervisor may have died before the parent-death signal was set.
 unsafe fn await_stage(shared: &Shared, stage: Stage) {
     for _ in 0..600_000 {
         if shared.stage.load(SeqCst) >= stage as i32 {
@@ -68,7 +68,7 @@ unsafe fn fail(shared: &Shared, errno: c_int) -> ! {
     _exit(1)
 }
 
-/// Resets what programs would otherwise inherit from the user's shell.
+/// Resets the process state that programs would otherwise inherit from the user's shell.
 unsafe fn reset_inherited_state() {
     // Start a new session, so that signals from the terminal reach only the supervisor.
     setsid();

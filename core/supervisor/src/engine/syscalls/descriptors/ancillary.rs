@@ -44,7 +44,7 @@ fn byte_field(contents: &[u8]) -> Result<Option<u8>, i32> {
     }
 }
 
-/// A program's control buffer, which truncates what does not fit.
+/// A program's buffer for ancillary data. Data that does not fit is truncated.
 struct Control {
     bytes: Vec<u8>,
     capacity: usize,
@@ -163,7 +163,7 @@ impl Engine {
     }
 
     /// Writes the ancillary data that `object` has received to the caller's `buffer`, and installs the passed
-    /// descriptors. Returns the length of the data, and whether something did not fit.
+    /// descriptors. Returns the length of the data, and whether it was truncated.
     pub(super) fn write_ancillary(
         &mut self,
         c: Caller,

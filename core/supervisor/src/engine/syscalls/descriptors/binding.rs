@@ -11,7 +11,7 @@ use std::fs::{self, File, Permissions};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
-/// The number of names that Linux generates for sockets that bind without one.
+/// The number of distinct names that Linux can assign when it autobinds a Unix socket.
 const GENERATED_NAMES: u32 = 1 << 20;
 
 fn identity(file: &File) -> Result<UnixName, i32> {

@@ -37,7 +37,8 @@ impl Engine {
             _ => vec![(c.args[1], c.args[2] as usize)],
         }
     }
-    /// Returns the same as `call_buffers`, but fails if the array of buffers is too long or unreadable.
+    /// Returns the buffers of a call in the `read` or `write` family. Unlike `call_buffers`, fails if the array of
+    /// buffers is too long or unreadable.
     pub(super) fn checked_buffers(&self, c: Caller) -> Result<Vec<Buffer>, i32> {
         let count = if matches!(c.number, SYS_readv | SYS_writev) { c.args[2] } else { 1 };
         let error = if count > PIECES_MAX { EINVAL } else { EFAULT };

@@ -167,8 +167,8 @@ impl Engine {
             }),
         }
     }
-    /// Returns the number of bytes that `object` has received (`FIONREAD`), that its peer has not accepted
-    /// (`SIOCOUTQ`), or that it has not sent (`SIOCOUTQNSD`). `SIOCATMARK` yields 0, because there is no urgent data.
+    /// Returns the length of a queue of `object`: unread bytes (`FIONREAD`), unacknowledged bytes (`SIOCOUTQ`) or
+    /// unsent bytes (`SIOCOUTQNSD`). `SIOCATMARK` yields 0, because there is no urgent data.
     fn queue_length(&self, object: usize, request: u64) -> Result<usize, i32> {
         match (&self.world.find(object).ok_or(EBADF)?.kind, request) {
             (Kind::Stream(_), SIOCATMARK) => Ok(0),

@@ -20,7 +20,8 @@ enum Special {
     Terminal(File),
 }
 
-/// Returns the descriptor that `path` is a link to, and the ID of its process unless that is the caller's.
+/// Parses a link to a descriptor, such as `/dev/fd/3`. Returns the descriptor's number, and the ID of its process if
+/// that process is not the caller.
 fn linked_descriptor(path: &[u8]) -> Option<(Option<i32>, i32)> {
     if !path.starts_with(b"/dev/") && !path.starts_with(b"/proc/") {
         return None;
@@ -85,8 +86,8 @@ impl Engine {
         self.world.release(end);
         answer
     }
-    /// Closes the ends of the `open` calls that were interrupted by a signal or a kill. Only another `open` can observe
-    /// such an end, so it need not be closed earlier.
+    /// Closes the FIFO ends that interrupted or killed `open` calls left behind. Only another `open` can observe these
+    /// ends, so they need not be closed earlier.
     fn cancel_interrupted_openings(&mut self) {
         for ((tid, id), end) in std::mem::take(&mut self.world.fifos.opening) {
             let thread = self.threads.get(&tid).filter(|thread| thread.call.id == id);

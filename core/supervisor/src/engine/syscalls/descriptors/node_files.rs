@@ -1,4 +1,4 @@
-//! The supervisor's access to the files that sockets and pipes involve.
+//! Access to a program's open files through `/proc`, for the emulation of sockets and pipes.
 use crate::engine::kernel::{procfs, sys};
 use crate::engine::syscalls::Caller;
 use crate::engine::Engine;
@@ -19,8 +19,8 @@ pub(super) fn reopen(link: &Path, flags: i32) -> std::io::Result<File> {
 }
 
 impl Engine {
-    /// Opens the file behind one of the caller's descriptors again, with the same flags and offset. The two do not
-    /// share their offset afterwards, because a true copy needs `pidfd_getfd`, which containers forbid.
+    /// Reopens one of the caller's descriptors with the same flags and offset. The two descriptors do not share an
+    /// offset, because a true duplicate needs `pidfd_getfd`, which containers forbid.
     pub(super) fn reopen_descriptor(&self, c: Caller, number: i32) -> Result<File, i32> {
         if !self.has_descriptor(c, number) {
             return Err(EBADF);

@@ -35,7 +35,7 @@ impl Engine {
         Ok(Return(0))
     }
 
-    /// Returns the capacity of a pipe, after changing it to at least `wanted` bytes if that is given.
+    /// Returns the capacity of a pipe. If `wanted` is given, first resizes the pipe to hold at least that many bytes.
     pub(super) fn pipe_size(&mut self, end: usize, wanted: Option<u32>) -> Answer {
         let object = self.world.pipe_end(end).ok_or(EBADF)?.0.pipe;
         let pipe = self.world.pipe(object).ok_or(EBADF)?;

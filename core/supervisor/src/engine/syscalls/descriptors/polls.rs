@@ -10,7 +10,7 @@ use libc::*;
 const DESCRIPTORS_MAX: u64 = 1 << 16;
 /// The events for which a regular file is always ready.
 const FILE_EVENTS: u32 = IN | OUT | (POLLRDNORM | POLLWRNORM) as u32;
-/// For each of the three sets of `select`, the event that it asks for and the events that satisfy it.
+/// The requested event and the matching poll events for each of the three descriptor sets of `select`.
 const SETS: [(u32, u32); 3] = [(IN, IN | HANG_UP | ERROR), (OUT, OUT | ERROR), (POLLPRI as u32, POLLPRI as u32)];
 const SET_BITS: usize = 64;
 /// The number of consecutive non-blocking polls that may find nothing ready before a thread is throttled. Each further

@@ -1,8 +1,8 @@
 //! The `sendfile` and `splice` system calls.
 //!
 //! Only the kernel can move the offset of a program's file, or write through its descriptor. For such a call, the
-//! supervisor transfers the data to or from the simulated object, and replaces the object's placeholder with a real pipe
-//! or `/dev/null`. The kernel then executes the call on that, and moves the same number of bytes.
+//! supervisor transfers the data to or from the simulated object, and replaces the object's placeholder with a real
+//! pipe or `/dev/null`. The kernel then executes the call on the replacement, and moves the same number of bytes.
 use super::node_files::{descriptor_link, reopen};
 use super::objects::placeholder;
 use crate::engine::kernel::listener::Place;
@@ -17,9 +17,10 @@ use std::io::Write;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 
-/// The most that `sendfile` takes from a file's own offset. It is accepted as a whole, even if it exceeds the buffer.
+/// The maximum number of bytes that `sendfile` transfers without an offset argument. The destination accepts all of
+/// these bytes, even if they exceed its buffer.
 const SENDFILE_MAX: usize = 64 << 20;
-/// The most that surely fits in a new pipe, at any offset within a page.
+/// The maximum number of bytes that always fit in a new pipe, whatever their offset within a page.
 const SPLICE_MAX: usize = 15 * PAGE;
 
 /// One side of a transfer.
@@ -27,7 +28,7 @@ const SPLICE_MAX: usize = 15 * PAGE;
 struct Side {
     number: i32,
     object: Option<usize>,
-    /// The address of the file offset, or 0 to use the descriptor's own.
+    /// The address of the offset argument, or 0 to use the descriptor's current offset.
     offset_at: u64,
 }
 
@@ -127,7 +128,7 @@ impl Engine {
         Ok(delivery.bytes)
     }
 
-    /// Reads the source file of a transfer. Returns the outcome that advances the offset of the file, and the data.
+    /// Reads the source file of a transfer. Returns the data, and a call outcome that advances the file's offset.
     fn read_for_transfer(&mut self, c: Caller, transfer: Transfer, room: usize) -> Result<(Outcome, Vec<u8>), i32> {
         let Transfer { from, to, count, .. } = transfer;
         let (own_offset, flags) = procfs::descriptor(c.tid, from.number);
@@ -213,8 +214,8 @@ impl Engine {
         Ok(Kernel)
     }
 
-    /// Puts `file` behind the caller's simulated descriptor `number` until the process's next call. `other` stays open
-    /// for that long.
+    /// Temporarily makes the caller's simulated descriptor `number` refer to the real `file`, until the process's next
+    /// system call. Keeps `other` open until then.
     fn replace_placeholder(
         &mut self,
         c: Caller,
@@ -228,7 +229,8 @@ impl Engine {
         self.world.replaced.push((c.process, number, other));
         Ok(())
     }
-    /// Restores the placeholder that the previous call of the caller's process has replaced, if any.
+    /// Restores the placeholder of a simulated descriptor, if the process's previous system call replaced it with a
+    /// real file.
     pub(in crate::engine::syscalls) fn restore_placeholder(&mut self, c: Caller) {
         let Some(entry) = self.world.replaced.iter().position(|(process, ..)| *process == c.process) else { return };
         let (_, number, _) = self.world.replaced.swap_remove(entry);

@@ -65,7 +65,7 @@ impl Engine {
         self.receive(c, object, &buffers, flags, |engine, delivery| engine.put_address(c, delivery.from.as_ref(), from))
     }
 
-    /// Receives data into `buffers`. Before the call returns a length, `finish` reports the rest of the delivery.
+    /// Receives data into `buffers`. On success, calls `finish` to pass the message's metadata to the caller.
     pub(super) fn receive(
         &mut self,
         c: Caller,

@@ -32,10 +32,10 @@ const SIGNALS_EVENTFD: u32 = 1;
 
 /// Linux's default for `fs.aio-max-nr`.
 const REQUESTS_MAX: u32 = 65_536;
-/// The least capacity of a context, because Linux rounds its ring up to a page.
+/// The minimum capacity of an AIO context. Linux rounds a context's ring buffer up to a page.
 const CAPACITY_MIN: u32 = 127;
-/// A context's ID is an address, at which libaio looks for the magic number of a ring before it makes a call. Any
-/// readable memory without that number will do, such as the page of the clock's code.
+/// The base of the IDs of AIO contexts. libaio treats an ID as an address, and looks there for a ring buffer's magic
+/// number. Any readable memory without that number works, such as the clock's code page.
 const CONTEXT_IDS: std::ops::Range<u64> = code::ADDRESS..code::ADDRESS + 4000;
 
 /// A process and the ID of one of its contexts.
@@ -77,7 +77,7 @@ impl Aio {
     }
 }
 
-/// The outcome of a request, and the sync and the delay that precede its completion.
+/// The result of an AIO request, with the sync and the delay that must finish before the request completes.
 type Started = (Result<u64, i32>, Option<(Scope, u64)>);
 
 impl Engine {
@@ -153,7 +153,8 @@ impl Engine {
         }
         Ok(Return(count as i64))
     }
-    /// Submits the request whose address is at `pointer`. `Err` holds the result of a call that submits nothing else.
+    /// Submits the request whose address is at `pointer`. `Err` holds the result that `io_submit` returns if this is
+    /// its first request.
     fn submit(&mut self, c: Caller, pointer: u64) -> Result<(), Answer> {
         let address = memory::read_u64(c.tid, pointer).ok_or(Err(EFAULT))?;
         let block = memory::read_array::<64>(c.tid, address).ok_or(Err(EFAULT))?;

@@ -10,7 +10,7 @@ use std::fs::{File, Metadata};
 use std::os::unix::fs::FileExt;
 use std::rc::Rc;
 
-/// The number of programs' descriptors for which the supervisor keeps its own two open.
+/// The maximum number of open files for which the supervisor caches a pair of descriptors (`OpenFile::handles`).
 const WITH_HANDLES_MAX: usize = 64;
 
 /// The current state of a program's descriptor for a regular file.
@@ -87,8 +87,8 @@ impl Engine {
         Snapshot::take(handles)
     }
 
-    /// Makes the file `id` durable on the disks of all nodes but `node`, which is about to change it. This is how the
-    /// harness's edits to a node's files survive a power loss.
+    /// Makes the file `id` durable on the disks of all other nodes before `node` changes it. As a result, the harness's
+    /// edits to a node's files survive a power loss.
     pub(super) fn take_from_other_nodes(&mut self, node: usize, id: FileId) {
         for (_, disk) in self.disks.iter_mut().filter(|(other, _)| **other != node) {
             disk.hand_over(id);

@@ -6,7 +6,8 @@ use std::fs::{File, Metadata};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 
 const FIRST_NUMBER: u64 = 1_000_000;
-/// The number of deleted files, pipes and sockets that are remembered, because a program may still have them open.
+/// The maximum number of deleted files, pipes and sockets whose attributes are retained. A program may still have them
+/// open.
 const NAMELESS_MAX: usize = 1 << 14;
 
 /// A time on a node's wall clock, as seconds and nanoseconds.
@@ -23,10 +24,11 @@ pub struct Times {
 
 #[derive(Default, Clone)]
 pub struct Inode {
-    /// The nodes that have seen the file, and its number on each.
+    /// The file's simulated inode number on each node that has accessed the file.
     numbers: Vec<(usize, u64)>,
     pub times: Times,
-    /// The number of additional names that the file had before the run. They depend on how it was installed.
+    /// The number of additional hard links that the file had before the run. This number depends on how the file was
+    /// installed.
     other_links: u64,
     is_deleted: bool,
     /// Identifies the file's place in `Inodes::nameless`.
@@ -91,7 +93,7 @@ impl Inodes {
         let times = Times { accessed: now, modified: now, changed: now, born: now };
         self.known.insert(id_of(data), Inode { times, ..Inode::default() });
     }
-    /// Notes that a file has got another name, or its first one after `O_TMPFILE`.
+    /// Records a new hard link to a file, including the first link to an `O_TMPFILE` file.
     pub fn linked(&mut self, data: &Metadata, now: Time) {
         let inode = self.of(data);
         (inode.times.changed, inode.serial) = (Some(now), 0);
@@ -102,7 +104,7 @@ impl Inodes {
             (inode.times.modified, inode.times.changed) = (Some(now), Some(now));
         }
     }
-    /// Notes that a file has lost its last name.
+    /// Records that the last link to a file was removed.
     pub fn deleted(&mut self, id: FileId) {
         self.known.entry(id).or_default().is_deleted = true;
         self.forget_later(id);

@@ -15,8 +15,8 @@ use std::os::fd::AsRawFd;
 
 const RETRY: u64 = MILLISECOND;
 
-/// Returns the words of each line of a file in `/proc` that describes a lock of the type `kind`, from the type on. The
-/// words are the type, `ADVISORY`, `READ` or `WRITE`, the owner, the file, and the first and last byte.
+/// Parses the locks of type `kind` from a file in `/proc`. The fields of each lock are the type, `ADVISORY`, `READ` or
+/// `WRITE`, the owner, the file, and the first and last byte.
 fn locks_in(path: &str, kind: &str) -> Vec<Vec<String>> {
     let text = fs::read_to_string(path).unwrap_or_default();
     let words = |line: &str| line.split_whitespace().skip_while(|word| *word != kind).map(String::from).collect();

@@ -36,7 +36,8 @@ fn mappings(tid: i32) -> Vec<Mapping> {
     fs::read(format!("/proc/{tid}/maps")).unwrap_or_default().split(|byte| *byte == b'\n').filter_map(parse).collect()
 }
 
-/// Returns the mappings in the range that the first two arguments of the caller's call describe, cut to that range.
+/// Returns the caller's memory mappings, clipped to the address and length in the first two arguments of its system
+/// call.
 fn mappings_in_call(c: Caller) -> Result<Vec<Mapping>, i32> {
     let start = c.args[0];
     let end = start.checked_add(c.args[1]).and_then(|end| end.checked_next_multiple_of(PAGE)).ok_or(ENOMEM)?;
@@ -93,7 +94,7 @@ impl Engine {
         self.root(node).open(path, O_PATH).ok().filter(|file| self.is_on_disk(node, &mapping.path, file))
     }
 
-    /// Returns what the caller's `msync` covers on its disk.
+    /// Returns the parts of the simulated disk that the caller's `msync` makes durable.
     pub(super) fn mapped_scopes(&self, c: Caller) -> Result<Vec<Scope>, i32> {
         let scope = |mapping: Mapping| {
             let data = self.mapped_file(c.node, &mapping)?.metadata().ok()?;
@@ -103,7 +104,7 @@ impl Engine {
         Ok(mappings_in_call(c)?.into_iter().filter_map(scope).collect())
     }
 
-    /// Lets each disk find the stores to its mapped files, and forget the files that are no longer mapped.
+    /// Scans the mapped files of each disk for new stores, and stops tracking the files that are no longer mapped.
     pub(super) fn check_mappings(&mut self) {
         for (node, disk) in self.disks.iter_mut().filter(|(_, disk)| disk.has_mapped_files()) {
             let mut processes = BTreeSet::new();

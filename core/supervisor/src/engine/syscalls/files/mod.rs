@@ -29,9 +29,9 @@ use std::rc::Weak;
 #[derive(Default)]
 pub struct Files {
     inodes: inodes::Inodes,
-    /// The host's devices of each node's `/proc`, `/dev/shm` and similar mounts.
+    /// The real device numbers of each node's `/proc`, `/dev/shm` and similar mounts.
     memory_devices: BTreeMap<usize, Vec<Option<u64>>>,
-    /// What remains to be done once the kernel has executed the current call.
+    /// The action to run once the kernel has executed the current system call.
     follow_up: Option<upkeep::FollowUp>,
     timetable: upkeep::Timetable,
     /// The threads that wait for their disk, by thread ID.
@@ -42,7 +42,7 @@ pub struct Files {
 }
 
 impl Files {
-    /// Takes note of the files that a power loss has deleted or created again, and drops the node's pending I/O.
+    /// Records the files that a power loss deleted or recreated, and drops the node's pending I/O.
     pub(crate) fn after_power_loss(&mut self, node: usize, replaced: &[(FileId, Option<FileId>)]) {
         for (old, new) in replaced {
             match new {

@@ -26,7 +26,7 @@ impl Engine {
     fn name_at(&self, c: Caller, (directory, address): Place) -> Option<Name> {
         self.name(c, directory, &read_path(c, address).ok()?)
     }
-    /// Lets the node's own shared memory handle a call that names it.
+    /// Passes a system call to the emulation of `/dev/shm` if its path is in that directory.
     fn change_in_shared_memory(&mut self, c: Caller, first: Place, second: Option<Place>) -> Option<Answer> {
         let text =
             |(_, address): Place| String::from_utf8_lossy(&read_path(c, address).unwrap_or_default()).into_owned();
@@ -46,7 +46,8 @@ impl Engine {
             disk.renamed(file, action);
         }
     }
-    /// Takes hold of the file that has `name` and the metadata `data`, before it loses that name.
+    /// Opens the file at `name` before it is unlinked or replaced, so that a power loss can restore it. `data` is the
+    /// file's metadata.
     fn preserve(&mut self, c: Caller, name: &Name, data: &Metadata) -> Option<Removed> {
         self.take_from_other_nodes(c.node, id_of(data));
         let was_last_name = data.is_dir() || data.nlink() <= 1;
@@ -101,7 +102,7 @@ impl Engine {
         let now = self.file_time(c.node);
         self.execute_then(move |engine| engine.record_creation(c.node, &name, path, source.is_some(), now))
     }
-    /// Records that the supervisor has just created the file that the caller calls `path`.
+    /// Records that the supervisor has just created a file. `path` is the file's path as the caller sees it.
     pub(crate) fn note_created(&mut self, c: Caller, path: &[u8]) {
         if let Some(name) = self.name(c, AT_FDCWD, path) {
             self.record_creation(c.node, &name, self.path_on_disk(c, &name), false, self.file_time(c.node));

@@ -47,7 +47,7 @@ impl Engine {
         }
     }
 
-    /// Handles `O_TMPFILE`. The new file may have the host's inode number of a deleted one.
+    /// Handles `O_TMPFILE`. The host may reuse the inode number of a deleted file for the new file.
     fn open_nameless(&mut self, c: Caller) -> Answer {
         let link = (0..i32::MAX).map(|number| descriptor_link(c, number)).find(|link| !link.is_symlink());
         let now = self.file_time(c.node);

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 /// The number of symbolic links that Linux follows in one path.
 const LINKS_MAX: usize = 40;
-/// The symbolic links that lead to the calling process, and where they lead below its directory in `/proc`.
+/// The symbolic links that point into the calling process's `/proc` directory, each with its target in that directory.
 const OWN_PATHS: [(&str, &str); 6] = [
     ("/proc/self", ""),
     ("/proc/thread-self", ""),
@@ -49,7 +49,7 @@ pub(super) fn descriptor_link(c: Caller, number: i32) -> PathBuf {
     }
 }
 
-/// A name in a directory. No file needs to have the name.
+/// A directory and a file name within it. The file need not exist.
 pub(super) struct Name {
     pub directory: File,
     leaf: PathBuf,
@@ -72,9 +72,9 @@ impl Name {
 }
 
 impl Engine {
-    /// Returns an `O_PATH` descriptor for the file that the caller calls `name`. A relative name is resolved against
-    /// the caller's descriptor `directory`, and an empty name is that descriptor itself. `flags` may hold `O_NOFOLLOW`
-    /// and `O_DIRECTORY`.
+    /// Resolves the caller's path `name`, and returns an `O_PATH` descriptor for the file. A relative name is resolved
+    /// against the caller's descriptor `directory`, and an empty name is that descriptor itself. `flags` may hold
+    /// `O_NOFOLLOW` and `O_DIRECTORY`.
     pub(crate) fn locate(&self, c: Caller, directory: i32, name: &[u8], flags: i32) -> Result<File, i32> {
         if name.starts_with(b"/") {
             return self.locate_absolute(c, name, flags);
@@ -114,8 +114,8 @@ impl Engine {
         }
         Err(ELOOP)
     }
-    /// Returns the host's path for a name in a process's directory in `/proc`, whose links the node's root does not
-    /// follow.
+    /// Translates a path in `/proc/PID` to a host path. Path resolution within the node's root cannot follow the links
+    /// in that directory.
     fn path_in_proc(&self, c: Caller, name: &[u8], follows: bool) -> Option<Vec<u8>> {
         let own = OWN_PATHS.iter().find_map(|(link, own)| {
             let rest = name.strip_prefix(link.as_bytes())?;
@@ -147,7 +147,7 @@ impl Engine {
         let (parent, leaf) = split(path)?;
         Some(Name { directory: self.locate(c, directory, parent, O_DIRECTORY).ok()?, leaf })
     }
-    /// Returns the name to which `name` leads, which differs from `name` if that is a symbolic link.
+    /// Follows `name` if it is a symbolic link, and returns the final directory entry.
     pub(super) fn follow(&self, c: Caller, mut name: Name) -> Option<Name> {
         for _ in 0..LINKS_MAX {
             let Ok(target) = fs::read_link(name.link()) else { return Some(name) };

@@ -15,10 +15,11 @@ use std::os::unix::fs::MetadataExt;
 
 /// The device of all files that are not on one of the `MEMORY_MOUNTS`.
 const DISK_DEVICE: (u32, u32) = (8, 1);
-/// The mounts that have devices of their own. InnoDB, for one, does not sync a log on the device of `/dev/shm`.
+/// The mounts that get their own device numbers. Programs depend on this: InnoDB does not sync a log that is on the
+/// same device as `/dev/shm`.
 const MEMORY_MOUNTS: [&str; 5] = ["/proc", "/sys", "/dev", "/dev/shm", "/tmp"];
 const BLOCK: u64 = 4096;
-/// The age, at the start of the run, of the files that existed before it.
+/// The apparent age of pre-existing files when the run starts.
 const OLD_AGE_S: i64 = 86_400;
 
 /// A file's attributes as a program sees them.
@@ -54,8 +55,8 @@ fn give<T>(c: Caller, address: u64, value: &T) -> Answer {
 }
 
 impl Engine {
-    /// Returns the file that a call with a directory, a path and `AT_` flags refers to, and the path. Without a path,
-    /// that is the descriptor `directory` itself.
+    /// Resolves the directory, path and `AT_` flags of a system call. Returns the file and its path. An empty path
+    /// refers to the descriptor `directory` itself.
     pub(crate) fn file_at(
         &mut self,
         c: Caller,

@@ -19,7 +19,7 @@ impl Engine {
             _ => Err(EBADF),
         }
     }
-    /// Returns what syncing the caller's descriptor `number` covers.
+    /// Returns the changes that a sync of the caller's descriptor `number` makes durable.
     pub(super) fn scope_of(c: Caller, number: i32, file: &OpenFile, is_data_only: bool) -> Scope {
         let path = fs::read_link(descriptor_link(c, number)).unwrap_or_default();
         match file.is_directory {
@@ -27,7 +27,7 @@ impl Engine {
             false => Scope::File { id: file.id, path, bytes: WHOLE, size: 0, is_data_only },
         }
     }
-    /// Returns what the caller's sync covers on its disk.
+    /// Returns the parts of the simulated disk that the caller's sync makes durable.
     fn scopes(&mut self, c: Caller) -> Result<Vec<Scope>, i32> {
         let number = c.args[0] as i32;
         let scope = match c.number {

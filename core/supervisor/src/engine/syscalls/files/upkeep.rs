@@ -3,7 +3,7 @@ use crate::engine::clock::SECOND;
 use crate::engine::syscalls::{Answer, Caller, Outcome::Kernel};
 use crate::engine::Engine;
 
-/// The interval at which stores to mapped files are looked for, so that they expire like other writes.
+/// The interval between scans of mapped files for new stores. The scans let stores be written back like other writes.
 const MAPPING_INTERVAL: u64 = 5 * SECOND;
 
 pub(super) type FollowUp = Box<dyn FnOnce(&mut Engine)>;

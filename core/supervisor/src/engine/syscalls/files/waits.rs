@@ -1,11 +1,11 @@
-//! Disk faults as a program sees them, and the threads that wait for their disk.
+//! The effect of disk faults on system calls, and the blocking of threads on disk I/O.
 use super::writes::Write;
 use crate::engine::disk::{Access, Effect, Sync};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::Engine;
 
-/// What a thread does when its disk has finished.
+/// The action that completes a thread's system call once its disk I/O has finished.
 pub(super) enum Work {
     Syncs(Vec<Sync>),
     /// A write to a file that was opened with `O_DSYNC`.
@@ -55,7 +55,7 @@ impl Engine {
         let call = self.threads.get(&tid).map(|thread| thread.call.id);
         self.files.waits.get(&tid).is_some_and(|wait| Some(wait.caller.id) == call)
     }
-    /// Returns the result of a retried call that has to go on waiting, or `None` if its disk has finished.
+    /// Returns the outcome that blocks a retried call again, or `None` if the call's disk I/O has finished.
     pub(super) fn go_on_waiting(&mut self, c: Caller) -> Option<Answer> {
         let ends = self.files.waits.get(&c.tid)?.ends;
         if self.clock.now() < ends {

@@ -44,7 +44,7 @@ impl Write {
     pub fn is_synchronous(&self, file: &OpenFile) -> bool {
         file.flags & O_DSYNC != 0 || self.flags & (RWF_DSYNC | RWF_SYNC) != 0
     }
-    /// Returns what the write makes durable, if it is synchronous and has written `bytes`.
+    /// Returns the changes that become durable after writing the range `bytes`, if the write is synchronous.
     pub fn scope(&self, file: &OpenFile, now: &Snapshot, bytes: Range<u64>) -> Scope {
         let is_data_only = file.flags & O_SYNC != O_SYNC && self.flags & RWF_SYNC == 0;
         let size = now.file().metadata().map_or(0, |data| data.len());
@@ -78,8 +78,8 @@ impl Engine {
         let flags = if c.number == SYS_pwritev2 { a[5] as i32 } else { 0 };
         self.let_kernel_write(c, &file, Write::of(a[0] as i32, offset, buffers, flags))
     }
-    /// Prepares for at most `length` bytes to be written to the caller's descriptor at `offset`, or at its own offset.
-    /// The write may go ahead if the result is `Kernel`.
+    /// Prepares a write of at most `length` bytes to the caller's descriptor, at `offset` or at the current offset. The
+    /// write may go ahead if the result is `Kernel`.
     pub(crate) fn prepare_write(&mut self, c: Caller, descriptor: i32, offset: Option<u64>, length: u64) -> Answer {
         let Some(file) = self.open_file(c, descriptor).filter(|file| is_writable(file)) else { return Ok(Kernel) };
         self.let_kernel_write(c, &file, Write { descriptor, offset, length, buffers: vec![], flags: 0 })
@@ -154,8 +154,8 @@ impl Engine {
         }
         Ok(at - bytes.start)
     }
-    /// Puts the data of the synchronous writes that `node` is waiting for into their files, so that a power loss can
-    /// keep a part of them.
+    /// Applies the pending synchronous writes of `node` to their files, so that part of their data can survive a power
+    /// loss.
     pub(crate) fn start_waiting_writes(&mut self, node: usize) {
         self.forget_dead_waits();
         let waiting = self.files.waits.values().filter_map(|wait| match &wait.work {
@@ -233,7 +233,7 @@ impl Engine {
         pin(descriptor_link(c, c.args[0] as i32), 0).ok()
     }
 
-    /// Lets the kernel execute a call that gives `file` the size `size`, or else punches a hole at `zeroed`.
+    /// Lets the kernel execute a call that resizes `file` to `size`, or that punches a hole in the range `zeroed`.
     pub(super) fn resize(&mut self, c: Caller, file: File, size: Option<u64>, zeroed: Range<u64>) -> Answer {
         let Some(data) = file.metadata().ok().filter(Metadata::is_file) else { return Ok(Kernel) };
         self.take_from_other_nodes(c.node, id_of(&data));

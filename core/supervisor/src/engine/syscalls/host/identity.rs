@@ -1,7 +1,7 @@
 //! Simulated user and group IDs.
 //!
-//! Programs see the same IDs whoever runs the simulation, and a program that starts as root can switch to any user.
-//! The real IDs never change, so every file appears to belong to the process that looks at it.
+//! The IDs do not depend on which host user runs the simulation. A program that starts as root can switch to any user.
+//! The real IDs never change, so every file appears to belong to the process that examines it.
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;

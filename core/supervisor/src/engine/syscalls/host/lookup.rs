@@ -1,4 +1,4 @@
-//! The decision whether a path names a simulated file.
+//! Lookup of simulated files by path.
 //!
 //! In `/proc` and `/sys`, everything that is not simulated or known to be harmless is hidden.
 use super::process_files;
@@ -22,8 +22,8 @@ enum Found {
 }
 
 impl Engine {
-    /// Opens the stand-in for a simulated file. Returns `None` if `name` refers to a real file. With `O_PATH`, the
-    /// result serves only for reading metadata.
+    /// Opens a simulated file. Returns `None` if `name` refers to a real file. With `O_PATH`, the result serves only
+    /// for reading metadata.
     pub(crate) fn host_file(
         &mut self,
         c: Caller,

@@ -3,7 +3,7 @@ use crate::engine::kernel::procfs::Status;
 use crate::engine::syscalls::Caller;
 use crate::engine::Engine;
 
-/// The entries that the kernel provides, because they depend only on the process itself.
+/// The entries of `/proc/PID` that are not simulated, because they depend only on the process itself.
 const REAL: [&str; 12] =
     ["", "cmdline", "comm", "environ", "exe", "cwd", "root", "fd", "task", "auxv", "mem", "limits"];
 

@@ -89,8 +89,8 @@ impl Engine {
         PROC_FILES.iter().any(|file| file.0.strip_prefix(name).is_some_and(|rest| rest.starts_with('/')))
     }
 
-    /// Returns the contents of `/etc/NAME`, or `None` if the real file applies. An image brings its own users and
-    /// settings.
+    /// Returns the contents of `/etc/NAME`, or `None` if the real file applies. A node that runs a container image uses
+    /// the image's accounts and settings.
     pub(crate) fn configuration_file(&mut self, c: Caller, name: &str) -> Option<String> {
         let is_own = self.is_outside(c.node) || self.config.nodes[c.node - 1].image.is_some();
         // A program that runs as a particular user of the host needs the host's accounts.

@@ -6,7 +6,7 @@ use crate::engine::tracer::interrupts::Action;
 use crate::engine::Engine;
 use libc::*;
 
-/// The place of a process among the others, in the supervisor's own IDs.
+/// The position of a process in the process hierarchy. All IDs are in the supervisor's PID namespace.
 pub struct Relatives {
     pub parent: i32,
     pub group: i32,
@@ -31,7 +31,7 @@ impl Relatives {
     }
 }
 
-/// The children that a wait is for.
+/// The child processes that a `wait4` or `waitid` call selects.
 enum Selection {
     Any,
     Process(Option<usize>),
@@ -54,8 +54,8 @@ impl Engine {
             _ => Some(self.processes.iter().rfind(|leader| leader.node == c.node && leader.inner_id == id)?.pid),
         }
     }
-    /// Returns whether a process that has exited is still to be reaped. Only the kernel knows which child a wait for
-    /// any child has reaped.
+    /// Returns whether a process that has exited is still a zombie. Asks the kernel, because the supervisor cannot see
+    /// which child a call such as `waitpid(-1)` has reaped.
     fn is_zombie(&self, process: usize) -> bool {
         let process = &self.processes[process];
         let parent = self.processes[process.parent].pid;

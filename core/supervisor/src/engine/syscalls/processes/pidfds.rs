@@ -1,4 +1,5 @@
-//! Descriptors that refer to processes. A real pidfd backs each one, so the kernel can send signals and reap with it.
+//! Descriptors that refer to processes. Each is backed by a real pidfd, which the kernel uses to send signals and reap
+//! processes.
 use crate::engine::kernel::sys;
 use crate::engine::syscalls::{Answer, Caller};
 use crate::engine::threads::Descriptor;

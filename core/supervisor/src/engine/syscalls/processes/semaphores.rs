@@ -1,4 +1,4 @@
-//! System V semaphores. Each node has its own, whether or not it has an IPC namespace.
+//! System V semaphores. Each node has separate semaphores, even without an IPC namespace.
 use crate::engine::clock::SECOND;
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};

@@ -114,7 +114,8 @@ impl Engine {
             _ => None,
         }
     }
-    /// Stops a process if one of its `pending` signals would. `SIGCONT` discards that signal before any thread sees it.
+    /// Stops a process if `pending` contains a stop signal. `SIGCONT` later discards the signal before any thread
+    /// receives it.
     pub(crate) fn stop_by_pending(&mut self, process: usize, pending: u64) {
         let stops = |signal: &i32| pending & bit(*signal) != 0 && self.is_stopped_by(process, *signal);
         if let Some(signal) = [SIGTSTP, SIGTTIN, SIGTTOU].into_iter().find(stops) {

@@ -19,7 +19,7 @@ const MONITOR_INTERVAL: u64 = 10 * MILLISECOND;
 const READS_PER_CALL: u64 = 8000;
 const TICK: u64 = 10 * MILLISECOND;
 
-/// What a clock measures. The CPU time of a thread is the virtual time that passes while it runs.
+/// The quantity that a clock measures. The CPU time of a thread is the virtual time that passes while it runs.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub enum TimeSource {
     #[default]
@@ -162,7 +162,8 @@ impl Engine {
         }
         sleep_until(until, 0)
     }
-    /// Writes the rest of the timeout of a call that ends before `deadline`, if the call reports it.
+    /// Writes the remaining timeout to the caller's memory when a call ends before `deadline`. Applies only to calls
+    /// that report the remaining time.
     pub(crate) fn store_time_left(&self, thread: &Thread, deadline: Option<u64>) {
         let args = thread.call.args;
         let (address, unit) = match i64::from(thread.call.number) {

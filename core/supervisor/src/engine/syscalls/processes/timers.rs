@@ -9,8 +9,8 @@ use crate::engine::Engine;
 use libc::*;
 use std::collections::BTreeMap;
 
-/// The virtual time that reading an armed CPU-time timer takes. Computation takes none, so a program that computes until
-/// such a timer expires would otherwise need a million rounds for each second.
+/// The virtual time that is charged for reading an armed CPU-time timer. Computation takes no virtual time. Without
+/// this charge, a loop that waits for the timer would need a million iterations per second.
 const CPU_TIMER_READ: u64 = 100 * MICROSECOND;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -220,7 +220,7 @@ impl Engine {
             self.fire_alarm(process, id);
         }
     }
-    /// Moves the timers of a process that are set to a wall-clock time.
+    /// Reschedules a process's absolute wall-clock timers after the clock has jumped.
     pub(crate) fn move_wall_clock_timers(&mut self, process: usize, moved: impl Fn(u64) -> u64) {
         for id in self.timer_ids(process, |timer| timer.source == TimeSource::Wall && timer.is_absolute) {
             let timer = self.processes[process].timers.by_id[&id];

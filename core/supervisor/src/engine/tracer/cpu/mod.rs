@@ -42,7 +42,8 @@ const FEATURES: [Features; 6] = [
 
 /// The type, level, associativity and size in KiB of each cache. Lines have 64 bytes.
 const CACHES: [(u32, u32, u32, u32); 4] = [(1, 1, 8, 32), (2, 1, 8, 32), (3, 2, 8, 256), (3, 3, 16, 8192)];
-/// The same caches as descriptors of leaf 2. Given these, glibc executes far fewer `CPUID` instructions.
+/// The caches, encoded as descriptors for `CPUID` leaf 2. With these descriptors, glibc executes far fewer `CPUID`
+/// instructions.
 const CACHE_DESCRIPTORS: u32 = 0x21e4_302c;
 
 /// The number, size, offset and flags of every component that `XSAVE` can store in user mode.
@@ -58,7 +59,7 @@ const XSAVE_SIZE: u32 = 11008;
 /// The size of a signal frame that holds `XSAVE_SIZE` bytes of registers.
 const SIGNAL_STACK: u64 = 11952;
 
-/// The model, reduced to the features that the host has.
+/// The simulated CPU, limited to the features that the host's CPU has.
 pub struct Model {
     /// The value of each register in `FEATURES`.
     features: [u32; FEATURES.len()],
@@ -151,7 +152,7 @@ impl Model {
         names.collect::<Vec<_>>().join(" ")
     }
 
-    /// Describes the ways in which programs on this host may see another CPU than on other hosts.
+    /// Describes how the simulated CPU on this host may differ from the simulated CPU on other hosts.
     pub fn limitations(&self) -> Vec<String> {
         let missing = self.feature_names(false);
         let is_larger = self.xsave_size > XSAVE_SIZE || self.signal_stack > SIGNAL_STACK;

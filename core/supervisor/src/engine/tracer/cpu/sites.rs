@@ -14,9 +14,11 @@ use std::os::unix::fs::FileExt;
 
 pub const CPUID: [u8; 2] = [0x0f, 0xa2];
 pub const PATCHED: [u8; 2] = [0xf4, 0xa2];
-/// The number of bytes before a site that must be valid instructions. Data almost never decodes that far.
+/// The number of bytes before a candidate `CPUID` instruction that must decode as valid instructions. Data almost never
+/// decodes that far.
 const WINDOW: usize = 128;
-/// The same for a site that follows the load of a constant leaf number, which is strong evidence in itself.
+/// The shorter window that suffices if the candidate follows the load of a constant leaf number. Such a load is itself
+/// strong evidence of a `CPUID` instruction.
 const SHORT_WINDOW: usize = 24;
 /// The number of bytes that are searched at a time.
 const CHUNK: usize = 1 << 18;
@@ -72,9 +74,9 @@ fn is_instruction(code: &[u8], site: usize) -> bool {
         || (follows(SHORT_WINDOW, 3, loads_leaf) && !is_inside(code, site))
 }
 
-/// Decodes up to `site` from each of the first bytes in the window before it. One of these bytes begins an instruction,
-/// and decoding from the others soon falls into step. Yields the instructions of each attempt that meets only valid
-/// ones, and whether the last ends exactly at `site`.
+/// Decodes the `window` bytes before `site`, once from each of several starting offsets. One offset is a true
+/// instruction boundary, and the other attempts soon converge on it. For each attempt that finds only valid
+/// instructions, yields those instructions and whether the last one ends exactly at `site`.
 fn attempts(code: &[u8], site: usize, window: usize) -> impl Iterator<Item = (Vec<&[u8]>, bool)> {
     let first = site.saturating_sub(window);
     (first..site.min(first + LENGTH_MAX)).filter_map(move |mut at| {
@@ -100,7 +102,8 @@ fn is_inside(code: &[u8], site: usize) -> bool {
     attempts(code, site, WINDOW).any(|(_, is_aligned)| !is_aligned)
 }
 
-/// Returns whether an instruction sets EAX, or tests it. A compiler does not load a leaf that a test has found there.
+/// Returns whether an instruction sets EAX, or tests it. A compiler omits the load of a leaf number if a test shows
+/// that EAX already holds it.
 fn prepares_eax(instruction: &[u8]) -> bool {
     match instruction[usize::from(instruction[0] & 0xf0 == 0x40)..] {
         [0xb8 | 0x58, ..] => true,                                            // MOV of a constant, POP

@@ -65,7 +65,7 @@ pub(super) enum Fate {
 pub(super) struct Transit {
     /// The time that the packet waits for a rate-limited link.
     pub queued: u64,
-    /// The time that passes until a transmission is not lost.
+    /// The delay that retransmissions of the packet add.
     pub lost: u64,
     pub latency: u64,
 }

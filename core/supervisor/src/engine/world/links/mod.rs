@@ -1,7 +1,8 @@
 //! The links between nodes, and the packets in flight.
 //!
 //! Each direction is a separate link. A TCP segment that is lost at random is only delayed by retransmission timeouts.
-//! One that meets a cut link or a node without power goes back to its sender; see `tcp::timers`.
+//! A segment that is sent over a cut link, or to a node without power, is queued at its sender for retransmission; see
+//! `tcp::timers`.
 mod faults;
 
 use super::address::Address;
@@ -28,7 +29,8 @@ pub struct Message {
     pub packet: Packet,
     /// The packet's number in the message log, or 0 if the packet is not logged.
     pub number: u64,
-    /// The time during which the packet is only in its sender's memory, where a power loss destroys it.
+    /// The period during which the packet exists only in its sender's memory. If the sender loses power in this period,
+    /// the packet is lost.
     buffered: Range<u64>,
 }
 

@@ -37,9 +37,9 @@ pub struct Connection {
     pub probes: u64,
     /// The time of the next keepalive timer. Used to ignore events from an earlier setting.
     keepalive_due: u64,
-    /// Whether the peer's node no longer knows the connection, and answers any segment with a reset.
+    /// Whether the peer's node has discarded its state for the connection, and answers any segment with a reset.
     peer_is_gone: bool,
-    /// Whether a segment was lost for good, so that no later one can be delivered.
+    /// Whether a segment was permanently lost, so that no later segment can be delivered.
     has_gap: bool,
 }
 

@@ -14,7 +14,7 @@ pub const OPEN_RETRY: u64 = SECOND;
 pub const RETRY_MAX: u64 = 120 * SECOND;
 /// The number of retransmissions after which a connection times out (`tcp_retries2`).
 const RETRIES: u64 = 15;
-/// The same for a connection whose socket has been closed (`tcp_orphan_retries`).
+/// The number of retransmissions after which the connection of a closed socket times out (`tcp_orphan_retries`).
 const ORPHAN_RETRIES: u64 = 8;
 
 #[derive(Clone, Copy)]
@@ -23,7 +23,7 @@ pub enum Timer {
     Keepalive { due: u64 },
 }
 
-/// The state of a socket that has sent something which was not acknowledged. It can outlive the socket.
+/// The retransmission state of a socket with unacknowledged segments. The state can outlive the socket.
 pub struct Stall {
     link: Link,
     /// The other socket, or `None` during the handshake.
@@ -133,7 +133,7 @@ impl World {
         }
     }
 
-    /// Starts the keepalive timer of a connection anew, if `SO_KEEPALIVE` is set.
+    /// Restarts the keepalive timer of a connection, if `SO_KEEPALIVE` is set.
     pub fn restart_keepalive(&mut self, socket: usize) {
         let Some(options) = self.socket(socket).filter(|it| it.is_tcp()).map(|it| &it.options) else { return };
         if options.is_on((SOL_SOCKET, SO_KEEPALIVE)) {
@@ -179,7 +179,8 @@ impl World {
         self.schedule_keepalive(socket, due + wait);
     }
 
-    /// Cuts a node off the network because it has lost power. What the node has yet to transmit or retransmit is lost.
+    /// Cuts a node off the network because it has lost power. Packets that await transmission or retransmission are
+    /// lost.
     pub fn power_off(&mut self, node: usize) {
         self.nodes[node].is_off = true;
         self.links.outages.push((node, self.clock.now()));
