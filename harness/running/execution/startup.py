@@ -3,7 +3,8 @@
 1. Each node starts once its dependencies (`after`) are started, healthy or completed, as required.
 2. Every node becomes healthy, and every one-shot node completes.
 3. The setup steps run, one after the other.
-4. The target's own `ready` returns.
+4. Every container that has a restart policy but no health check keeps running for `STEADY_S`.
+5. The target's own `ready` returns.
 
 A program that exits meanwhile ends the run with an error, unless its node has finished or is restarted.
 """
@@ -23,6 +24,7 @@ from splitbrain.harness.contracts.system import (
     NOT_FOUND,
     Command,
     Condition,
+    Exit,
     Finished,
     HealthCheck,
     PlacedCommand,
@@ -36,6 +38,8 @@ from splitbrain.harness.running.execution.restarts import LOOK_S, Restarts
 
 RETRY_S, RETRY_S_MAX = 0.25, 4.0
 """The initial and the maximum delay before a setup step is repeated. The delay doubles after each attempt."""
+
+STEADY_S = 1.0
 
 SETUP_LOG = "setup"
 OUTPUT_LINES = 10
@@ -72,6 +76,8 @@ class Startup:
         await _all(self._bring_up(node, is_started=together) for node in nodes)
         for step in self._system.setup:
             await self._set_up(step)
+        unchecked = [node for node in nodes if node.container and not node.health and not node.one_shot]
+        await _all(self._await_steady(node.name) for node in unchecked if node.restart.when != "no")
         await target.ready(self._cluster)
 
     def _check_exits(self) -> None:
@@ -119,7 +125,7 @@ class Startup:
             raise Unsupported(f"cluster {self._cluster.name} cannot detect when {node} has completed")
         while not (self._has_finished(node) and not (await self._cluster.processes.alive())[node]):
             if not self._left_s():
-                raise NodeError(f"{node} did not complete {self._within()}")
+                raise await self._not_started(node, f"did not complete {self._within()}")
             await asyncio.sleep(LOOK_S)
         await asyncio.sleep(LOOK_S)  # lets `run` see the status of the node's last program
 
@@ -136,9 +142,41 @@ class Startup:
                 return
             failures += asyncio.get_running_loop().time() >= counted_from_s
             if not self._left_s():
-                raise NodeError(f"{node.name} did not become healthy {self._within()}: {_failure(command, finished)}")
+                problem = f"did not become healthy {self._within()}: {_failure(command, finished)}"
+                raise await self._not_started(node.name, problem)
             if check.retries is not None and failures >= check.retries:
-                raise NodeError(f"{node.name} is unhealthy after {failures} checks: {_failure(command, finished)}")
+                problem = f"is unhealthy after {failures} checks: {_failure(command, finished)}"
+                raise await self._not_started(node.name, problem)
+
+    async def _await_steady(self, node: str) -> None:
+        """Waits until a node has run for `STEADY_S` or has exited with 0. Restarts would otherwise hide a program that
+        can never start."""
+        assert self._cluster.processes is not None
+        now = asyncio.get_running_loop().time
+        since_s, seen = now(), 0
+        while True:
+            exits = await self._exits_of(node)
+            if any(ended.status == 0 for ended in exits):
+                return
+            if len(exits) > seen or not (await self._cluster.processes.alive())[node]:
+                since_s, seen = now(), len(exits)
+                if not self._left_s():
+                    raise await self._not_started(node, f"did not keep running for {STEADY_S:g} s {self._within()}")
+            elif now() - since_s >= STEADY_S:
+                return
+            await asyncio.sleep(LOOK_S)
+
+    async def _exits_of(self, node: str) -> list[Exit]:
+        exits = await self._cluster.exits() if isinstance(self._cluster, ReportsExits) else ()
+        return [ended for ended in exits if ended.node == node]
+
+    async def _not_started(self, node: str, problem: str) -> NodeError:
+        """Returns the error for a node that did not become ready. It quotes the log of the node's last exit, if any."""
+        exits = await self._exits_of(node)
+        if exits:
+            last = exits[-1]
+            problem += f"\n{last.program} last ended with status {last.status}{_quoted('its log', last.log)}"
+        return NodeError(f"{node} {problem}")
 
     async def _set_up(self, step: SetupStep) -> None:
         command, pause_s = self._placed(step.node, step.command), RETRY_S

@@ -172,3 +172,18 @@ def test_a_restart_waits_while_a_fault_keeps_the_node_down() -> None:
 def test_a_container_stops_with_its_program() -> None:
     cluster = Scripted(System((SystemNode("a", container=Container("image")),)), {"a": [(1, 1)]})
     assert in_virtual_time(cluster.live(5))[-2:] == ["exit a", "kill a"]
+
+
+@pytest.mark.parametrize("health", [None, CHECK])
+def test_a_container_that_only_ever_crashes_is_an_error_with_its_log(health: HealthCheck | None) -> None:
+    node = SystemNode("db", container=Container("image"), health=health, restart=Restart("always"))
+    cluster = Scripted(System((node,), ready_timeout_s=20), {"db": [(0.3, 1)] * 100}, {"check": [1] * 100})
+    with pytest.raises(NodeError, match=r"(?s)db did not .* within 20 s.*last ended with status 1.*out of luck"):
+        in_virtual_time(cluster.live())
+
+
+@pytest.mark.parametrize(("lives", "starts"), [([(0.3, 1)] * 4, 5), ([(0.3, 0)] * 9, 1), ([(1.5, 1)] * 9, 1)])
+def test_a_restarting_container_is_ready_once_it_has_worked(lives: list[tuple[float, int]], starts: int) -> None:
+    node = SystemNode("db", container=Container("image"), restart=Restart("always"))
+    events = in_virtual_time(Scripted(System((node,)), {"db": lives}).live())
+    assert starts <= events[: events.index("ready")].count("start db") <= starts + 1
