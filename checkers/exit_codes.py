@@ -1,7 +1,8 @@
 """Exit codes: every test command of the target exits with 0.
 
 A command is indeterminate if it was killed by a fault or a time limit. To pass, every final command must succeed. If
-the workload consists of test commands, at least one of those must succeed too.
+the workload consists of test commands, at least one of those must succeed too. Failed commands are an
+error, not a violation, if the system never started.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
-from splitbrain.checkers.failures import stopping_fault
+from splitbrain.checkers.failures import failures, never_started, stopping_fault
 from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.faults import spans
@@ -44,6 +45,9 @@ class ExitCodes:
         total = sum(outcomes.values(), Counter[str]())
         if anomalies:
             why = f"{total[FAILED]:,} of {count(total.total(), 'command')} failed"
+            for one in failures(history, faults):
+                if not one.expected and never_started(one, history, faults):
+                    return Result(Verdict.ERROR, EXIT_CODES, (), stats, f"{why}, but {one.node} never started")
             return Result(Verdict.FAIL, EXIT_CODES, list(anomalies.values())[:ANOMALIES_MAX], stats, why)
         planned: Mapping[str, Any] = next((op.value for op in markers(history, COMMANDS)), {})
         if why := _unproven(planned, {name for name, counts in outcomes.items() if counts[OK]}, set(outcomes)):

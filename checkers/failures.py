@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.contracts.faults import RESTARTS, FaultSpan, Status
 from splitbrain.harness.contracts.observations import EXIT, markers
-from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.judging.start_errors import FailedStart, failed_starts
 from splitbrain.harness.running.execution.log_excerpt import excerpt
 from splitbrain.harness.running.execution.watchdog import crashes
@@ -18,6 +19,9 @@ if TYPE_CHECKING:
 
 NOTICE_NS = 1_000_000_000
 """A node that exits within this time after a restart is considered to have failed to restart."""
+
+STARTUP_NS = 2_000_000_000
+"""The startup time allowed for a node that has no readiness check."""
 
 AFTERMATH_NS = 5_000_000_000
 """How long after a fault ends a node's exit can still be attributed to that fault."""
@@ -97,6 +101,15 @@ def stopping_fault(node: str | None, at_ns: int, faults: Sequence[FaultSpan]) ->
         if hits(fault, node) and fault.injected_at_ns <= at_ns <= until_ns + AFTERMATH_NS:
             return fault
     return None
+
+
+def never_started(one: Failure, history: History, faults: Sequence[FaultSpan]) -> bool:
+    """Returns whether a node exited before there was any sign that the system had started."""
+    if one.start != "assumed" or one.at_ns > STARTUP_NS or any(fault.injected_at_ns <= one.at_ns for fault in faults):
+        return one.start == "incomplete"
+    answers = client_answers(history)
+    early = answers.between(0, one.at_ns)
+    return not any(answers.outcome[row] == Type.OK and answers.completed_ns[row] <= one.at_ns for row in early)
 
 
 def _exit(op: Operation) -> Failure:

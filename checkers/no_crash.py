@@ -20,22 +20,17 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Any
 
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
-from splitbrain.checkers.failures import Failure, failures, stopping_fault
+from splitbrain.checkers.failures import Failure, failures, never_started, stopping_fault
 from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import RESTARTS, FaultSpan, Status, phases, spans
 from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART, NO_CRASH
-from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.option_signatures import Takes, declared, list_of
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging.answers import client_answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
-
-STARTUP_NS = 2_000_000_000
-"""The startup time allowed for a node that has no readiness check."""
 
 LOOP_EXITS, LOOP_GAP_NS = 3, 15_000_000_000
 """The minimum number of exits in a crash loop, and the maximum time between two consecutive exits."""
@@ -80,7 +75,7 @@ class NoCrash:
         stats = {"failures": len(found), "explained": len(reasons)}
         unexplained = [one for one, reason in found if not reason]
         for one in unexplained:
-            if _never_started(one, history, faults):
+            if never_started(one, history, faults):
                 return Result(Verdict.ERROR, NO_CRASH, (), stats, f"the system never started: {_describe(one)}")
         distinct: dict[tuple[str, str], Anomaly] = {}
         for one in unexplained:
@@ -140,14 +135,6 @@ def _crash_loop(exits: Sequence[Failure], history: History) -> str:
     return ""
 
 
-def _never_started(one: Failure, history: History, faults: Sequence[FaultSpan]) -> bool:
-    if one.start != "assumed" or one.at_ns > STARTUP_NS or any(fault.injected_at_ns <= one.at_ns for fault in faults):
-        return one.start == "incomplete"
-    answers = client_answers(history)
-    early = answers.between(0, one.at_ns)
-    return not any(answers.outcome[row] == Type.OK and answers.completed_ns[row] <= one.at_ns for row in early)
-
-
 def _type(one: Failure) -> str:
     return CRASH if one.after is None else FAILED_RESTART
 
@@ -159,7 +146,7 @@ def _anomaly(one: Failure) -> Anomaly:
 
 
 def _describe(one: Failure) -> str:
-    program = f"{one.program} on {one.node}" if one.program else one.node
+    program = f"{one.program} on {one.node}" if one.program not in ("", one.node) else one.node
     what = f"{program} {_ending(one.status)} at {at(one.at_ns)}" + (f": {one.cause}" if one.cause else "")
     if one.after is None:
         return what

@@ -90,3 +90,9 @@ def test_exit_codes(script: Script, verdict: str) -> None:
 def test_a_command_covers_the_faults_that_it_overlaps(at: float, until: float, is_covered: bool) -> None:
     history = Script().fault("pause", 2, 5).command(at, until, "load").history()
     assert (not coverage(client_answers(history), spans(history), ["pause"]).missing()) is is_covered
+
+
+@pytest.mark.parametrize(("start", "verdict"), [("assumed", Verdict.ERROR), ("confirmed", Verdict.FAIL)])
+def test_commands_that_fail_because_the_system_never_started_are_an_error(start: str, verdict: Verdict) -> None:
+    script = Script().exit(0.2, start=start).command(0, 0.5, "load", Type.FAIL, {"status": 1})
+    assert ExitCodes().check(script.history(), budget=Budget()).verdict is verdict
