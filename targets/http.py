@@ -38,7 +38,7 @@ class Response(NamedTuple):
 
 
 class ResponseReader:
-    """A reader of one HTTP response. `received` holds any bytes of the response that the caller has already read.
+    """A reader of one HTTP response. If the caller has already read some bytes, it passes them as `received`.
 
     The methods raise `Broken` or `Malformed`. Cancelling a call loses no data.
     """
@@ -68,7 +68,6 @@ class ResponseReader:
         return b""
 
     async def whole(self) -> Response:
-        """Reads and returns the entire response."""
         first = await self.head()
         body = bytearray()
         while part := await self.part():

@@ -50,7 +50,9 @@ async def change(system: str, request: Awaitable[object], definite: Collection[i
 
 @dataclass(frozen=True, slots=True)
 class MovedReplicas:
-    """Membership changes for a log with replicas on only some nodes. See `harness.contracts.target.Membership`.
+    """Membership changes for a log that has replicas on only some nodes.
+
+    Implements `harness.contracts.target.Membership`.
 
     To remove a node, this class moves the node's replica to another node. Rejoining only makes the node eligible for a
     replica again.
@@ -82,5 +84,5 @@ class MovedReplicas:
         await change(self.system, self.move(cluster, node))
 
     async def join(self, cluster: Cluster, node: str) -> None:
-        """Marks the node as a member again, without sending a request. The node may later receive a moved replica."""
+        """Marks the node as a member again, so that a replica can later move to it. Sends no request to the cluster."""
         self._leaving.discard(node)

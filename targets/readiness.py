@@ -14,7 +14,7 @@ POLL_S = 0.1
 
 
 async def until_ready(system: str, attempt: Callable[[], Awaitable[object]]) -> None:
-    """Calls `attempt` repeatedly until a call succeeds without raising `Unanswered` or timing out.
+    """Calls `attempt` until it succeeds. Retries after an `Unanswered` error or a timeout.
 
     After `READY_S_MAX` seconds, raises `NodeError` with the last error message.
     """

@@ -101,7 +101,7 @@ class Toy:
     membership: Membership | None = None
 
     def with_bug(self, name: str | None) -> Toy:
-        """Returns a copy of this store with the bug `name` planted, or the store itself if `name` is None.
+        """Returns a copy of this store with the named bug planted. If `name` is None, returns the store unchanged.
 
         Raises `UnknownName` if the store has no such bug.
         """
@@ -115,7 +115,6 @@ class Toy:
         return replace(self, service=replace(self.service, node_class=found.node_class, options=options))
 
     def client(self, workload: str, cluster: Cluster, node: str) -> Client:
-        """Returns a client for `workload` that connects to `node`."""
         if workload not in self.workloads or workload not in CLIENTS:
             raise UnknownName(
                 f"{self.name} has no client for workload {workload!r}; supported workloads: {', '.join(self.workloads)}"

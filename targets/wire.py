@@ -59,8 +59,6 @@ class OnDemand:
 
 
 class Wire:
-    """An open connection for a binary protocol."""
-
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
         self._writer = writer
@@ -81,7 +79,7 @@ class Wire:
             self._writer.transport.abort()
 
     async def whole(self, talk: Callable[[], Awaitable[Said]]) -> Said:
-        """Runs `talk`, a function that sends one request and reads the response, and returns its result.
+        """Calls `talk` and returns its result. `talk` must send one request and read the whole response.
 
         Raises `Unanswered` if the exchange fails. Any error except a `Refusal` also closes the connection.
         """

@@ -63,7 +63,7 @@ With these options, a server that was unreachable for a second or two needs a sn
 """
 
 CUTS = ["halves", "bridge", "one_way", "primaries", "primaries", "primaries"]
-"""Partition shapes, most of which isolate the primary.
+"""The partition shapes for tests. Half of the entries isolate the primary.
 
 An isolated primary keeps accepting writes, and loses those writes when it rejoins.
 """

@@ -40,7 +40,7 @@ AGREED_ON = (
     *("catalog", "dns", "set", "broadcast", "counter"),
     *("bank", "checkout", "chat", "timeline", "orders", "cart"),
 )
-"""The workloads whose final reads cover every server, apart from `register`."""
+"""The workloads that end by reading from every server. `register` also does, but is not listed."""
 
 CLAIMS: tuple[Claim, ...] = (
     promise("multi-leader-converges", {"converges": {"within": 5}}, *FAULTS),

@@ -1,4 +1,4 @@
-"""Helpers with which the bundled stores declare their claims and trial runs."""
+"""Helper functions that declare the claims and default test runs of the bundled stores."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Options = Mapping[str, Any]
 
 
 def promise(id: str, expect: Any, *nemeses: str, workload: str = "register") -> Claim:
-    """Returns a claim that the property `expect` holds for `workload` under any mix of the faults `nemeses`."""
+    """Returns a claim that `workload` has the property `expect` under any combination of the faults in `nemeses`."""
     return Claim.of(id, expect, workload=workload, nemeses=nemeses)
 
 
@@ -74,5 +74,5 @@ def trial(
 
 
 def in_turn(*trials: Trial) -> tuple[Trial, ...]:
-    """Returns copies of the self-test runs `trials` that share the seeds round-robin, one run for each seed."""
+    """Divides the seeds among self-test runs. With two runs, one gets the even seeds and the other the odd seeds."""
     return tuple(replace(each, turn=turn, turns=len(trials)) for turn, each in enumerate(trials))

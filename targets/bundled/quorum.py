@@ -66,10 +66,10 @@ def sizes(store: str, n: int | None, r: int | None, w: int | None) -> dict[str, 
 WORKLOADS = ("read-write", "register", "catalog", "dns")
 
 SAFE: tuple[Claim, ...] = strict("quorum", WORKLOADS)
-"""The claims for a store whose read and write quorums overlap (R + W > N) and that has `write_back` set."""
+"""The claims that apply if read and write quorums overlap (R + W > N) and the option `write_back` is on."""
 
 STALE: tuple[Claim, ...] = (promise("quorum-stale", {"not": "linearizable"}, *FAULTS, workload="read-write"),)
-"""The claims for a store whose quorums need not overlap (R + W <= N), or that has `write_back` turned off."""
+"""The claims that apply if R + W <= N, or if the option `write_back` is off. In both cases, reads can be stale."""
 
 LIVE: tuple[Claim, ...] = (
     promise(
@@ -80,12 +80,12 @@ LIVE: tuple[Claim, ...] = (
         workload="read-write",
     ),
 )
-"""Claims that apply when every node replicates every key, so that any majority of nodes contains a quorum."""
+"""The availability claims. They apply only if every node stores every key, so that any majority holds a quorum."""
 
 LOAD = {"keys": 2, "rate": 250, "mix": {"read": 2, "write": 1}}
 OFTEN = {"interval": "2s"}
 UNEVEN = {"interval": "1s", "jitter": "40ms", "loss": 0.4}
-"""Options for jitter and packet loss, so that reads can observe a write that has reached only some replicas."""
+"""Options for heavy jitter and packet loss. These faults let reads see a write before all replicas have it."""
 POWER = {**OFTEN, "targets": ["primaries", "minority", "all"]}
 
 TRIALS = (

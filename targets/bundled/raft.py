@@ -80,7 +80,7 @@ right after they have voted.
 """
 
 SNAPSHOTS = {"snapshot_records": 40}
-"""Store options for frequent snapshots. After a one-second outage, a server needs a snapshot to catch up."""
+"""Store options that make snapshots frequent. A server that is down for one second needs a snapshot to catch up."""
 
 TRIALS = (
     trial(

@@ -20,14 +20,14 @@ CHANGE_S_MAX = 5.0
 
 LOOK_S = 0.2
 LOOKS_MAX = 5
-"""Maximum number of times that the nodes are polled for a leader."""
+"""Maximum number of attempts to find the leader."""
 
 
 class RaftMembership:
     """The Raft store's implementation of `harness.contracts.target.Membership`."""
 
     async def members(self, cluster: Cluster) -> Sequence[str]:
-        """Returns the current members, as reported by a leader whose leadership a majority has just confirmed."""
+        """Asks the leader for the current members. The leader first confirms with a majority that it still leads."""
         try:
             answer = await _call_leader(cluster, {"type": "members"})
         except (Failed, Indeterminate) as problem:

@@ -43,7 +43,7 @@ def sharded(
 
 
 SHARDS = 20
-"""The minimum number of shards at which no node owns more than 1.5 times the average number of shards.
+"""The number of shards needed for an even load. With at least this many, no node owns over 1.5 times the average.
 
 The bound holds for up to ten nodes, even while shards move.
 """
@@ -97,7 +97,7 @@ LOST = ("lost-update", "incompatible-order", "G0", "G0-realtime", "G-single-item
 """Anomalies in which an acknowledged or observed write is lost."""
 
 SKEWED = ("G-single-item", "G-single-item-realtime", "G-nonadjacent-item", "G-nonadjacent-item-realtime")
-"""Anomalies in which one transaction reads from different states (read skew)."""
+"""The read skew anomalies, in which the reads of a transaction do not come from one consistent state."""
 
 BUGS = (
     Planted(

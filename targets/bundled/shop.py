@@ -1,4 +1,4 @@
-"""Shop: an always available product catalog beside a consistent checkout.
+"""Shop: a store that combines an always available product catalog with a consistent checkout.
 
 The server is implemented in `targets.bundled.servers.shop`.
 """
@@ -14,7 +14,7 @@ from splitbrain.targets.toy import Planted, Toy
 
 
 def shop(*, election_ms: float = 300, heartbeat_ms: float = 60, gossip_ms: float = 400, bug: str | None = None) -> Toy:
-    """Shop: an always available product catalog beside a consistent checkout.
+    """Shop: a store that combines an always available product catalog with a consistent checkout.
 
     Args:
         election_ms: election timeout of the checkout's Raft group, in milliseconds.

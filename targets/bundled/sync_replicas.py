@@ -49,7 +49,7 @@ SNAPSHOTS = {"snapshot_records": 40}
 """Store options for frequent snapshots, so that restarting servers often recover from a snapshot."""
 
 MANY = {"keys": 60, "rate": 100}
-"""Workload options with many keys. When a server stops, some keys have no pending write and remain readable."""
+"""Workload options with many keys. While a server is down, keys without a pending write can still be read."""
 
 TRIALS = (
     trial(

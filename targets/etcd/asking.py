@@ -36,7 +36,6 @@ async def demand(cluster: Cluster, node: str, path: str, body: Mapping[str, Any]
 
 
 async def statuses(cluster: Cluster) -> dict[str, dict[str, Any]]:
-    """Returns the status of each node that responds."""
     answers = await asyncio.gather(*(ask(cluster, node, "/v3/maintenance/status", {}) for node in cluster.nodes))
     return {node: answer for node, answer in zip(cluster.nodes, answers, strict=True) if answer is not None}
 

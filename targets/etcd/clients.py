@@ -25,7 +25,7 @@ from splitbrain.targets.etcd.watching import Watching
 from splitbrain.targets.request_errors import Malformed, Unanswered
 
 POLL_S = 0.1
-"""The number of seconds that a poll spends collecting watch events.
+"""The time in seconds that one `poll` operation waits for watch events.
 
 etcd tries to send missed events to a lagging watch every 100 ms.
 """
@@ -291,7 +291,7 @@ def _value(found: list[Entry]) -> int | None:
 
 
 def _found(ranges: list[list[Entry]]) -> int | None:
-    """Returns the current value of a key from the response to a failed compare-and-set transaction.
+    """Returns the value that a failed compare-and-set found in the key.
 
     Raises `Malformed` unless `ranges` holds exactly one range result.
     """
@@ -301,7 +301,7 @@ def _found(ranges: list[list[Entry]]) -> int | None:
 
 
 def _pair(found: list[Entry]) -> list[int] | None:
-    """Returns the fencing token and the value last written to a resource, or None if there was no write."""
+    """Returns a resource's last write as `[fencing token, value]`, or None if the resource was never written."""
     if not found:
         return None
     pair = keys.integers(found[0])
@@ -315,7 +315,7 @@ def _revision(found: list[Entry]) -> int:
 
 
 def _number(entry: Entry, prefix: str) -> int:
-    """Returns the integer that follows the prefix in the key's name."""
+    """Returns the integer that follows `prefix` in the entry's key."""
     name = entry.key.removeprefix(prefix)
     if name == entry.key or not name.isascii() or not name.isdigit() or len(name) > 18:
         raise Malformed(f"expected a key that consists of {prefix} and an integer, got {entry.key[:60]!r}")

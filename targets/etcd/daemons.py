@@ -21,10 +21,10 @@ PEER_PORT = 2380
 CONFIG = "etcd.yml"
 
 SNAPSHOT_COUNT = 1_000
-"""The number of log entries between snapshots. A test would never reach etcd's default of 100,000."""
+"""The number of log entries between snapshots. etcd's default of 100,000 is too high for a test to reach."""
 
 CATCH_UP_ENTRIES = ("SnapshotCatchUpEntries", "experimental-snapshot-catch-up-entries")
-"""The old and new names of the etcd setting for the number of log entries retained for lagging followers.
+"""The etcd setting for how many log entries are kept for lagging followers, under its old and its new name.
 
 The setting was renamed in etcd 3.5.
 """
@@ -87,5 +87,4 @@ def initial_cluster(members: Mapping[str, str]) -> str:
 
 
 def written(config: Mapping[str, Any]) -> str:
-    """Serializes `config` as the contents of etcd's configuration file."""
     return json.dumps(config, indent=1) + "\n"

@@ -43,7 +43,7 @@ etcd either rejected the request before proposing it to Raft, or applied the req
 
 
 def failure(problem: Unanswered, *, harmless: bool) -> Failed | Indeterminate:
-    """Converts a request error to `Failed` or `Indeterminate`. `harmless` means that the request was read-only."""
+    """Converts a request error to `Failed` or `Indeterminate`. Pass `harmless=True` for a read-only request."""
     return request_errors.failure(problem, "etcd", _definite, harmless=harmless)
 
 

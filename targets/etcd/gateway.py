@@ -18,8 +18,6 @@ ANSWER_BYTES_MAX = BODY_BYTES_MAX
 
 
 class Gateway(HttpConnection):
-    """A connection to the JSON gateway of one node."""
-
     async def call(self, path: str, body: Mapping[str, Any]) -> dict[str, Any]:
         """Posts one request and returns the JSON object in the response. Raises `Unanswered`."""
         return _parsed(*await self.exchange(posted(path, body)))

@@ -36,7 +36,6 @@ def encoded(text: str) -> str:
 
 
 def get(key: str, *, serializable: bool = False) -> Request:
-    """Returns a range request for one key."""
     return {"key": encoded(key), "serializable": True} if serializable else {"key": encoded(key)}
 
 
@@ -62,7 +61,6 @@ def put(key: str, value: Any, *, lease: str | None = None) -> Request:
 
 
 def has_value(key: str, value: Any) -> Request:
-    """Returns a comparison that holds if the key has `value`."""
     return {"target": "VALUE", "result": "EQUAL", **put(key, value)}
 
 
@@ -139,7 +137,7 @@ def entries(answer: Mapping[str, Any]) -> list[Entry]:
 
 
 def copy(answer: Mapping[str, Any]) -> dict[str, str]:
-    """Converts the response to a read of all keys into strings that can be compared between replicas.
+    """Converts a response that lists all keys into a map of strings, which is used to compare replicas.
 
     The result maps each key to its value and revision, and has one more entry for the revision of the whole store.
     Raises `Malformed`.

@@ -1,4 +1,4 @@
-"""etcd as a target: options, claims, readiness and leaders."""
+"""The etcd target, with its options, claims, readiness check and leader lookup."""
 
 from __future__ import annotations
 
@@ -32,8 +32,6 @@ POLL_S = 0.1
 
 @dataclass(frozen=True, slots=True)
 class Etcd:
-    """The etcd target, created by `etcd`."""
-
     service: CommandService
     serializable: bool
     lease_s: int | None

@@ -44,7 +44,6 @@ class Watching:
             raise Malformed("the response does not contain valid watch events") from problem
 
     def drop(self) -> None:
-        """Ends the watch without waiting."""
         self._stream.drop()
 
 

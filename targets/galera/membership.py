@@ -32,7 +32,7 @@ class GaleraMembership:
         await membership.change("galera", _run(cluster, node, "SET GLOBAL wsrep_cluster_address = ''"))
 
     async def join(self, cluster: Cluster, node: str) -> None:
-        """Restarts the node so that it rejoins the cluster. A running server cannot receive a full copy of the data."""
+        """Restarts the node so that it rejoins the cluster. Galera can copy the full data to a node only at startup."""
         assert cluster.processes is not None, "a cluster that runs real programs must support process control"
         await cluster.processes.kill([node])
         await cluster.processes.start([node])

@@ -1,4 +1,4 @@
-"""Galera as a target: options, claims and readiness."""
+"""The Galera target, with its options, claims and readiness check."""
 
 from __future__ import annotations
 
@@ -29,8 +29,6 @@ NAME = "galera"
 
 @dataclass(frozen=True, slots=True)
 class Galera(Database):
-    """The Galera target, created by `galera`."""
-
     async def primary(self, cluster: Cluster, node: str) -> Session:
         """Connects to `node`, since every Galera node accepts writes."""
         return await self.session(cluster, node)
@@ -40,7 +38,6 @@ class Galera(Database):
         return ()
 
     async def ready(self, cluster: Cluster) -> None:
-        """Waits until all nodes have joined and have the tables."""
         await until_ready(NAME, partial(self._joined, cluster))
         await Database.ready(self, cluster)
         await until_ready(NAME, partial(self._joined, cluster))

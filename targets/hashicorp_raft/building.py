@@ -23,7 +23,7 @@ BUILD_S_MAX = 900
 
 
 def binary(version: str | None = None) -> Path:
-    """Returns the path of the built server. The path does not depend on `HOME`, which differs inside a simulation."""
+    """Returns the path of the compiled server. Ignores `HOME`, because that variable differs inside a simulation."""
     digest = sha256(b"".join(file.read_bytes() for file in sorted(SOURCES.iterdir()))).hexdigest()
     home = Path(pwd.getpwuid(os.getuid()).pw_dir)
     return home / ".cache" / "splitbrain" / f"hashicorp-raft-{digest[:12]}{'-' + version if version else ''}"

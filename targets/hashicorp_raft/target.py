@@ -1,4 +1,4 @@
-"""hashicorp/raft as a target: options, claims and errors."""
+"""The hashicorp/raft target, with its options, claims and error codes."""
 
 from __future__ import annotations
 
@@ -23,8 +23,6 @@ DEFINITE = frozenset(("not-leader", "no-leader", "busy"))
 
 @dataclass(frozen=True, slots=True)
 class HashicorpRaft:
-    """The hashicorp/raft target, created by `hashicorp_raft`."""
-
     service: CommandService
     version: str | None = None
     name: str = "hashicorp-raft"

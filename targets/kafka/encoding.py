@@ -16,8 +16,6 @@ The fields are the attributes, last offset delta, two timestamps, producer ID, e
 
 
 class Record(NamedTuple):
-    """A message in the log."""
-
     offset: int
     key: int
     value: int
@@ -35,13 +33,11 @@ class Reader:
         return len(self._data) - self._at
 
     def fields(self, layout: str) -> tuple[Any, ...]:
-        """Reads fields with a `struct` format."""
         found = struct.unpack_from(layout, self._data, self._at)
         self._at += struct.calcsize(layout)
         return found
 
     def number(self, layout: str = ">i") -> int:
-        """Reads one fixed-size integer."""
         return int(self.fields(layout)[0])
 
     def take(self, size: int) -> bytes:
@@ -67,7 +63,6 @@ class Reader:
 
 
 def string(text: str) -> bytes:
-    """Encodes a string with its length prefix."""
     return struct.pack(">h", len(text.encode())) + text.encode()
 
 

@@ -35,5 +35,5 @@ def check(code: int, text: str = "") -> None:
 
 
 def failure(problem: Unanswered, *, harmless: bool) -> Failed | Indeterminate:
-    """Converts a request error to `Failed` or `Indeterminate`. `harmless` means that the request was read-only."""
+    """Converts a request error to `Failed` or `Indeterminate`. Pass `harmless=True` for a read-only request."""
     return request_errors.failure(problem, "kafka", lambda refusal: refusal.code in DEFINITE, harmless=harmless)

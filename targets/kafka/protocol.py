@@ -43,7 +43,6 @@ class Broker(Wire):
         await self._ask(CREATE_TOPICS, body + struct.pack(">i?", WAIT_MS_MAX, False), _created)
 
     async def partition(self) -> Partition:
-        """Returns the partition's metadata as this broker reports it."""
         return await self._ask(METADATA, _TOPIC + b"\0", _partition)
 
     async def reassign(self, replicas: list[int]) -> None:
@@ -100,7 +99,7 @@ def _partition(answer: Reader) -> Partition:
 
 
 def _of_partition(answer: Reader) -> Reader:
-    """Checks the partition's error code in a response, and returns a reader positioned after that code."""
+    """Raises an error if a response has an error code for the partition. Otherwise returns a reader for the rest."""
     _topics, _name, _partitions, _index = answer.number(), answer.string(), answer.number(), answer.number()
     check(answer.number(">h"))
     return answer

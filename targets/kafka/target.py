@@ -1,4 +1,4 @@
-"""Kafka as a target: options, claims, readiness and leaders."""
+"""The Kafka target, with its options, claims, readiness check and leader lookup."""
 
 from __future__ import annotations
 
@@ -28,8 +28,6 @@ ALL = -1
 
 @dataclass(frozen=True, slots=True)
 class Kafka:
-    """The Kafka target, created by `kafka`."""
-
     service: CommandService
     acks: int
     replicas: int
@@ -43,7 +41,7 @@ class Kafka:
     bugs: Sequence[Bug] = ()
     recovery_s: float = 5
     expected_exits: Sequence[str] = ("while waiting for the (controller to acknowledge|broker to be unfenced)",)
-    """Log patterns of expected exits. A starting broker exits if it cannot reach the controllers in time."""
+    """Log patterns that mark an exit as expected. A starting broker exits if the controllers respond too late."""
 
     @property
     def claims(self) -> Sequence[Claim]:

@@ -68,15 +68,11 @@ def malformed(body: Mapping[str, Any], answer: Mapping[str, Any], why: str) -> I
 
 
 class Echo(Asking):
-    """The client for `echo` requests."""
-
     async def invoke(self, op: Operation) -> Operation:
         return op.ok((await self.request({"type": "echo", "echo": op.value}, echo=anything))["echo"])
 
 
 class UniqueIds(Asking):
-    """The client for `generate` requests."""
-
     async def invoke(self, op: Operation) -> Operation:
         return op.ok((await self.request({"type": "generate"}, id=anything))["id"])
 
@@ -157,8 +153,6 @@ class Transaction(Asking):
 
 
 class ListTransaction(Transaction):
-    """The client for `txn` requests on lists."""
-
     def may_hold(self, value: Any) -> bool:
         return value is None or (isinstance(value, list) and all(type(element) is int for element in value))
 

@@ -9,12 +9,12 @@ from splitbrain.harness.running.execution import traffic
 from splitbrain.harness.running.execution.traffic import LEAD as LEAD
 
 LISTEN_S = 1.0
-"""The number of seconds spent counting messages.
+"""The time in seconds for which messages are counted to find the leader.
 
 Even an idle leader is assumed to send messages within this period.
 """
 
 
 async def busiest(cluster: Cluster) -> Sequence[str]:
-    """Returns a list with the node that sends by far the most messages, or an empty list if there is none."""
+    """Returns `[node]` if one node sends far more messages than the others, and `[]` otherwise."""
     return await traffic.busiest(cluster, LISTEN_S)

@@ -88,7 +88,7 @@ class Maelstrom:
         self.service = LineService((bin, *map(str, args)), latency_ms, distribution, self._greetings, recording)
 
     def meet(self, workload: Workload) -> None:
-        """Enables commits in the `log` workload, because Maelstrom's logs also store committed offsets."""
+        """Makes the `log` workload commit offsets, because Maelstrom's log protocol supports committed offsets."""
         if isinstance(workload, Log):
             workload.commits = True
 

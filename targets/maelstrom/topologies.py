@@ -10,14 +10,12 @@ Topology = Mapping[str, Sequence[str]]
 
 
 def line(nodes: Nodes) -> Topology:
-    """Connects the nodes in a chain."""
     return {
         node: [*nodes[max(0, place - 1) : place], *nodes[place + 1 : place + 2]] for place, node in enumerate(nodes)
     }
 
 
 def grid(nodes: Nodes) -> Topology:
-    """Connects the nodes in a square grid."""
     side = math.isqrt(len(nodes) - 1) + 1
 
     def around(place: int) -> list[int]:

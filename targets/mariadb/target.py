@@ -1,4 +1,4 @@
-"""MariaDB as a target: options and claims."""
+"""The MariaDB target, with its options and claims."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ PACKAGES = ("mariadb-server-core", "mariadb-client-core")
 LEVELS = (SERIALIZABLE, REPEATABLE_READ, READ_COMMITTED, READ_UNCOMMITTED)
 
 SNAPSHOTS = "innodb_snapshot_isolation"
-"""The setting that makes repeatable read reject writes to rows that changed after the transaction's snapshot."""
+"""The name of a MariaDB setting. When it is on, a transaction cannot write rows that changed after its snapshot.
+
+The setting applies at repeatable read.
+"""
 
 SNAPSHOTS_SINCE = (11, 6, 2)
 """The first MariaDB release that enables `innodb_snapshot_isolation` by default.
@@ -40,7 +43,7 @@ If the release is unknown, the target makes only the claims that hold regardless
 """
 
 _UNSAFE = {"0": ("kill", "power"), "2": ("power",)}
-"""A map from each unsafe value of `innodb_flush_log_at_trx_commit` to the faults that can then lose commits."""
+"""The faults that can lose commits, for each unsafe value of `innodb_flush_log_at_trx_commit`."""
 
 
 def mariadb(

@@ -52,7 +52,6 @@ class Concerns:
 
     @property
     def writing(self) -> dict[str, Any]:
-        """The fields that set the write concern of a command."""
         return {} if self.write is None else {"writeConcern": {"w": self.write}}
 
     def reading(self, strongest: str = "linearizable") -> dict[str, Any]:
@@ -127,7 +126,7 @@ class MongoClient:
         return await self._line(self._primary).call(command, database)
 
     async def _follow(self) -> None:
-        """Looks up the primary through the client's assigned node. The result is cached for `FOLLOW_S` seconds."""
+        """Asks the client's assigned node which node is primary. Caches the result for `FOLLOW_S` seconds."""
         now = asyncio.get_running_loop().time()
         if self._primary is not None and now - self._looked_up_at < FOLLOW_S:
             return

@@ -50,7 +50,7 @@ DEFINITE = frozenset(
 
 
 def failure(problem: Unanswered, *, harmless: bool) -> Failed | Indeterminate:
-    """Converts a request error to `Failed` or `Indeterminate`. `harmless` means that the request was read-only."""
+    """Converts a request error to `Failed` or `Indeterminate`. Pass `harmless=True` for a read-only request."""
     return request_errors.failure(problem, "mongodb", lambda refusal: refusal.code in DEFINITE, harmless=harmless)
 
 

@@ -26,12 +26,10 @@ _HEADER = struct.Struct("<iiii")
 """The message header: total length, message ID, ID of the request being answered, and opcode."""
 
 _FLAGS = struct.Struct("<IB")
-"""The flag bits and the section kind of a message. Both fields are 0 in a message that has a single document."""
+"""The `struct` format of a message's flag bits and section kind. Both are 0 if the message has one document."""
 
 
 class Connection(OnDemand):
-    """A connection to one server, opened on demand."""
-
     def __init__(self, dial: Callable[[], Awaitable[socket]]) -> None:
         super().__init__(dial)
         self._numbers = count(1)
@@ -60,13 +58,11 @@ class Connection(OnDemand):
 
 
 def message(number: int, command: Mapping[str, Any]) -> bytes:
-    """Serializes a command as an OP_MSG message."""
     body = _FLAGS.pack(0, 0) + encoded(command)
     return _HEADER.pack(_HEADER.size + len(body), number, 0, OP_MSG) + body
 
 
 def refusal(error: Mapping[str, Any]) -> Refusal:
-    """Converts a server's error document to an exception."""
     code = error.get("code")
     return Refusal(code if isinstance(code, int) else 0, plain(str(error.get("errmsg", "no error message"))))
 

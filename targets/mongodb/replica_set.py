@@ -20,7 +20,6 @@ VOTERS_MAX = 7
 
 
 def connection(cluster: Cluster, node: str) -> Connection:
-    """Returns an unopened connection to a node's server."""
     return Connection(partial(cluster.dial, node, server_port(cluster.nodes, node)))
 
 
@@ -73,7 +72,6 @@ async def initiate(cluster: Cluster, *, election_ms: int) -> None:
 
 
 async def statuses(cluster: Cluster) -> dict[str, dict[str, Any]]:
-    """Returns the status of each member that responds."""
     answers = await asyncio.gather(*(ask(cluster, node, {"isMaster": 1}) for node in cluster.nodes))
     return {node: answer for node, answer in zip(cluster.nodes, answers, strict=True) if answer is not None}
 

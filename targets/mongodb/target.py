@@ -1,4 +1,4 @@
-"""MongoDB as a target: options, claims, readiness, primaries and replicas."""
+"""The MongoDB target, with its options, claims, readiness check, and queries for primaries and replicas."""
 
 from __future__ import annotations
 
@@ -30,8 +30,6 @@ POLL_S = 0.2
 
 @dataclass(frozen=True, slots=True)
 class MongoDB:
-    """The MongoDB target, created by `mongodb`."""
-
     service: CommandService
     concerns: Concerns
     election_ms: int

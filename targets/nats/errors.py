@@ -24,5 +24,5 @@ DEFINITE = frozenset((NO_RESPONDERS, NOT_LEADER, NO_STREAM))
 
 
 def failure(problem: Unanswered, *, harmless: bool) -> Failed | Indeterminate:
-    """Converts a request error to `Failed` or `Indeterminate`. `harmless` means that the request was read-only."""
+    """Converts a request error to `Failed` or `Indeterminate`. Pass `harmless=True` for a read-only request."""
     return request_errors.failure(problem, "nats", lambda refusal: refusal.code in DEFINITE, harmless=harmless)

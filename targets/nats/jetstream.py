@@ -124,7 +124,7 @@ class JetStream:
                 await asyncio.sleep(CONSUMER_PAUSE_S)
 
     def _received(self, message: Message) -> Stored:
-        """Parses a delivered message, and raises `Broken` if an earlier delivery was dropped.
+        """Parses a message from the consumer. Raises `Broken` if an earlier message was dropped in transit.
 
         Deliveries are not acknowledged, so a gap in the delivery numbers is the only sign of a delivery dropped between
         servers. A gap does not mean that the stream has lost a message.

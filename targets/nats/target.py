@@ -1,4 +1,4 @@
-"""NATS JetStream as a target: options, claims, readiness and leaders."""
+"""The NATS JetStream target, with its options, claims, readiness check and leader lookup."""
 
 from __future__ import annotations
 
@@ -34,8 +34,6 @@ _clients = count(1)
 
 @dataclass(frozen=True, slots=True)
 class Nats:
-    """The NATS JetStream target, created by `nats`."""
-
     service: CommandService
     replicas: int
     synced: bool

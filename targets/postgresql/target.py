@@ -1,4 +1,4 @@
-"""PostgreSQL as a target: options and the guarantees of each isolation level."""
+"""The PostgreSQL target, with its options and the guarantees of each isolation level."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""PySyncObj as a target: options, claims and errors."""
+"""The PySyncObj target, with its options, claims and error codes."""
 
 from __future__ import annotations
 
@@ -30,8 +30,6 @@ guarantee. After a leader change, the new leader may still commit the command.
 
 @dataclass(frozen=True, slots=True)
 class PySyncObj:
-    """The PySyncObj target, created by `pysyncobj`."""
-
     service: CommandService
     name: str = "pysyncobj"
     workloads: Sequence[str] = registers.WORKLOADS
@@ -43,7 +41,7 @@ class PySyncObj:
 
     @property
     def claims(self) -> Sequence[Claim]:
-        """Raft's guarantees, which do not apply after power loss because PySyncObj does not sync its journal."""
+        """The claims of Raft. They exclude power loss, because PySyncObj does not sync its journal to disk."""
         return registers.claims(self.name, FAULTS)
 
     def client(self, workload: str, cluster: Cluster, node: str) -> registers.KeyClient:

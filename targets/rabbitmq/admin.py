@@ -1,4 +1,4 @@
-"""An Erlang script that lets splitbrain query a queue's leader and change its members, which AMQP cannot do.
+"""An Erlang script that reports a queue's leader and changes the queue's members. AMQP supports neither request.
 
 Each broker evaluates the script at startup. The script speaks the line protocol of
 `splitbrain.targets.line_membership`, and calls the same functions as the `rabbitmq-queues` command. That command is not

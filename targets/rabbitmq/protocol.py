@@ -25,7 +25,7 @@ FRAME_END = b"\xce"
 FRAME_BYTES_MAX = 131_072
 
 PERSISTENT = b"\x10\x00\x02"
-"""The encoded message properties, which set only delivery mode 2 (persistent)."""
+"""The encoded properties of a published message. The only property is delivery mode 2 (persistent)."""
 
 _VERSION = re.compile(rb"\x07versionS.{4}([0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4})", re.DOTALL)
 """The pattern that finds the `version` field in the broker's table of server properties."""

@@ -1,4 +1,4 @@
-"""RabbitMQ as a target: options, claims and readiness."""
+"""The RabbitMQ target, with its options, claims and readiness check."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class RabbitMQ:
     recovery_s: float = 10
     partitions: str = "ignore"
     expected_exits: Sequence[str] = ("timeout_waiting_for_",)
-    """Log patterns of expected exits. A starting node exits if it cannot reach its peers in time."""
+    """Log patterns that mark an exit as expected. A starting node exits if it cannot reach its peers in time."""
 
     @property
     def claims(self) -> Sequence[Claim]:

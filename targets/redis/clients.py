@@ -184,8 +184,6 @@ class AppendClient(RedisClient):
 
 
 class SetClient(RedisClient):
-    """A client that uses Redis sets."""
-
     async def add(self, op: Operation) -> Any:
         if await self.call("SADD", f"set/{op.key}", op.value) != 1:
             raise Malformed("the reply to SADD does not confirm that a new element was added")

@@ -35,5 +35,5 @@ STALE = frozenset(("READONLY", "MASTERDOWN", "LOADING", "EXECABORT"))
 
 
 def failure(problem: Unanswered, *, harmless: bool) -> Failed | Indeterminate:
-    """Converts a request error to `Failed` or `Indeterminate`. `harmless` means that the request was read-only."""
+    """Converts a request error to `Failed` or `Indeterminate`. Pass `harmless=True` for a read-only request."""
     return request_errors.failure(problem, "redis", lambda refusal: refusal.code in DEFINITE, harmless=harmless)

@@ -40,8 +40,6 @@ Word = str | int | bytes
 
 
 class Line:
-    """An open connection to a Redis server or sentinel."""
-
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
         self._writer = writer
@@ -88,7 +86,6 @@ class Line:
 
 
 def encoded(command: Sequence[Word]) -> bytes:
-    """Encodes a command as an array of bulk strings."""
     parts = [b"*%d\r\n" % len(command)]
     for word in command:
         raw = word if isinstance(word, bytes) else str(word).encode()

@@ -1,4 +1,4 @@
-"""Redis with Sentinel as a target: options, claims, readiness and primaries."""
+"""The Redis Sentinel target, with its options, claims, readiness check and primary lookup."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ TILTING = ("pause", "clock")
 FAULTS = ("partition", "kill", "packet", *TILTING)
 
 TILT_S = 30
-"""The duration in seconds of Sentinel's TILT mode, which a sentinel enters after a clock jump or a 2 s stall.
+"""The duration of Sentinel's TILT mode in seconds. A sentinel enters this mode after a clock jump or a 2 s stall.
 
 In TILT mode, a sentinel neither starts a failover nor demotes a stale primary. Healing a pause or clock fault also
 triggers TILT mode, so the duration is counted from the end of the fault.
 """
 
 SETTLE_S = 20
-"""The number of seconds that sentinels need to finish a failover, beyond their configured timeouts.
+"""The time in seconds that a failover may take in addition to the sentinels' configured timeouts.
 
 Sentinels take up to 10 s to poll the roles of all servers, and 8 s to demote a former primary.
 """
@@ -45,8 +45,6 @@ POLL_S = 0.1
 
 @dataclass(frozen=True, slots=True)
 class Redis:
-    """The Redis target, created by `redis`."""
-
     service: CommandService
     lock_ms: int
     settles_s: int = 30
@@ -173,7 +171,7 @@ async def _knows_all(cluster: Cluster, node: str) -> None:
 
 
 async def _replicated(cluster: Cluster, node: str) -> bool:
-    """Asks the sentinel on `node` for the primary, and returns whether all other servers are its replicas."""
+    """Returns whether all other servers replicate from the primary. The sentinel on `node` identifies the primary."""
     line = await open_primary(cluster, await primary_of(cluster, node))
     try:
         reply = await line.call("ROLE")

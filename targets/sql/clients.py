@@ -214,7 +214,7 @@ class SetClient(SqlClient):
 
 
 class BankClient(SqlClient):
-    """A client that stores each bank account in a row. The row holds the difference from the opening balance.
+    """A client that stores each bank account in a row. The row holds the current balance minus the opening balance.
 
     Like an application, a transfer reads both accounts and then writes the new balances. Only transaction isolation
     protects concurrent transfers from each other.
@@ -237,7 +237,7 @@ class BankClient(SqlClient):
 
 
 class ExclusiveInsertsClient(SqlClient):
-    """A client whose transactions look for a key in two tables, and insert a row only if neither table has the key."""
+    """A client whose transactions first search two tables for a key. If the key is absent, they insert it."""
 
     async def insert(self, op: Operation) -> Any:
         for table in ("firsts", "seconds"):

@@ -35,7 +35,6 @@ def settings(system: str, value: Any) -> dict[str, str]:
 
 
 def enabled(given: Mapping[str, str], name: str, *, default: bool) -> bool:
-    """Returns whether a Boolean server setting is on."""
     return given[name].lower() not in ("off", "false", "no", "0") if name in given else default
 
 
@@ -59,7 +58,7 @@ def promises(isolation: str, *, money: bool, snapshots: bool = False) -> dict[st
 
 
 def despite_lost_commits(expected: Mapping[str, Any]) -> dict[str, Any]:
-    """Weakens the expected properties for a database in which a crash can undo a commit that others have read.
+    """Returns the weaker properties that still hold if a crash can undo a commit that clients have already read.
 
     `expected` holds the properties of each workload without crashes. A client that read an undone commit has in effect
     made a dirty read. Each snapshot is still internally consistent.

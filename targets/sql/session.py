@@ -22,8 +22,6 @@ class Answer:
 
 
 class Session(Protocol):
-    """An open connection."""
-
     @property
     def ended(self) -> bool:
         """Whether either side has closed the connection."""

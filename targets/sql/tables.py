@@ -35,7 +35,6 @@ class Tables:
     scan: bool
 
     def create(self) -> Sequence[str]:
-        """Returns the statements that create any missing tables."""
         key = f"id INT PRIMARY KEY, sk INT NOT NULL{' UNIQUE' if self.index else ''}"
         return [
             *(f"CREATE TABLE IF NOT EXISTS {name} (sk INT, id INT, PRIMARY KEY (sk, id))" for name in RANGES),
@@ -65,11 +64,9 @@ class Tables:
         return f"DELETE FROM {self.at(kind, key)} WHERE id = {key}"
 
     def range(self, name: str, key: int, *, writes: bool = False) -> str:
-        """Returns the query for all rows of a key."""
         return f"SELECT id FROM {name} WHERE sk = {key}{self._lock(writes)}"
 
     def add(self, name: str, key: int, row: int) -> str:
-        """Returns the statement that adds another row for a key."""
         return f"INSERT INTO {name} (sk, id) VALUES ({key}, {row})"
 
     def at(self, kind: str, key: int) -> str:

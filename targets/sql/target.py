@@ -1,4 +1,4 @@
-"""A single-node SQL database as a target: clients, claims and readiness."""
+"""The target for a single-node SQL database, with its clients, claims and readiness check."""
 
 from __future__ import annotations
 
@@ -48,9 +48,9 @@ class Database:
     recovery_s: float = 2
     nodes_needed: int | None = None
     after_crash: Mapping[str, Any] | None = field(default=None, kw_only=True)
-    """The properties to check under `kill` and `power` faults, or None if they are the same as `expected`."""
+    """The properties to check under `kill` and `power` faults. If None, the properties in `expected` apply."""
     unsafe: Collection[str] = field(default=(), kw_only=True)
-    """The faults that can lose commits, because the server's settings reduce durability."""
+    """The faults that can lose commits with this server's durability settings."""
 
     @property
     def claims(self) -> Sequence[Claim]:
@@ -96,7 +96,6 @@ class Database:
         return await self.session(cluster, cluster.nodes[0])
 
     async def ready(self, cluster: Cluster) -> None:
-        """Waits until the server is up and the tables have been created."""
         await until_ready(self.name, partial(self._create_tables, cluster))
 
     async def primaries(self, cluster: Cluster) -> Sequence[str]:

@@ -57,7 +57,7 @@ class ZooKeeperClient:
         self.session.drop()
 
     async def catch_up(self, path: str) -> None:
-        """Brings the node up to date before a read of `path`. The option `reads` selects the request that is sent."""
+        """Makes the node catch up with the leader before `path` is read. The option `reads` selects the method."""
         try:
             if self.reads == SYNC:
                 await self.session.call(records.SYNC, records.text(path))
@@ -140,7 +140,7 @@ class RegisterClient(ZooKeeperClient):
         return op.value
 
     async def _set_below(self, root: int, path: str, value: Any, version: int) -> bool:
-        """Sets a znode's data only if the znode has `version` and the root znode has the version `root`."""
+        """Sets a znode's data if the znode is at `version` and the root znode is at version `root`."""
         steps = [
             (records.CHECK, records.of_version("/", root)),
             (records.SET_DATA, records.set_data(path, _data(value), version)),

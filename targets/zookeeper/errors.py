@@ -30,7 +30,7 @@ DEFINITE = {
 
 
 def failure(problem: Unanswered, *, harmless: bool) -> Failed | Indeterminate:
-    """Converts a request error to `Failed` or `Indeterminate`. `harmless` means that the request was read-only."""
+    """Converts a request error to `Failed` or `Indeterminate`. Pass `harmless=True` for a read-only request."""
     if isinstance(problem, Refusal) and problem.code in DEFINITE:
         problem = Refusal(problem.code, DEFINITE[int(problem.code)])
     return request_errors.failure(problem, "zookeeper", lambda refusal: refusal.code in DEFINITE, harmless=harmless)

@@ -29,10 +29,9 @@ class ZooKeeperMembership:
 
     def __init__(self) -> None:
         self._addresses: dict[int, str] = {}
-        """The address of every server that `members` has found so far, by server ID."""
+        """A map from server ID to address, for every server that the method `members` has seen."""
 
     async def members(self, cluster: Cluster) -> Sequence[str]:
-        """Returns the servers in the leader's committed configuration."""
         ask = partial(_ask, cluster, records.GET_DATA, records.without_watch(f"/{SYSTEM}/config"))
         found = {int(number): at for number, at in _SERVER.findall(await membership.read(SYSTEM, ask))}
         self._addresses |= found
@@ -44,7 +43,7 @@ class ZooKeeperMembership:
         await membership.change(SYSTEM, _ask(cluster, records.RECONFIG, request), REFUSED)
 
     async def join(self, cluster: Cluster, node: str) -> None:
-        """Adds `node` to the membership, using the node's address from an earlier call of `members`."""
+        """Adds `node` to the membership. The method `members` must already have found the node's address."""
         number = cluster.nodes.index(node) + 1
         at = self._addresses[number]
         request = records.reconfig(joining=f"server.{number}={at}:{PEER_PORT}:{ELECTION_PORT};{at}:{CLIENT_PORT}")

@@ -13,11 +13,10 @@ CREATE, DELETE, GET_DATA, SET_DATA, SYNC, GET_CHILDREN, CHECK, MULTI, RECONFIG =
 ANY_VERSION = -1
 
 _OPEN_TO_ALL = struct.pack(">ii", 1, 31)
-"""One entry of an access control list, with all permissions."""
+"""The start of an encoded access control list that has one entry, which grants all permissions."""
 
 
 def text(value: str | bytes) -> bytes:
-    """Encodes a string or buffer with its length prefix."""
     raw = value.encode() if isinstance(value, str) else value
     return struct.pack(">i", len(raw)) + raw
 
@@ -52,14 +51,11 @@ def reconfig(*, joining: str = "", leaving: str = "") -> bytes:
 
 
 def multi(steps: Sequence[tuple[int, bytes]]) -> bytes:
-    """Encodes several operations as one atomic request."""
     return b"".join(struct.pack(">ibi", kind, 0, -1) + body for kind, body in steps) + struct.pack(">ibi", -1, 1, -1)
 
 
 @dataclass(slots=True)
 class Reader:
-    """A sequential reader of the fields of a response."""
-
     data: bytes
     at: int = 0
 

@@ -1,4 +1,4 @@
-"""ZooKeeper as a target: options, claims, readiness and leaders."""
+"""The ZooKeeper target, with its options, claims, readiness check and leader lookup."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from splitbrain.workloads.register import Register
 FAULTS = ("partition", "kill", "pause", "clock", "packet", "power", "membership")
 
 CRASHES = ("kill", "power")
-"""The faults that stop a node's process. Under these faults, a deposed leader cannot serve stale reads."""
+"""The faults that end a node's process. A leader deposed in this way is not running, so it serves no stale reads."""
 
 READY_S_MAX = 60.0
 POLL_S = 0.1

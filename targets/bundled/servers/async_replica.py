@@ -46,7 +46,7 @@ class AsyncReplica(Leased):
         self._settled = max(self._settled, index)
 
     def outcome_of_settled(self) -> Any:
-        """Returns the state of the registers at the index `settled`, up to which the log survives any failover.
+        """Returns the register values as of the log index `settled`. No failover can undo entries up to that index.
 
         The live state also includes later entries, so the result is rebuilt from the last snapshot.
         """

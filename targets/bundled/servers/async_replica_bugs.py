@@ -11,7 +11,7 @@ from splitbrain.targets.bundled.servers.raft_log import Entry
 
 
 class KeepsItsTail(AsyncReplica):
-    """A deposed primary that follows the new primary, but does not roll back its own unreplicated writes.
+    """A deposed primary that keeps its unreplicated writes when it follows the new primary, instead of undoing them.
 
     Such writes are called errant transactions, and occurred in GitHub's failover of October 2018.
     """
@@ -21,8 +21,10 @@ class KeepsItsTail(AsyncReplica):
 
 
 class SkipsWhatItMissed(AsyncReplica):
-    """A replica that skips the log entries that it missed. This resembles MySQL's `sql_replica_skip_counter`, or a
-    replication stream that resumes at the wrong position."""
+    """A replica that skips missed log entries instead of fetching them.
+
+    This resembles MySQL's `sql_replica_skip_counter`, or a replication stream that resumes at the wrong position.
+    """
 
     def on_log(self, source: str, body: Body) -> Awaitable[None] | None:
         missing = body["previous"] - self.state.last_index
@@ -33,8 +35,10 @@ class SkipsWhatItMissed(AsyncReplica):
 
 
 class CutsUnsettled(AsyncReplica):
-    """A server that compacts all applied log entries, including those that a failover can still undo. A deposed
-    primary's snapshot then retains writes that should be rolled back."""
+    """A server whose snapshots include writes that a failover can still undo.
+
+    A deposed primary then keeps writes that it should roll back.
+    """
 
     @property
     def settled(self) -> int:

@@ -35,7 +35,7 @@ from splitbrain.targets.bundled.servers.requests import field as field_of
 from splitbrain.targets.bundled.servers.requests import key_of
 
 REQUESTS_MAX = 5
-"""Maximum number of requests that a cache sends to the primary for one read, within `fetch_ms`."""
+"""Maximum number of attempts to fetch a key from the primary. All attempts share the timeout `fetch_ms`."""
 
 Key = str | int
 
@@ -180,7 +180,6 @@ class Cache(Node):
         return self.clock.monotonic()
 
     def on_changed(self, source: str, body: Body) -> None:
-        """Drops the cached copy of a key that has changed on the primary."""
         key, version = key_of(body), body["version"]
         self._known[key] = max(version, self._known.get(key, 0))
         copy = self._copies.get(key)
@@ -225,7 +224,7 @@ class Cache(Node):
             original.value, original.version = value, version
 
     def _records(self) -> list[Write]:
-        """Returns the records of the compacted journal: one per key for each server that has written that key.
+        """Returns the records for a compacted journal. A key has one record for each server that wrote it.
 
         A record holds the key's latest value and version, and the number of that server's last write.
         """

@@ -26,8 +26,10 @@ class AgesByWallClock(Cache):
 
 
 class RenewsStale(Cache):
-    """A cache that resets the age of a stale copy each time it serves it, so staleness is unbounded. Real-world
-    example: a `stale-if-error` implementation that caches its own responses."""
+    """A cache that treats a stale value as fresh again whenever it serves the value. Staleness is then unbounded.
+
+    Real-world example: a `stale-if-error` implementation that caches its own responses.
+    """
 
     def _fall_back(self, key: Key) -> Copy:
         copy = super()._fall_back(key)

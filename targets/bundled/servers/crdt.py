@@ -59,7 +59,7 @@ class Crdt(Epidemic):
         return {"type": "write_ok"}
 
     async def on_cas(self, source: str, body: Body) -> Body:
-        """Executes a compare-and-set against local state only, so it can succeed on both sides of a partition."""
+        """Executes a compare-and-set on this server's copy only. Both sides of a partition can therefore succeed."""
         key, expected, value = key_of(body), field(body, "from"), field(body, "to")
         current = self._value(key)
         if current != expected:
@@ -144,7 +144,7 @@ def record_name(record: Record) -> str:
 
 
 def _stamp_in(kind: str, name: str, entry: Entry) -> int:
-    """Returns the logical timestamp of an entry's creation. Returns 0 for counters, which have no timestamps."""
+    """Returns the logical time at which an entry was created. Counters have no timestamps, so their time is 0."""
     if kind == "set":
         return int(name.partition(".")[0])
     return 0 if kind == "counter" else int(entry[0])

@@ -10,7 +10,7 @@ GRACE_S = 1.0
 
 
 class ForgetsRemovals(Crdt):
-    """A faulty set merge that keeps an element unless both servers have removed it.
+    """A server that merges sets incorrectly: it keeps an element unless both copies mark the element as removed.
 
     A server that missed a removal therefore restores the element, as deleted items resurface in Amazon Dynamo's carts.
     """
@@ -22,8 +22,10 @@ class ForgetsRemovals(Crdt):
 
 
 class ComparesWrongField(Crdt):
-    """A faulty counter merge that keeps the version with the larger decrement total and ignores increments. A test that
-    only decrements does not detect the bug."""
+    """A server that merges counters by comparing only their decrements, and so loses increments.
+
+    A test that only decrements does not detect the bug.
+    """
 
     def _join(self, kind: str, mine: Entry, theirs: Entry) -> Entry:
         if kind == "counter":
@@ -32,7 +34,7 @@ class ComparesWrongField(Crdt):
 
 
 class AddsAgain(Crdt):
-    """A faulty counter merge that sums two versions instead of taking the maximum, so duplicates count twice.
+    """A server that merges two versions of a counter by sum instead of by maximum. Updates then count twice.
 
     Cassandra's counters could overcount in this way before 2.1, after retries and repairs.
     """
@@ -44,8 +46,11 @@ class AddsAgain(Crdt):
 
 
 class DropsTombstones(Crdt):
-    """A server that deletes tombstones periodically, even if some servers lack them. A server that was isolated then
-    resurrects the elements. Real-world example: Cassandra tables repaired less often than `gc_grace_seconds`."""
+    """A server that deletes tombstones before all servers have received them.
+
+    A server that was isolated then restores the removed elements. Real-world example: Cassandra tables repaired less
+    often than `gc_grace_seconds`.
+    """
 
     async def start(self) -> None:
         await super().start()

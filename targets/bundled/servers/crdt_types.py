@@ -25,15 +25,11 @@ Entries = dict[str, Entry]
 
 
 class Type(Protocol):
-    """A replicated data type."""
-
     def join(self, mine: Entry, theirs: Entry) -> Entry:
-        """Returns the least upper bound of two versions of an entry."""
+        """Merges two versions of an entry, and returns the merged version (their least upper bound)."""
         ...
 
-    def value(self, entries: Entries) -> Any:
-        """Returns the value that a client reads."""
-        ...
+    def value(self, entries: Entries) -> Any: ...
 
     def change(self, entries: Entries, replica: str, stamp: int, what: str, argument: Any) -> tuple[Any, Entries]:
         """Evaluates one transaction step, and returns the result and the changed entries. Does not modify `entries`."""
@@ -142,4 +138,7 @@ STEPS = {
     "insert": "sequence",
     "pop": "sequence",
 }
-"""The data type that each transaction step operates on. Only sequences support `["insert", key, [place, value]]`."""
+"""A map from each kind of transaction step to the data type that the step changes.
+
+An insertion has the form `["insert", key, [place, value]]`.
+"""

@@ -68,7 +68,7 @@ class Dynamo(Node):
         return {"type": "read_ok", "values": held.in_order(), "context": held.clock}
 
     async def on_write(self, source: str, body: Body) -> Body:
-        """Writes a value that replaces the values that the client had read. The request's `context` identifies them.
+        """Writes a value. The value replaces those that the client has read, which the request's `context` identifies.
 
         Without a context, all existing values remain.
         """
@@ -76,7 +76,7 @@ class Dynamo(Node):
         return {"type": "write_ok"}
 
     async def on_remove(self, source: str, body: Body) -> Body:
-        """Removes the values that the client had read, as identified by `context`."""
+        """Removes the values that the client has read. The request's `context` identifies those values."""
         await self._accept(key_of(body), _context(body), [])
         return {"type": "remove_ok"}
 
@@ -94,13 +94,13 @@ class Dynamo(Node):
             self.send(peer, {"type": "gossip", "items": [_item(key, held)]})
 
     def _overwritten(self, held: Siblings, context: Clock) -> Siblings:
-        """Returns a key's state without the values that the vector clock `context` covers, and with merged clocks."""
+        """Removes the values that `context` covers from a key's state, and merges `context` into the key's clock."""
         return without(held, context)
 
     # Between servers --------------------------------------------------------------------------------------------------
 
     def on_gossip(self, source: str, body: Body) -> None:
-        """Merges another server's state. No sync is needed, because gossip resends anything lost in a crash."""
+        """Merges another server's state without syncing it to disk. After a crash, gossip delivers the state again."""
         for key, clock, values in body["items"]:
             held = self._held.get(key, EMPTY)
             merged = self._merged(held, Siblings(clock, values))

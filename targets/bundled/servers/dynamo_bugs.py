@@ -9,7 +9,10 @@ from splitbrain.targets.bundled.servers.siblings import Clock, Siblings, merge
 
 
 class LastSiblingWins(Dynamo):
-    """A merge that keeps only the concurrent value with the greatest write ID, like Riak with `allow_mult=false`."""
+    """A server that keeps only one of several concurrent values, like Riak with `allow_mult=false`.
+
+    The value with the greatest write ID wins.
+    """
 
     def _merged(self, ours: Siblings, theirs: Siblings) -> Siblings:
         merged = merge(ours, theirs)
@@ -17,14 +20,14 @@ class LastSiblingWins(Dynamo):
 
 
 class ClockNotMerged(Dynamo):
-    """A merge that copies the other replica's siblings but not its clock, so overwritten values are treated as new."""
+    """A server that merges another replica's values but ignores its vector clock. Overwritten values then look new."""
 
     def _merged(self, ours: Siblings, theirs: Siblings) -> Siblings:
         return Siblings(ours.clock, merge(ours, theirs).values)
 
 
 class ContextIgnored(Dynamo):
-    """A write that uses the server's vector clock instead of the client's context.
+    """A server that ignores the context of a write, and uses its own vector clock instead.
 
     The write therefore replaces siblings that the client never read.
     """
@@ -34,7 +37,10 @@ class ContextIgnored(Dynamo):
 
 
 class TombstonesDropped(Dynamo):
-    """A server that deletes the clock of a key without siblings, so a lagging replica resurrects removed values."""
+    """A server that forgets a key's vector clock once the key has no values.
+
+    A lagging replica can then restore the removed values.
+    """
 
     def _keep(self, key: Key, held: Siblings) -> None:
         super()._keep(key, held if held.values else EMPTY)

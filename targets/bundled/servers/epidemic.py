@@ -28,7 +28,7 @@ class Epidemic(Node):
     def __init__(self, host: Host, *, batch_ms: float, gossip_ms: int) -> None:
         super().__init__(host)
         self.held = Groups()
-        """The records that this server persists and replicates. Subclasses add records in the method `take`."""
+        """The records that this server persists and replicates. A subclass's `take` method adds records to this set."""
         self._journal = Journal(host.disk, "records.log", self.held.records)
         self._batch_s = batch_ms / 1000
         self._gossip_ns = gossip_ms * 1_000_000
@@ -88,7 +88,7 @@ class Epidemic(Node):
         self._gossip_later()
 
     def on_digest(self, source: str, body: Body) -> None:
-        """Compares a peer's checksums with the local ones, and sends the peer the record groups that differ."""
+        """Compares a peer's checksums with this server's, and sends the peer each group of records that differs."""
         if groups := self.held.differing(body["sums"], self.random):
             records = list(self.held.of(groups))
             self.send(source, {"type": "records", "records": records, "groups": groups})

@@ -19,10 +19,11 @@ KEYS_MAX = 100
 
 
 class Gossip:
-    """A periodic sender of `{"type": "gossip", "items": [...]}` messages, on average `pause_ms` apart.
+    """A timer that sends gossip messages to other servers. The mean interval between messages is `pause_ms`.
 
-    The callback `items` returns the JSON values to send, in a stable order. Sending a message also syncs `journal`.
-    Otherwise received records would accumulate in memory on a server that gets no client requests.
+    A message has the form `{"type": "gossip", "items": [...]}`. The callback `items` returns the JSON values to send,
+    in a stable order. Sending a message also syncs `journal`. Otherwise received records would accumulate in memory on
+    a server that gets no client requests.
     """
 
     def __init__(self, node: Node, items: Callable[[], Sequence[Any]], pause_ms: float, journal: Journal) -> None:

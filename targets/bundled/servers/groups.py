@@ -19,7 +19,7 @@ Record = list[Any]
 GROUPS = 64
 
 RECORDS_MAX = 1_000
-"""Maximum number of records in one message, unless a single group is larger."""
+"""Maximum number of records in one message. A group that exceeds this limit is sent whole, in its own message."""
 
 
 class Groups:
@@ -30,7 +30,6 @@ class Groups:
         self._groups: list[dict[str, tuple[int, Record]]] = [{} for _ in range(GROUPS)]
 
     def put(self, name: str, record: Record) -> None:
-        """Stores `record`, replacing any record with the same name."""
         group = _hash(name) % GROUPS
         self._forget(group, name)
         checksum = _hash(json.dumps(record))
@@ -38,7 +37,6 @@ class Groups:
         self._groups[group][name] = checksum, record
 
     def drop(self, name: str) -> None:
-        """Removes the record called `name`, if any."""
         self._forget(_hash(name) % GROUPS, name)
 
     def records(self) -> Iterator[Record]:
@@ -48,7 +46,7 @@ class Groups:
         return (record for group in groups for _, record in self._groups[group].values())
 
     def differing(self, sums: Sequence[int], random: Random) -> list[int]:
-        """Returns the record groups whose checksums differ from a peer's checksums `sums`, up to one message's worth.
+        """Returns the groups whose checksums differ from a peer's. Returns only as many groups as fit in one message.
 
         The groups are chosen at random, so that every group is eventually repaired.
         """

@@ -31,7 +31,7 @@ COMPACT_BYTES_MIN = 16 * 1024
 """A journal below this size is never compacted."""
 
 COMPACT_GROWTH = 4
-"""The next compaction is due when the journal has grown to this multiple of its compacted size."""
+"""The growth factor that triggers compaction. With 4, a journal compacted to 1 MB is compacted again at 4 MB."""
 
 
 class Journal:
@@ -100,11 +100,12 @@ class Journal:
                 self._turn.release()
 
     async def rewrite(self, state: Callable[[], Iterable[Any]]) -> None:
-        """Durably replaces the journal with the records from the callback `state`. Raises SystemExit on a disk error.
+        """Durably replaces the journal's contents with the records that `state()` returns.
 
-        The new records must cover everything that was appended before the call to `state`. Other tasks may append and
-        sync during the rewrite, and their records follow the new records. After a crash, the file holds either the old
-        durable contents or the new records. Records that were synced after the rewrite also survive.
+        Raises SystemExit on a disk error. The new records must cover everything that was appended before the call to
+        `state`. Other tasks may append and sync during the rewrite, and their records follow the new records. After a
+        crash, the file holds either the old durable contents or the new records. Records that were synced after the
+        rewrite also survive.
         """
         async with self._turn:
             with self._or_exit:

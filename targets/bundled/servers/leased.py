@@ -52,7 +52,7 @@ class Leased(Ordered):
         self._watch()
 
     def now_ns(self) -> int:
-        """Returns the current time on the clock that measures leases."""
+        """Returns the current time, as used for lease expiry."""
         return self.clock.monotonic()
 
     async def _answer(self, command: Command) -> Body:
@@ -75,7 +75,7 @@ class Leased(Ordered):
         return self.leads and asked is not None and self.now_ns() < asked + self.usable_ns
 
     def ship(self, beat: bool = False) -> None:
-        """Broadcasts new log entries. Each broadcast also asks all servers, including this one, to renew the lease."""
+        """Broadcasts new log entries. The broadcast also asks every server to renew the leader's lease."""
         if self.leads:
             known = self.progress.confirmed_round()
             self._requested_ns = {round: asked for round, asked in self._requested_ns.items() if round >= known}
@@ -111,7 +111,7 @@ class Leased(Ordered):
         return {"type": "claim_ok", "yes": granted and self.state.term == term, "term": self.state.term}
 
     def grant(self, term: int, claimant: str) -> None:
-        """Grants the lease for `term` to `claimant`, and blocks other grants for one lease duration."""
+        """Grants the lease for `term` to the server `claimant`. Further grants are refused until the lease expires."""
         self.follow(term, None)
         self.state.enter(term, claimant)
         self.granted_until_ns = self.now_ns() + self.lease_ns
@@ -119,7 +119,7 @@ class Leased(Ordered):
     # Claiming the lease -----------------------------------------------------------------------------------------------
 
     def _watch(self) -> None:
-        """Tries to acquire the lease if the last grant has expired.
+        """Tries to acquire the lease if the lease that this server last granted has expired.
 
         Runs at random intervals, so that candidates rarely collide.
         """

@@ -17,7 +17,7 @@ from splitbrain.harness.node.errors import PRECONDITION_FAILED, TIMEOUT
 from splitbrain.targets.bundled.servers.values import Step, transact
 
 REMEMBERED = 512
-"""Number of command results that are retained for deduplication, for each node that receives requests."""
+"""Number of recent command results that are kept per node in order to detect duplicate commands."""
 
 Command = list[Any]
 """A command in the log.
@@ -41,7 +41,6 @@ class Registers:
         return {"values": list(self._values.items()), "done": done, "forgotten": dict(self._forgotten)}
 
     def restore(self, state: Any) -> None:
-        """Replaces the state with a snapshot returned by the `state` method."""
         self._values = dict(state["values"])
         self._done = defaultdict(OrderedDict, {node: OrderedDict(answers) for node, answers in state["done"]})
         self._forgotten = dict(state["forgotten"])

@@ -83,7 +83,7 @@ class MultiLeader(Epidemic):
     # Between servers --------------------------------------------------------------------------------------------------
 
     def take(self, version: Version) -> bool:
-        """Stores `version` unless the same or a later version of the key is known. Returns whether it was stored."""
+        """Stores `version` if it is newer than the key's current version. Returns whether `version` was stored."""
         key, _, time_ns, name = version
         if name == self.name:
             self._latest_ns = max(self._latest_ns, time_ns)

@@ -12,16 +12,20 @@ ASK_S = 0.1
 
 
 class StampsByClock(MultiLeader):
-    """A server that uses raw wall-clock timestamps, so after its clock is set back, new writes lose to older ones.
-    Real-world example: Cassandra with clocks that NTP corrects."""
+    """A server that uses raw wall-clock timestamps. If the clock is set back, older writes beat newer ones.
+
+    Real-world example: Cassandra with clocks that NTP corrects.
+    """
 
     def _stamp(self) -> int:
         return self.clock.wall()
 
 
 class ReadsAnywhere(MultiLeader):
-    """A server that forwards each read to a random replica, which may lack a write that the client has already seen.
-    Real-world example: replicas behind a load balancer without sticky sessions."""
+    """A server that forwards each read to a random replica. A client can then miss a write that it has already seen.
+
+    Real-world example: replicas behind a load balancer without sticky sessions.
+    """
 
     async def on_read(self, source: str, body: Body) -> Body:  # type: ignore[override]
         server = self.random.choice(self.nodes)
@@ -35,7 +39,7 @@ class ReadsAnywhere(MultiLeader):
 
 
 class DigestSkipsGroups(MultiLeader):
-    """A server whose anti-entropy skips half of the key groups.
+    """A server that compares only half of its keys with other servers during anti-entropy repair.
 
     Updates that are lost in those groups are never repaired. This resembles running Cassandra's `-pr` repair on only
     some of the nodes.
@@ -57,16 +61,20 @@ class TiesByArrival(MultiLeader):
 
 
 class AcknowledgesUnsynced(MultiLeader):
-    """A server that acknowledges a write before syncing it, so a restart can lose it. Real-world example: Cassandra
-    with `commitlog_sync: periodic`."""
+    """A server that acknowledges a write before syncing it to disk. A restart can then lose the write.
+
+    Real-world example: Cassandra with `commitlog_sync: periodic`.
+    """
 
     async def harden(self) -> None:
         return
 
 
 class RestampsOnRestart(MultiLeader):
-    """A server that gives recovered values new timestamps at startup, so overwritten values win again. Real-world
-    example: a node restored from a backup."""
+    """A server that gives all its values new timestamps when it restarts. Old values then replace newer ones.
+
+    Real-world example: a node restored from a backup.
+    """
 
     async def start(self) -> None:
         await super().start()

@@ -1,4 +1,4 @@
-"""Base class for stores in which a single leader orders all writes and ships them to the other servers as a log.
+"""Base class for single-leader stores. The leader orders all writes in a log and sends the log to the other servers.
 
 This module holds what primary-copy stores have in common (Alsberg and Day, "A Principle for Resilient Sharing of
 Distributed Resources", ICSE 1976): applying the log (`shipping`) to registers, and forwarding requests to the leader.
@@ -36,7 +36,7 @@ class Ordered(Shipping):
     # Subclass hooks ---------------------------------------------------------------------------------------------------
 
     def admit(self) -> None:
-        """Called on the leader before each write. A subclass raises `RpcError` if the write cannot be committed now."""
+        """A hook that the leader calls before each write. A subclass can reject the write by raising `RpcError`."""
 
     def read_as_leader(self, key: str | int) -> Body:
         """Serves a read on the leader. Raises `RpcError` if the leader's state may not be current."""
@@ -48,7 +48,7 @@ class Ordered(Shipping):
         return self.registers.state()
 
     def take(self, previous: int, entries: list[Entry], commit: int) -> None:
-        """Stores the leader's entries after the index `previous`, and applies the log up to the index `commit`.
+        """Stores entries from the leader, starting at index `previous + 1`. Then applies the log up to index `commit`.
 
         The local log must match the leader's log up to `previous`.
         """

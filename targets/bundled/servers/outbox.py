@@ -76,7 +76,6 @@ class Outbox(Node):
         self.spawn(self._deliver_for_ever())
 
     def _recover(self, records: list[Any]) -> None:
-        """Rebuilds the queue of undelivered entries from the journal."""
         for record in records:
             if record[0] == "delivered":
                 self._drop_delivered(record[1])
@@ -86,14 +85,14 @@ class Outbox(Node):
                 self._number = record[0]
 
     def _to_keep(self) -> list[list[Any]]:
-        """Returns the compacted journal: the sequence number of the last delivered entry, then the pending entries."""
+        """Returns the records for a compacted journal: the last delivered number, then the undelivered entries."""
         delivered = self._waiting[0][0] - 1 if self._waiting else self._number
         return [["delivered", delivered], *self._waiting]
 
     # Requests ---------------------------------------------------------------------------------------------------------
 
     async def on_txn(self, source: str, body: Body) -> Body:
-        """Executes a single-step transaction: `append` is queued locally, and `r` reads from the head office."""
+        """Executes a one-step transaction. An `append` is queued locally, and an `r` reads from the head office."""
         steps = steps_of(body)
         if len(steps) != 1 or steps[0][0] not in ("append", "r"):
             raise RpcError(NOT_SUPPORTED, "an outbox takes one step at a time: append or r")

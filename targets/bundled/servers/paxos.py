@@ -32,7 +32,7 @@ from splitbrain.targets.bundled.servers.polling import Answers
 from splitbrain.targets.bundled.servers.requests import field, key_of
 
 PATIENCE_NS = 1_500_000_000
-"""Time for which a proposer keeps retrying a change to a register."""
+"""The time limit for retrying a change to a register."""
 
 BACKOFF_S = 0.005
 """Mean delay before a proposer retries after its first failed ballot. The delay doubles with each retry."""
@@ -88,7 +88,10 @@ class Paxos(Acceptor):
     # Proposing --------------------------------------------------------------------------------------------------------
 
     async def _decided(self, key: str | int) -> State | None:
-        """Reads a key's state from the first majority of acceptors to respond. Returns None if their ballots differ."""
+        """Returns a key's state if a majority of acceptors report the same ballot, and None otherwise.
+
+        Only the first majority to respond is considered.
+        """
         answers = await self.poll(self.nodes, {"type": "query", "key": key}, self._is_majority, self._round_s)
         ballots = [answer["accepted"] for answer in answers.values()]
         if len(ballots) >= self._majority and all(ballot == ballots[0] for ballot in ballots):
@@ -135,7 +138,7 @@ class Paxos(Acceptor):
         return [value, {**done, self.name: [request, answer]}], answer
 
     def _done(self, state: State, request: list[int]) -> Body | None:
-        """Returns the response that `state` records for this server's `request`, or None if it was not applied."""
+        """Returns the saved response to `request` if `state` shows that the request was applied, and None otherwise."""
         last, answer = state[1].get(self.name, (None, None))
         return answer if last == request else None
 
@@ -144,7 +147,6 @@ class Paxos(Acceptor):
         return [self._counter, self.name, self._boot]
 
     def _newest(self, answers: Answers) -> State:
-        """Returns the state that was accepted under the highest ballot."""
         latest: Body = max(answers.values(), key=lambda answer: answer["accepted"])
         state: State = latest["state"]
         return state

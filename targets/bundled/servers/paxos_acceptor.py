@@ -22,20 +22,21 @@ NEVER: Ballot = [0, "", 0]
 """A ballot lower than every real ballot."""
 
 State = list[Any]
-"""The state of a register: `[value, {proposer: [last request, response]}]`. A state is never modified in place."""
+"""The state of a register, as `[value, {proposer: [last request, response]}]`.
+
+A state is never modified in place.
+"""
 
 
 @dataclass(slots=True)
 class Slot:
-    """An acceptor's state for one key."""
-
     promised: Ballot = field(default_factory=lambda: NEVER)
     accepted: Ballot = field(default_factory=lambda: NEVER)
     state: State = field(default_factory=lambda: [None, {}])
 
 
 class Acceptor(Polling):
-    """The acceptor role of a server. `slots` holds its promises and accepted values by key."""
+    """A Paxos acceptor. `slots` maps each key to the acceptor's promise and accepted value for that key."""
 
     def __init__(self, host: Host) -> None:
         super().__init__(host)
@@ -54,7 +55,7 @@ class Acceptor(Polling):
         return [[key, slot.promised, slot.accepted, slot.state] for key, slot in self.slots.items()]
 
     async def on_prepare(self, source: str, body: Body) -> None:
-        """Handles a prepare request by promising its ballot, unless a higher one was promised. Idempotent."""
+        """Promises the requested ballot, unless a higher ballot was promised. Duplicate requests are harmless."""
         key, ballot = key_of(body), body["ballot"]
         slot = self.slots.setdefault(key, Slot())
         promises = self._may_promise(slot, ballot)
@@ -79,7 +80,7 @@ class Acceptor(Polling):
         self.answer(source, body, answer)
 
     async def on_query(self, source: str, body: Body) -> None:
-        """Responds with the accepted ballot and state, without making a promise."""
+        """Responds with the ballot and state that this acceptor last accepted for a key. Makes no promise."""
         slot = self.slots.get(key_of(body)) or Slot()
         answer = {"accepted": slot.accepted, "state": slot.state}
         await self._make_durable()

@@ -13,15 +13,17 @@ FLUSH_S = 1.0
 
 
 class AcceptsLowerBallots(Paxos):
-    """An acceptor that ignores its promises when accepting, so two proposers can both succeed. Real-world example:
-    implementations that check the ballot only in the prepare handler."""
+    """An acceptor that accepts a lower ballot than it has promised. Two competing proposers can then both succeed.
+
+    Real-world example: implementations that check the ballot only in the prepare handler.
+    """
 
     def _may_accept(self, slot: Slot, ballot: Ballot) -> bool:
         return True
 
 
 class TakesAnyAccepted(Paxos):
-    """A proposer that builds on the first state it receives, instead of the state with the highest ballot.
+    """A proposer that adopts the state from the first response, instead of the state with the highest ballot.
 
     This common misreading of phase 1 undoes decided writes.
     """
@@ -32,7 +34,7 @@ class TakesAnyAccepted(Paxos):
 
 
 class SharedBallots(Paxos):
-    """A proposer that omits its own name from ballots, so two proposers can each win a majority for the same ballot.
+    """A proposer that omits its name from its ballots. Two proposers can then both win with the same ballot.
 
     Real systems have this bug if they take round numbers from a local counter or clock.
     """
@@ -50,8 +52,10 @@ class ForgetsInRestart(Paxos):
 
 
 class FlushesLater(Paxos):
-    """An acceptor that responds immediately and syncs once a second (an append-only file with `everysec`). Acknowledged
-    writes are lost if a majority loses power."""
+    """An acceptor that responds immediately, but syncs to disk only once a second.
+
+    Acknowledged writes are lost if a majority loses power. This resembles an append-only file with `everysec`.
+    """
 
     async def start(self) -> None:
         await super().start()
@@ -66,7 +70,7 @@ class FlushesLater(Paxos):
 
 
 class ReadsUnfinished(Paxos):
-    """A server whose reads return the newest state seen in a majority, without first making sure that it is decided.
+    """A server whose reads return the newest state in a majority's responses, even if that state is undecided.
 
     The next read may therefore miss the state, as with quorum reads that have no second round.
     """
@@ -77,7 +81,7 @@ class ReadsUnfinished(Paxos):
 
 
 class TriesAgainBlindly(Paxos):
-    """A proposer that applies a preempted change again, although another proposer may have completed the change.
+    """A proposer that retries an interrupted change without checking whether another proposer has completed it.
 
     This restores an overwritten value, as any retry of a non-idempotent operation can.
     """

@@ -20,7 +20,7 @@ from splitbrain.targets.bundled.servers.leased import Leased
 from splitbrain.targets.bundled.servers.ordered import unavailable
 
 LEASES_MISSED_MAX = 3
-"""Number of lease durations that a primary waits for a renewal before it resigns.
+"""The time after which a primary resigns if its lease is not renewed, as a multiple of the lease duration.
 
 During the wait, the primary rejects requests. It resumes service if a majority responds again.
 """
@@ -47,7 +47,7 @@ class PrimaryBackup(Leased):
             self.apply_upto(index)
 
     def safe_upto(self) -> int:
-        """Returns the index up to which a majority has the log on disk."""
+        """Returns the highest log index that a majority of the servers has written to disk."""
         return self.progress.held_by_majority(self.own)
 
     def ship(self, beat: bool = False) -> None:

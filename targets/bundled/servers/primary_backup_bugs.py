@@ -14,16 +14,21 @@ class WallClockLease(PrimaryBackup):
 
 
 class AcknowledgesAlone(PrimaryBackup):
-    """A primary that acknowledges a write before any backup has it, so a failover loses it. Real-world example: MySQL
-    and PostgreSQL with asynchronous standbys and automatic failover."""
+    """A primary that acknowledges a write before any backup has stored it. A failover can then lose the write.
+
+    Real-world example: MySQL and PostgreSQL with asynchronous standbys and automatic failover.
+    """
 
     def safe_upto(self) -> int:
         return self.own
 
 
 class AnyBackupTakesOver(PrimaryBackup):
-    """A server that grants the lease to any candidate, however stale its log. Entries that the new primary lacks are
-    deleted everywhere. Real-world example: unclean leader election, the default in Kafka before 0.11."""
+    """A server that grants the lease even to a candidate whose log is out of date.
+
+    Entries that the new primary lacks are deleted everywhere. Real-world example: unclean leader election, the default
+    in Kafka before 0.11.
+    """
 
     def may_grant(self, term: int, last: list[int]) -> bool:
         return self.now_ns() >= self.granted_until_ns and term > self.state.term

@@ -39,7 +39,7 @@ NOTHING: Version = [[0, "", 0], None]
 """The version of a key that was never written."""
 
 PATIENCE_NS = 1_500_000_000
-"""Time for which a request is retried."""
+"""The time limit for retrying a request."""
 
 
 class Quorum(Polling):
@@ -116,11 +116,11 @@ class Quorum(Polling):
         return [answer["version"] for answer in answers.values()]
 
     async def _store(self, key: Key, version: Version) -> bool:
-        """Sends `version` to the replicas, and returns whether a write quorum has stored it or a later version."""
+        """Sends `version` to the replicas. Returns whether a write quorum now holds that version or a newer one."""
         return len(await self._ask(key, {"type": "store", "key": key, "version": version}, self._w)) >= self._w
 
     async def _ask(self, key: Key, question: Body, needed: int) -> Answers:
-        """Polls the replicas of `key` until `needed` have responded or time runs out, and returns the responses."""
+        """Sends a request to the replicas of `key`. Returns the responses once `needed` arrive, or on timeout."""
         deadline = self.clock.monotonic() + PATIENCE_NS
         replicas = replicas_of(key, self.nodes)[: self._n]
         answers: Answers = {}
@@ -131,7 +131,7 @@ class Quorum(Polling):
     # As replica -------------------------------------------------------------------------------------------------------
 
     async def on_fetch(self, source: str, body: Body) -> None:
-        """Responds with this replica's version of a key, after a sync that makes the version durable."""
+        """Syncs the journal, and then responds with this replica's version of a key."""
         version = self._held(key_of(body))
         await self._journal.sync()
         self.answer(source, body, {"version": version})
@@ -155,5 +155,5 @@ class Quorum(Polling):
         self._versions[key] = version
 
     def _records(self) -> list[list[Any]]:
-        """Returns the compacted journal, from which `_recover` can rebuild the state."""
+        """Returns the records for a compacted journal. `_recover` can rebuild the state from these records."""
         return [[key, version] for key, version in self._versions.items()]

@@ -12,8 +12,10 @@ FLUSH_S = 1.0
 
 
 class ReadsWithoutWriteBack(Quorum):
-    """A coordinator that returns the newest version of a read quorum without writing it back, so the next read may miss
-    that version. This resembles Cassandra's quorum reads without read repair."""
+    """A coordinator that does not write the result of a read back to the replicas. The next read may return older data.
+
+    This resembles Cassandra's quorum reads without read repair.
+    """
 
     def __init__(self, host: Host, **options: Any) -> None:
         super().__init__(host, **{**options, "write_back": False})
@@ -31,8 +33,10 @@ class QuorumsThatMiss(Quorum):
 
 
 class TimestampsByClock(Quorum):
-    """A coordinator that timestamps writes with its wall clock. If the clock is slow, a write is acknowledged but never
-    visible. Real-world example: Cassandra with drifting clocks."""
+    """A coordinator that timestamps writes with its wall clock.
+
+    If the clock is slow, a write is acknowledged but never visible. Real-world example: Cassandra with drifting clocks.
+    """
 
     async def _next_timestamp(self, key: Key) -> list[Any]:
         self._serial += 1

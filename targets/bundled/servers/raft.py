@@ -30,7 +30,7 @@ from splitbrain.targets.bundled.servers.requests import field, key_of
 from splitbrain.targets.bundled.servers.values import steps_of
 
 HOPS_MAX = 2
-"""Maximum number of times that a request is forwarded: first to a follower, then to the leader."""
+"""Maximum number of times that a request is forwarded. The longest route is to a follower and then to the leader."""
 
 PATIENCE_S = 1.5
 """Timeout for a forwarded request."""
@@ -39,7 +39,7 @@ UNDECIDED_S = 0.5
 """Time that a deposed leader waits to learn whether its pending writes were committed."""
 
 Proposal = tuple[int, "asyncio.Future[Body]"]
-"""The term of a proposed command, and the future for its client's response."""
+"""A pending proposal, as a pair: the term in which it was made, and a future for the response to the client."""
 
 
 class Raft(Reconfigurable):
@@ -119,7 +119,7 @@ class Raft(Reconfigurable):
         return answer
 
     def confirmed(self, round: int) -> None:
-        """Serves the reads that arrived before broadcast number `round`, which a majority has now acknowledged."""
+        """Serves the reads that were waiting for a majority to acknowledge the broadcast numbered `round`."""
         served = 0
         for needed, read, answer in self._reads:
             if needed > round:
@@ -137,7 +137,7 @@ class Raft(Reconfigurable):
         return answer
 
     def applied(self, index: int, command: Any) -> None:
-        """Applies a committed command. If this server proposed a command at `index`, responds to the waiting client."""
+        """Applies the committed command at `index`, and responds to any client that is waiting for that index."""
         result = self._registers.apply(command) if isinstance(command, list) else {"type": "change_ok"}
         proposal = self._proposals.pop(index, None)
         if proposal is None:

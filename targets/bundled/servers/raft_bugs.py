@@ -15,8 +15,10 @@ from splitbrain.targets.bundled.servers.raft_peers import Peers, Progress
 
 
 class StaleLeaderReads(Raft):
-    """A leader that serves reads from local state without confirming that it still leads. Real-world example: etcd and
-    Consul, 2014."""
+    """A leader that serves reads from its local state without confirming that it is still the leader.
+
+    Real-world example: etcd and Consul, 2014.
+    """
 
     def _read(self, key: str | int) -> Awaitable[Body]:
         answer: asyncio.Future[Body] = asyncio.get_running_loop().create_future()
@@ -42,17 +44,21 @@ class _UnsyncedLog(RaftLog):
 
 
 class CommitsOldTerms(Raft):
-    """A follower that commits up to the leader's commit index, even beyond the entries known to match the leader's log.
-    It can therefore apply a deposed leader's entries (figure 2 of the Raft paper limits the commit index to the "index
-    of last new entry", which implementations often overlook)."""
+    """A follower that commits entries without knowing that they match the leader's log.
+
+    The follower adopts the leader's commit index, and so can apply a deposed leader's entries. Figure 2 of the Raft
+    paper limits the commit index to the "index of last new entry", which implementations often overlook.
+    """
 
     def _learn_commit(self, commit: int, agreed: int) -> None:
         self._commit(min(commit, self.state.last_index))
 
 
 class TruncatesForOldMessages(Raft):
-    """A follower that truncates its log on every append, so a delayed message deletes acknowledged entries (section 5.3
-    of the Raft paper truncates only on a conflict)."""
+    """A follower that truncates its log on every append. A delayed message can then delete acknowledged entries.
+
+    Section 5.3 of the Raft paper truncates only on a conflict.
+    """
 
     def __init__(self, host: Host, **options: Any) -> None:
         super().__init__(host, **options)
@@ -66,7 +72,7 @@ class _EagerlyTruncated(RaftLog):
 
 
 class AppliesRepeats(Raft):
-    """A state machine without deduplication, so a command that is delivered twice restores an overwritten value."""
+    """A server that applies duplicate commands. A write that is delivered twice can restore an overwritten value."""
 
     def __init__(self, host: Host, **options: Any) -> None:
         super().__init__(host, **options)
@@ -79,8 +85,10 @@ class _NoMemory(Registers):
 
 
 class VotesTwice(Raft):
-    """A follower that votes for every candidate, so a term can have two leaders (section 5.2 of the Raft paper allows
-    one vote per term)."""
+    """A follower that votes for every candidate, so a term can have two leaders.
+
+    Section 5.2 of the Raft paper allows one vote per term.
+    """
 
     def on_vote(self, source: str, body: Body) -> Awaitable[None]:
         if self.role == FOLLOWER:
@@ -89,9 +97,11 @@ class VotesTwice(Raft):
 
 
 class ForgetsVotes(Raft):
-    """A server that persists its log but not its term or vote (figure 2 of the Raft paper requires both). After a
-    restart, it reverts to the term of its last entry, so it can vote twice in a term or help a deposed leader to
-    commit."""
+    """A server that forgets its term and vote when it restarts.
+
+    The server reverts to the term of its last log entry. It can then vote twice in a term, or help a deposed leader to
+    commit. Figure 2 of the Raft paper requires the term and vote to be persistent.
+    """
 
     def __init__(self, host: Host, **options: Any) -> None:
         super().__init__(host, **options)
@@ -115,7 +125,7 @@ class SnapshotsWithoutMemory(Raft):
 
 
 class SnapshotsWithoutTail(Raft):
-    """A server that keeps only the snapshot when it compacts its journal.
+    """A server whose journal compaction also discards the log entries after the snapshot.
 
     A restart then loses the acknowledged entries that follow the snapshot.
     """
@@ -131,7 +141,7 @@ class _CutTooFar(RaftLog):
 
 
 class CountsWhoLeft(Raft):
-    """A leader that counts removed servers towards a majority, so it can commit without a majority of the members."""
+    """A leader that still counts removed servers as voters. It can then commit without a majority of the members."""
 
     def __init__(self, host: Host, **options: Any) -> None:
         super().__init__(host, **options)
@@ -147,7 +157,7 @@ class _CountsNonMembers(Peers):
 
 
 class DeafLeader(Raft):
-    """A leader that assumes that all links are bidirectional.
+    """A leader that does not resign when it stops receiving responses.
 
     If it can send but not receive, it stays leader and prevents the election of a working leader. Real-world example:
     etcd at Cloudflare, November 2020.

@@ -45,7 +45,7 @@ class Reconfigurable(RaftServer):
         return (*(name for name in self.state.members.latest if name != node), node)
 
     def members_without(self, node: str) -> Names:
-        """Returns the member list that the leader should propose in order to remove `node`."""
+        """Returns the current members except `node`. The leader proposes this list to remove the node."""
         self._check()
         left = tuple(name for name in self.state.members.latest if name != node)
         if not left:
@@ -62,7 +62,7 @@ class Reconfigurable(RaftServer):
             raise RpcError(TEMPORARILY_UNAVAILABLE, "an earlier change may be under way")
 
     async def _catch_up(self, node: str) -> None:
-        """Replicates the log to `node` until that server has all recently committed entries.
+        """Sends the log to the joining server `node` until that server has caught up with the commit index.
 
         During this time, `node` does not count towards a majority. Raises `RpcError` on timeout or if the leadership
         ends.

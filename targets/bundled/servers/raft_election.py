@@ -53,7 +53,6 @@ class Voter(Node):
         self._watch()
 
     def may_stand(self) -> bool:
-        """Returns whether this server may become a candidate."""
         return True
 
     def elected(self) -> None:
@@ -92,7 +91,7 @@ class Voter(Node):
         self._deadline_ns = self.clock.monotonic() + self.election_ns + self.random.randrange(self.election_ns)
 
     def _watch(self) -> None:
-        """Starts a pre-vote if the election timeout has expired, and rearms the timer for the current deadline."""
+        """Starts a pre-vote if the election timeout has expired. Then schedules the next check."""
         if self.clock.monotonic() >= self._deadline_ns:
             self._reset_timeout()
             if self.role != LEADER:

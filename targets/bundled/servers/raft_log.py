@@ -25,14 +25,15 @@ Entry = list[Any]
 
 
 class RaftLog:
-    """A server's durable Raft state. Changes take effect immediately and are durable after the next `sync`. Indices
-    begin at 1, and entries up to the snapshot's index are discarded."""
+    """The durable state of a Raft server. A change takes effect immediately, and is durable after the next `sync`.
+
+    Indices begin at 1. Entries up to the snapshot's index are discarded.
+    """
 
     last_index = 0
     """The index of the last entry, or 0 if there are no entries."""
 
     def __init__(self, disk: Disk, nodes: Sequence[str]) -> None:
-        """Creates an empty log with `nodes` as the initial members."""
         self.term = 0
         self.voted_for: str | None = None
         self.boots = 0
@@ -91,11 +92,10 @@ class RaftLog:
         return int(self._entries[place - 1][0]) if place else self.snapshot.term
 
     def command_at(self, index: int) -> Any:
-        """Returns the command at `index`. The caller must pass the index of an entry that has not been compacted."""
+        """Returns the command at `index`. The entry at that index must still be in the log, not in a snapshot."""
         return self._entries[index - self.snapshot.index - 1][1]
 
     def slice(self, index: int, count_max: int) -> list[Entry]:
-        """Returns up to `count_max` entries, starting at `index`."""
         place = index - self.snapshot.index - 1
         return self._entries[place : place + count_max]
 
@@ -116,7 +116,6 @@ class RaftLog:
         self._record("term", term, voted_for)
 
     def append(self, command: Any) -> int:
-        """Adds an entry of the current term, and returns the entry's index."""
         self._put(self.last_index + 1, [self.term, command])
         return self.last_index
 
@@ -131,7 +130,7 @@ class RaftLog:
                 self._put(index, entry)
 
     def back_up(self, index: int) -> int:
-        """Returns the index from which the leader should resend after a mismatch at `index`.
+        """Returns the index from which the leader should resend entries, given that the two logs differ at `index`.
 
         Skips all entries of the conflicting term, so that repair takes one exchange per term (Raft paper, end of 5.3).
         """
@@ -162,7 +161,6 @@ class RaftLog:
         await self._journal.rewrite(self._state)
 
     def _state(self) -> Iterator[list[Any]]:
-        """Yields the records of the compacted journal."""
         yield ["boot", self.boots]
         yield ["term", self.term, self.voted_for]
         yield ["snapshot", *self.snapshot.to_json()]

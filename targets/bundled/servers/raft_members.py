@@ -25,32 +25,26 @@ def named_by(command: Any) -> Names | None:
 
 
 def is_majority(some: Collection[str], members: Names) -> bool:
-    """Returns whether the set `some` contains a majority of `members`."""
     return 2 * sum(name in some for name in members) > len(members)
 
 
 class Members:
-    """The cluster membership at every index of a log."""
-
     def __init__(self, members: Names) -> None:
         self._known = [(0, members)]
 
     @property
     def latest(self) -> Names:
-        """The current members."""
         return self._known[-1][1]
 
     @property
     def since(self) -> int:
-        """The log index of the latest membership change."""
         return self._known[-1][0]
 
     def at(self, index: int) -> Names:
-        """Returns the members as of `index`. The caller must not pass an index before the start of the log."""
+        """Returns the members in effect at a log index. The index must not precede the start of the log."""
         return next(members for since, members in reversed(self._known) if since <= index)
 
     def add(self, index: int, members: Names) -> None:
-        """Records that the entry at `index` sets the membership to `members`."""
         self._known.append((index, members))
 
     def cut(self, index: int) -> None:
@@ -59,5 +53,5 @@ class Members:
             self._known.pop()
 
     def begin(self, index: int, members: Names) -> None:
-        """Replaces the membership changes up to `index` with `members`, the member list from a snapshot."""
+        """Records the member list of a snapshot at `index`, and discards the membership changes up to that index."""
         self._known = [(index, members), *(known for known in self._known if known[0] > index)]

@@ -13,19 +13,22 @@ _HEARD, _MATCH, _ROUND = map(attrgetter, ("heard_ns", "match", "round"))
 
 @dataclass(slots=True)
 class Progress:
-    """The replication progress of one follower. Entries between `match` and `next` are sent but unacknowledged."""
+    """The replication progress of one follower.
+
+    Entries between `match` and `next` have been sent but not acknowledged.
+    """
 
     next: int
     heard_ns: int
     match: int = 0
     round: int = 0
     probing: bool = False
-    """Whether the leader is still searching for the index at which the logs match. It sends no entries meanwhile."""
+    """True while the leader searches for the point where both logs match. No entries are sent meanwhile."""
     beaten: int = -1
-    """The follower's match index at the last heartbeat, or -1 if no entries were in flight at that time."""
+    """The value of `match` at the last heartbeat. The value is -1 if the follower had acknowledged all entries sent."""
 
     def skip_to(self, next: int) -> None:
-        """Advances the follower's next index past the compacted entries, and starts probing for a match there."""
+        """Moves the follower's next index past the compacted entries. Probing restarts from that index."""
         self.next, self.probing = next, True
 
 
@@ -39,14 +42,14 @@ class Peers:
     def __init__(self, name: str) -> None:
         self.round = 0
         self.sent = 0
-        """The leader's last log index at the time of its last broadcast."""
+        """The index of the last log entry that the leader has broadcast."""
         self.all: dict[str, Progress] = {}
         self._name = name
         self._members: Sequence[str] = ()
         self._others: Sequence[str] = ()
 
     def restart(self, members: Sequence[str], next: int, now_ns: int) -> None:
-        """Resets all progress at the start of a term, and gives every server a full timeout to respond."""
+        """Resets all progress at the start of a term. Each follower is treated as having just responded."""
         self.all = {name: Progress(next, now_ns, round=self.round) for name in members if name != self._name}
         self._set_members(members)
 
@@ -63,7 +66,7 @@ class Peers:
         self.all.pop(name, None)
 
     def count(self, members: Sequence[str]) -> None:
-        """Sets the members that count towards a majority, and stops replicating to all other servers.
+        """Sets the voting members, and stops replicating to servers that are not members.
 
         The caller must first add each new member with `teach`.
         """
@@ -97,7 +100,7 @@ class Peers:
         return True
 
     def retreat(self) -> None:
-        """Moves each stalled follower back to its last acknowledged entry, so that the later entries are sent again.
+        """Arranges for unacknowledged entries to be sent again to each stalled follower.
 
         A follower is stalled if it has acknowledged none of its outstanding entries since the last heartbeat.
         """
@@ -113,7 +116,7 @@ class Peers:
         return self._of_majority(_HEARD, since_ns) >= since_ns
 
     def held_by_majority(self, own: int) -> int:
-        """Returns the last index that is durable on a majority. `own` is the leader's last durable index."""
+        """Returns the highest log index that a majority has on disk. The leader's disk has the log up to `own`."""
         return self._of_majority(_MATCH, own)
 
     def confirmed_round(self) -> int:

@@ -29,11 +29,11 @@ ENTRIES_MAX = 256
 
 
 class RaftServer(Voter):
-    """A Raft server. A subclass overrides `applied`, `outcome`, `restored`, `confirmed` and `resigned`.
+    """A Raft server without a state machine. A subclass supplies the state machine.
 
-    The election timeout is between one and two times `election_ms`. An idle leader sends a heartbeat every
-    `heartbeat_ms`, and a busy leader batches entries for `batch_ms`. The journal is compacted into a snapshot after
-    every `snapshot_records` records.
+    The subclass overrides `applied`, `outcome`, `restored`, `confirmed` and `resigned`. The election timeout is between
+    one and two times `election_ms`. An idle leader sends a heartbeat every `heartbeat_ms`, and a busy leader batches
+    entries for `batch_ms`. The journal is compacted into a snapshot after every `snapshot_records` records.
     """
 
     def __init__(
@@ -57,13 +57,13 @@ class RaftServer(Voter):
         self._flush_pending = False
 
     def applied(self, index: int, command: Any) -> None:
-        """Called for each committed command, in log order. Commands that arrive as part of a snapshot are skipped."""
+        """Called for each committed command, in log order. Not called for commands that are received in a snapshot."""
 
     def outcome(self) -> Any:
         """Returns the state machine's state as a JSON value that is never modified afterwards."""
 
     def restored(self, state: Any) -> None:
-        """Restores the state machine from a snapshot's state, which the method `outcome` produced on some server."""
+        """Restores the state machine from a snapshot. `state` is a result of `outcome`, possibly from a peer."""
 
     def confirmed(self, round: int) -> None:
         """Called when a majority has answered the broadcast numbered `round`.
@@ -112,7 +112,7 @@ class RaftServer(Voter):
         return self._acknowledge(source, body, ok=True, next=previous + len(entries) + 1)
 
     def on_snapshot(self, source: str, body: Body) -> Awaitable[None] | None:
-        """Installs a leader's snapshot, unless this server has already committed all entries in the snapshot."""
+        """Installs a snapshot from the leader, if the snapshot extends beyond this server's commit index."""
         if not self._follows(source, body):
             return self._acknowledge(source, body, ok=False, next=0)
         snapshot = Snapshot.from_json(body["snapshot"])
@@ -122,7 +122,7 @@ class RaftServer(Voter):
         return self._acknowledge(source, body, ok=True, next=snapshot.index + 1)
 
     def _follows(self, source: str, body: Body) -> bool:
-        """Returns whether a message is from the current term or a later term. If so, this server follows the sender."""
+        """Returns False if a message is from an earlier term. Otherwise follows the sender and returns True."""
         term = body["term"]
         if term < self.state.term:
             return False
@@ -147,7 +147,7 @@ class RaftServer(Voter):
             self.restored(snapshot.state)
 
     def _learn_commit(self, commit: int, agreed: int) -> None:
-        """Commits entries up to the leader's commit index `commit`, but not beyond the index `agreed`.
+        """Advances the commit index to the lower of `commit` (the leader's commit index) and `agreed`.
 
         `agreed` is the last index at which this log is known to match the leader's log.
         """
@@ -161,7 +161,6 @@ class RaftServer(Voter):
             self.spawn(self.state.compact(self.take_snapshot()))
 
     def take_snapshot(self) -> Snapshot:
-        """Returns a snapshot of the committed state."""
         return Snapshot(
             self.commit, self.state.term_at(self.commit), self.state.members.at(self.commit), self.outcome()
         )
@@ -185,7 +184,7 @@ class RaftServer(Voter):
         self._beat(self.state.term)
 
     def _beat(self, term: int) -> None:
-        """Sends a heartbeat and probes stalled followers, or resigns if no majority has responded recently."""
+        """Sends a heartbeat and probes stalled followers. Resigns instead if the leader has lost its majority."""
         if self.role != LEADER or self.state.term != term:
             return
         if not self._peers.quorum_since(self.clock.monotonic() - 2 * self.election_ns):
@@ -258,7 +257,7 @@ class RaftServer(Voter):
             self._conclude()
 
     def _conclude(self) -> None:
-        """Advances the commit index to the last entry that a majority holds, if that entry is of the current term.
+        """Commits the log up to the last entry that a majority has stored. That entry must be from the current term.
 
         See section 5.4.2 of the Raft paper.
         """

@@ -35,11 +35,9 @@ class Snapshot:
     state: Any
 
     def to_json(self) -> list[Any]:
-        """Returns the JSON form that is used in the journal and in messages."""
         return [self.index, self.term, [*self.members], self.state]
 
     @classmethod
     def from_json(cls, raw: Sequence[Any]) -> Snapshot:
-        """Returns the snapshot that `to_json` encoded as `raw`."""
         index, term, members, state = raw
         return cls(index, term, tuple(members), state)

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 
 def replicas_of(key: str | int, nodes: Sequence[str]) -> list[str]:
-    """Returns all servers in order of preference for storing `key`."""
+    """Returns all servers, sorted so that the preferred replicas of `key` come first."""
     text = json.dumps(key)
     return sorted(nodes, key=lambda node: (zlib.crc32(f"{node} {text}".encode()), node), reverse=True)
 

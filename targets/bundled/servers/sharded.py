@@ -43,7 +43,7 @@ from splitbrain.targets.bundled.servers.sharded_owner import ANSWER_S, Owner, Pa
 from splitbrain.targets.bundled.servers.values import Step, is_read_only, steps_of, transact
 
 PATIENCE_NS = 1_000_000_000
-"""Time for which a transaction is retried."""
+"""The time limit for retrying a transaction."""
 
 PAUSE_S = 0.02
 """Mean delay between attempts at a transaction."""
@@ -51,7 +51,7 @@ PAUSE_S = 0.02
 
 @dataclass(slots=True)
 class Work:
-    """One attempt at a transaction. `places` groups the keys by owner, and records whether each key is written."""
+    """One attempt at a transaction. `places` maps each server to its keys, and each key to True if it is written."""
 
     name: str
     places: dict[str, dict[Key, bool]]
@@ -135,7 +135,7 @@ class Sharded(Owner):
         return work
 
     async def _lock(self, work: Work, *, hold: bool) -> None:
-        """Locks and reads all keys of the transaction. Visits the owners in order of name, which prevents deadlock."""
+        """Locks and reads all keys of the transaction. Contacts the keys' servers in name order to prevent deadlock."""
         for node in sorted(work.places):
             request = {"keys": [[key, exclusive] for key, exclusive in work.places[node].items()], "hold": hold}
             answer = await self._consult(node, {"type": "lock", "transaction": work.name, **request})
@@ -144,7 +144,7 @@ class Sharded(Owner):
                 work.tickets[node] = answer["ticket"]
 
     async def _finish(self, work: Work, written: dict[Key, Any]) -> None:
-        """Commits the transaction, after verifying that its read-only participants still hold its locks.
+        """Commits the transaction. First checks that its locks are still held on servers where it only reads.
 
         Writes on a single owner are committed directly. Writes on several owners use two-phase commit.
         """

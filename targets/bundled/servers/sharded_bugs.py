@@ -1,4 +1,4 @@
-"""Planted bugs for the sharded store, in two-phase commit, shard moves, locking and the choice of participants."""
+"""Planted bugs for the sharded store. They affect two-phase commit, shard moves, locking and participant selection."""
 
 from __future__ import annotations
 
@@ -25,8 +25,10 @@ class ForgetsPrepared(Sharded):
 
 
 class PresumesAbort(Sharded):
-    """An owner that unilaterally aborts an in-doubt transaction while the other owners commit (a heuristic decision, as
-    when an administrator forces a resource manager to resolve a transaction)."""
+    """A shard owner that aborts a prepared transaction on its own, although the other owners commit.
+
+    This is a heuristic decision, as when an administrator forces a resource manager to resolve a transaction.
+    """
 
     def _in_doubt(self, transaction: str) -> None:
         if transaction in self.holds:
@@ -34,8 +36,10 @@ class PresumesAbort(Sharded):
 
 
 class AcknowledgesUndecided(Sharded):
-    """A coordinator that acknowledges a transaction before the commit is logged. If the coordinator crashes or its
-    proposal is lost, the owners abort the transaction."""
+    """A coordinator that reports success before the commit decision is in the log.
+
+    If the coordinator crashes or its proposal is lost, the owners abort the transaction.
+    """
 
     async def decide(self, transaction: str) -> bool | None:
         self.suggest(["commit", transaction])
@@ -43,8 +47,7 @@ class AcknowledgesUndecided(Sharded):
 
 
 class GoesOnServing(Sharded):
-    """An owner that keeps serving a shard after handing it over, so the shard has two owners (a move without
-    fencing)."""
+    """A server that keeps serving a shard after handing it over (no fencing). The shard then has two owners."""
 
     async def on_pull(self, source: str, body: Body) -> Body:
         answer = await super().on_pull(source, body)
@@ -54,14 +57,14 @@ class GoesOnServing(Sharded):
 
 
 class HandsOverTooSoon(Sharded):
-    """A server that hands over a shard despite active locks, so the lock holders' writes miss the new owner."""
+    """A server that hands over a shard while transactions hold locks on it. The new owner never gets their writes."""
 
     def _in_use(self, number: int) -> bool:
         return False
 
 
 class ReadsWithoutLocks(Sharded):
-    """An owner that takes no read locks, so a transaction can read from different states.
+    """A shard owner that takes no read locks. A transaction can then see only part of another transaction's writes.
 
     This is read skew, which the isolation level read committed allows.
     """
@@ -71,7 +74,7 @@ class ReadsWithoutLocks(Sharded):
 
 
 class ReadsUncommitted(Sharded):
-    """An owner that returns prepared values without waiting for the commit decision (read uncommitted)."""
+    """A shard owner that lets reads see the writes of prepared transactions before they commit (read uncommitted)."""
 
     def _wanted(self, keys: dict[Key, bool]) -> dict[Key, bool]:
         prepared = self._prepared()
@@ -86,8 +89,10 @@ class ReadsUncommitted(Sharded):
 
 
 class LocksTooLate(Sharded):
-    """A coordinator that releases its read locks before taking write locks, so it overwrites intervening writes (lost
-    update, as with read-modify-write in application code)."""
+    """A coordinator that releases its read locks before it takes write locks.
+
+    It overwrites any write made in between. This is a lost update, as with read-modify-write in application code.
+    """
 
     async def _lock(self, work: Work, *, hold: bool) -> None:
         if _writes(work):
@@ -100,9 +105,9 @@ class LocksTooLate(Sharded):
 
 
 class ValidatesWritesAlone(Sharded):
-    """A coordinator that reads from a snapshot, and checks only the written keys for conflicts (first committer wins).
+    """A coordinator that provides only snapshot isolation. It checks for conflicts only on keys that it writes.
 
-    Other transactions may change the keys that it only read (snapshot isolation: write skew).
+    The first committer wins. Other transactions may change the keys that it only read (snapshot isolation: write skew).
     """
 
     async def _lock(self, work: Work, *, hold: bool) -> None:
@@ -121,8 +126,10 @@ class ValidatesWritesAlone(Sharded):
 
 
 class InvolvesEverybody(Sharded):
-    """A coordinator that includes every server in every transaction, so one failed server blocks all transactions.
-    Real-world example: a commit across all shards, as for a global snapshot."""
+    """A coordinator that involves every server in every transaction. One failed server then blocks all transactions.
+
+    Real-world example: a commit across all shards, as for a global snapshot.
+    """
 
     def _plan(self, steps: list[Step]) -> Work:
         work = super()._plan(steps)

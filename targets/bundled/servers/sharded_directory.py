@@ -25,13 +25,13 @@ from splitbrain.targets.bundled.servers.raft_election import LEADER
 from splitbrain.targets.bundled.servers.raft_server import RaftServer
 
 HOPS_MAX = 2
-"""Maximum number of times that a proposal is forwarded: first to a follower, then to the leader."""
+"""Maximum number of times that a proposal is forwarded. The longest route is to a follower and then to the leader."""
 
 AGAIN_S = 0.15
 """Time to wait for a proposal to appear in the log before proposing again."""
 
 PROPOSALS_MAX = 8
-"""Maximum number of times that a commit is proposed."""
+"""Maximum number of attempts to get a commit decision into the Raft log."""
 
 
 class Directory(RaftServer):
@@ -44,7 +44,7 @@ class Directory(RaftServer):
     def __init__(self, host: Host, *, shards: int = 20, rebalance_ms: int = 500, **options: Any) -> None:
         super().__init__(host, **options)
         self.owners = [[self.nodes[shard % len(self.nodes)]] for shard in range(shards)]
-        """Each shard's successive owners, one per epoch, starting with epoch 1.
+        """The ownership history of each shard. `owners[shard][0]` is the owner in epoch 1, and each move adds an epoch.
 
         The initial assignment is fixed and is not logged.
         """
@@ -58,20 +58,20 @@ class Directory(RaftServer):
         self._awaited: dict[str, asyncio.Future[None]] = {}
 
     def moved(self, shard: int) -> None:
-        """Called when `shard` may have changed owners. One call may cover several changes."""
+        """Called when the owner of `shard` may have changed. Several moves may result in a single call."""
 
     def decided(self, transaction: str) -> None:
-        """Called when the log has decided the outcome of `transaction`."""
+        """Called when the decision to commit or abort `transaction` is committed in the Raft log."""
 
     def epoch_at(self, node: str, shard: int, after: int) -> int | None:
-        """Returns the first epoch after the epoch `after` in which `node` owns `shard`.
+        """Returns the next epoch in which `node` owns `shard`. Only epochs greater than `after` are considered.
 
         Returns None if there is no such epoch.
         """
         return next((e for e, owner in enumerate(self.owners[shard], 1) if e > after and owner == node), None)
 
     async def decide(self, transaction: str) -> bool | None:
-        """Proposes to commit `transaction`, and returns whether the log decided to commit.
+        """Proposes to commit `transaction`. Returns True if the transaction commits, and False if it aborts.
 
         Returns None if no decision arrives in time.
         """
@@ -85,7 +85,7 @@ class Directory(RaftServer):
         return self.decisions.get(transaction)
 
     def suggest(self, command: list[Any], hops: int = 0) -> None:
-        """Sends a proposed decision to the leader. If the message arrives, the leader adds the decision to the log."""
+        """Asks the leader to add a commit or abort decision to the log. The request may be lost."""
         if self.role == LEADER:
             if command[1] not in self.decisions:
                 self.propose(command)

@@ -31,10 +31,10 @@ from splitbrain.targets.bundled.servers.ring import shard_of
 from splitbrain.targets.bundled.servers.sharded_directory import Directory
 
 HOLD_S = 0.5
-"""Time after which an owner releases the locks of an unprepared transaction, counted from the lock request."""
+"""The time limit in seconds for preparing a transaction after its lock request. The locks are then released."""
 
 DOUBT_S = 0.25
-"""Interval at which an owner proposes to abort a transaction that is prepared but undecided."""
+"""The interval between proposals to abort a prepared transaction whose outcome is still unknown."""
 
 PULL_S = 0.03
 """Delay before a new owner retries fetching a shard."""
@@ -64,7 +64,7 @@ class Shard:
 
 @dataclass(slots=True)
 class Hold:
-    """A transaction's locks on one owner. `writes` is None until the transaction is prepared or commits locally."""
+    """The locks that a transaction holds on one server. `writes` is None until the transaction prepares or commits."""
 
     ticket: int
     keys: dict[Key, bool]
@@ -74,8 +74,10 @@ class Hold:
 
 
 class Owner(Directory):
-    """A server that owns shards. Takes the options of `Directory`. `snapshot_records` also applies to the shard
-    journal."""
+    """A server that owns shards. Takes the options of `Directory`.
+
+    The option `snapshot_records` also applies to the shard journal.
+    """
 
     def __init__(self, host: Host, **options: Any) -> None:
         super().__init__(host, **options)
@@ -88,7 +90,7 @@ class Owner(Directory):
         self._journal = Journal(host.disk, "shards.log")
 
     async def start(self) -> None:
-        """Recovers the shard journal and starts Raft, whose log then resolves any prepared transactions."""
+        """Recovers the shards and starts Raft. The Raft log supplies the outcome of prepared transactions."""
         prepared: dict[str, Pairs] = {}
         for kind, *rest in self._journal.recover():
             self._grown += 1
@@ -117,7 +119,10 @@ class Owner(Directory):
     # Locks and votes --------------------------------------------------------------------------------------------------
 
     async def on_lock(self, source: str, body: Body) -> Body | None:
-        """Locks and reads the request's `keys`, given as `[key, exclusive]` pairs. Keeps the locks if `hold` is set."""
+        """Locks and reads the keys in a request. The locks are kept afterwards only if the request sets `hold`.
+
+        The request's `keys` field is a list of `[key, exclusive]` pairs.
+        """
         transaction = body["transaction"]
         if transaction in self.holds:
             return None  # duplicate message; the original gets the response
@@ -137,7 +142,7 @@ class Owner(Directory):
         return {"type": "lock_ok", "ticket": hold.ticket, "values": values}
 
     def on_check(self, source: str, body: Body) -> Body:
-        """Verifies that a transaction still holds its locks, and releases them.
+        """Checks that a transaction still holds its locks, and then releases the locks.
 
         Used if the transaction only reads on this owner.
         """
@@ -146,7 +151,7 @@ class Owner(Directory):
         return {"type": "check_ok"}
 
     async def on_prepare(self, source: str, body: Body) -> Body:
-        """Durably prepares a transaction and votes to commit. From then on, the Raft log decides the outcome."""
+        """Writes a prepared transaction to disk, and votes to commit. The Raft log then decides the outcome."""
         transaction, hold = body["transaction"], self._held(body)
         if transaction in self.decisions:
             raise conflict("the transaction was aborted")
@@ -202,7 +207,7 @@ class Owner(Directory):
         self.after(DOUBT_S, lambda: self._in_doubt(transaction))
 
     def _in_doubt(self, transaction: str) -> None:
-        """Proposes to abort a prepared transaction, which forces the Raft log to decide its outcome."""
+        """Proposes to abort a prepared transaction. This ensures that the Raft log records some outcome for it."""
         if transaction in self.holds:
             self.suggest(["abort", transaction])
             self._in_doubt_later(transaction)
@@ -275,7 +280,7 @@ class Owner(Directory):
             self.spawn(self._fetch(shard))
 
     async def _fetch(self, number: int) -> None:
-        """Fetches a shard from its previous owner, once for each pending move of the shard to this server.
+        """Fetches a shard from its previous owner. Repeats if the shard has moved to this server several times.
 
         This server starts serving the shard only after the data is durable locally.
         """
@@ -296,7 +301,7 @@ class Owner(Directory):
         return self.shards[number].epoch if number in self.shards else 0
 
     async def on_pull(self, source: str, body: Body) -> Body:
-        """Hands a shard over to the server that owns it in the next epoch.
+        """Hands a shard over to its next owner.
 
         This server stops serving the shard immediately, even if it has not yet seen the move in the log.
         """

@@ -24,12 +24,15 @@ ENTRIES_MAX = 256
 """Maximum number of entries in one message."""
 
 HEARD_NS_MAX = 1_000_000_000
-"""A follower that has been silent for this long is assumed to be down, and is sent no snapshots."""
+"""The time without a response after which a follower is considered down. Such a follower is sent no snapshots."""
 
 
 class Shipping(Node):
-    """A server that ships or receives a log. A leader batches entries for `batch_ms`, and sends a heartbeat every
-    `beat_ms`. The log is compacted after every `snapshot_records` journal records."""
+    """A server that replicates a log, as either leader or follower.
+
+    A leader batches entries for `batch_ms`, and sends a heartbeat every `beat_ms`. The log is compacted after every
+    `snapshot_records` journal records.
+    """
 
     def __init__(self, host: Host, *, batch_ms: float = 4, beat_ms: int = 60, snapshot_records: int = 1000) -> None:
         super().__init__(host)
@@ -41,7 +44,7 @@ class Shipping(Node):
         self.own = 0
         """The index up to which the leader's own log is durable."""
         self.opening = 0
-        """The index of the leader's first entry in its term."""
+        """The index of the first entry that the leader appended in its term."""
         self._batch_s = batch_ms / 1000
         self._beat_s = beat_ms / 1000
         self._snapshot_records = snapshot_records
@@ -59,7 +62,7 @@ class Shipping(Node):
         raise NotImplementedError
 
     def take(self, previous: int, entries: list[Entry], commit: int) -> None:
-        """Stores the leader's entries after the index `previous`, and applies the entries that are ready.
+        """Stores entries from the leader, starting at index `previous + 1`. Then applies any entries that are ready.
 
         The local log must match the leader's log up to `previous`.
         """
@@ -71,23 +74,23 @@ class Shipping(Node):
 
     @property
     def settled(self) -> int:
-        """The index of the last entry that no change of leader can undo.
+        """The highest log index that is safe from rollback, even if the leader changes.
 
         The log of every later leader is known to match this log up to that index.
         """
         return self.commit
 
     def learn_settled(self, index: int) -> None:
-        """Called on a follower when the leader reports that the entries up to `index` can no longer be undone."""
+        """Called on a follower when the leader reports that entries up to `index` are safe from rollback."""
 
     def outcome_of_settled(self) -> Any:
-        """Returns the state machine's state at the log index `settled`, as a JSON value that is never modified."""
+        """Returns the state machine's state as of the log index `settled`. The JSON result is never modified."""
         raise NotImplementedError
 
     # Compaction -------------------------------------------------------------------------------------------------------
 
     def cut_if_long(self) -> None:
-        """Schedules a log compaction if the journal has grown enough. Only entries up to `settled` are compacted."""
+        """Schedules a compaction if the journal has grown enough. Entries that could still be rolled back are kept."""
         if self._is_long():
             self.spawn(self._cut())
 
@@ -107,7 +110,7 @@ class Shipping(Node):
     # Leading ----------------------------------------------------------------------------------------------------------
 
     def lead(self) -> None:
-        """Becomes leader of the current term, and appends a no-op that replaces conflicting entries on followers."""
+        """Becomes leader of the current term, and appends a no-op. Followers drop entries that conflict with it."""
         self.leader = self.name
         self.log(f"leads term {self.state.term}")
         self.progress.restart(self.nodes, self.state.last_index + 1, self.clock.monotonic())
@@ -186,7 +189,7 @@ class Shipping(Node):
         return self._reply_to_log(source, body, previous, ok=True, next=previous + len(entries) + 1)
 
     def on_snapshot(self, source: str, body: Body) -> Awaitable[None] | None:
-        """Installs a leader's snapshot, unless this server already has the final version of all its entries."""
+        """Installs a snapshot from the leader, if the snapshot extends beyond this server's `settled` index."""
         snapshot = Snapshot.from_json(body["snapshot"])
         if self._refuses(source, body):
             return self._reply_to_log(source, body, snapshot.index, ok=False, next=0)
@@ -196,7 +199,7 @@ class Shipping(Node):
         return self._reply_to_log(source, body, snapshot.index, ok=True, next=snapshot.index + 1)
 
     def _refuses(self, source: str, body: Body) -> bool:
-        """Returns whether a message is from an earlier term. If not, this server becomes the sender's follower."""
+        """Returns True if a message is from an earlier term and must be rejected. Otherwise follows the sender."""
         if body["term"] < self.state.term:
             return True
         self.led_by(source, body["term"])
@@ -211,7 +214,7 @@ class Shipping(Node):
         return None
 
     def led_by(self, leader: str, term: int) -> None:
-        """Records a message from the leader of the current term or of a later term."""
+        """Handles a message from `leader` by following that leader. `term` is the current term or a later one."""
         if term > self.state.term or self.leader != leader:
             self.follow(term, leader)
 

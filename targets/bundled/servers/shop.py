@@ -1,4 +1,4 @@
-"""A shop: an always available product catalog beside a consistent checkout.
+"""A shop that combines an always available product catalog with a consistent checkout.
 
 The two halves make different trade-offs. The catalog uses `multi_leader`, so every server responds locally during a
 partition and the servers converge afterwards. The checkout uses `raft`, so an order needs a majority. On the minority
@@ -35,7 +35,7 @@ class Shop(Node):
             await part.boot()
 
     def on_part(self, source: str, body: Body) -> None:
-        """Delivers a message to the nested catalog or checkout node. The nested node sends any reply itself."""
+        """Passes a message to the shop's catalog or checkout component. The component sends its own reply."""
         part = self._parts.get(str(body.get("part")))
         if part is None or not isinstance(body.get("body"), dict):
             raise RpcError(MALFORMED_REQUEST, f"a shop has the parts {', '.join(self._parts)}")
@@ -54,5 +54,4 @@ class Shop(Node):
         return self.checkout.on_txn(source, body)
 
     def on_status(self, source: str, body: Body) -> Body:
-        """Returns the status of the checkout, including its leader."""
         return self.checkout.on_status(source, body)

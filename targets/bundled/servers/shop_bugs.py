@@ -39,8 +39,10 @@ class SellsFromPages(Shop):
 
 
 class BrowsesThroughCheckout(Shop):
-    """A shop whose product pages also query the checkout, so browsing fails whenever ordering does. Real-world example:
-    a page that depends on every backend service."""
+    """A shop whose product pages depend on the checkout. If the checkout is down, browsing fails too.
+
+    Real-world example: a page that depends on every backend service.
+    """
 
     async def on_read(self, source: str, body: Body) -> Body:
         await self.checkout.on_read(source, {"type": "read", "key": "open"})
@@ -48,8 +50,10 @@ class BrowsesThroughCheckout(Shop):
 
 
 class OrdersAgain(Shop):
-    """A shop that retries a timed-out order although it may have succeeded. Real-world example: retries without an
-    idempotency key."""
+    """A shop that retries an order after a timeout, although the first attempt may have succeeded.
+
+    Real-world example: retries without an idempotency key.
+    """
 
     async def on_txn(self, source: str, body: Body) -> Body:
         try:
@@ -66,8 +70,10 @@ def _only_reads(steps: list[Step]) -> bool:
 
 
 class NeverRefreshed(Shop):
-    """A server that caches each page until it is changed locally, so changes made on other servers never appear.
-    Real-world example: a cache that is never invalidated."""
+    """A server that refreshes a cached page only after a local change. Changes on other servers never appear.
+
+    Real-world example: a cache that is never invalidated.
+    """
 
     def __init__(self, host: Host, **options: Any) -> None:
         super().__init__(host, **options)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 Clock = dict[str, int]
-"""A vector clock, which maps each actor to a count `n`. The clock covers that actor's writes numbered 1 to `n`."""
+"""A vector clock. For example, `{"a": 3}` covers writes 1, 2 and 3 of the actor `a`."""
 
 Values = dict[str, Any]
 """The concurrent values of a key, indexed by dot (the ID of a write).
@@ -17,7 +17,7 @@ A dot is the string `actor:number`, because JSON keys must be strings.
 
 @dataclass(frozen=True, slots=True)
 class Siblings:
-    """The siblings of a key, and a vector clock that covers every write seen, including overwritten writes."""
+    """The concurrent values of a key, with a vector clock. The clock covers all known writes, even overwritten ones."""
 
     clock: Clock
     values: Values
@@ -48,7 +48,7 @@ def merge(ours: Siblings, theirs: Siblings) -> Siblings:
 
 
 def without(held: Siblings, context: Clock) -> Siblings:
-    """Returns a copy of a key's state `held`, without the values that the vector clock `context` covers.
+    """Removes the values that the vector clock `context` covers from a copy of `held`, and returns the copy.
 
     The copy's clock includes `context`, so a covered value that arrives later also counts as overwritten.
     """
@@ -62,6 +62,6 @@ def joined(one: Clock, other: Clock) -> Clock:
 
 
 def covers(clock: Clock, dot: str) -> bool:
-    """Returns whether the vector clock includes the write with the ID `dot` (`actor:number`)."""
+    """Returns whether a vector clock includes a write. `dot` is the write's ID, in the form `actor:number`."""
     actor, _, number = dot.rpartition(":")
     return clock.get(actor, 0) >= int(number)

@@ -1,4 +1,4 @@
-"""An always available register store with sloppy quorums, in which other servers stand in for unreachable replicas.
+"""An always available register store with sloppy quorums. Other servers stand in for unreachable replicas.
 
 A coordinator waits briefly for a key's replicas and then contacts the other servers (DeCandia et al., "Dynamo: Amazon's
 Highly Available Key-value Store", SOSP 2007, section 4.6). A stand-in serves reads from its own data. The stand-in
@@ -35,8 +35,11 @@ HANDED_MAX = 100
 
 
 class SloppyQuorum(Quorum):
-    """A server of the sloppy quorum store. `handoff_ms` is the interval between handoff attempts, and `gossip_ms` the
-    interval between gossip messages. Also takes the options of `Quorum`."""
+    """A server of the sloppy quorum store.
+
+    `handoff_ms` is the interval between handoff attempts, and `gossip_ms` is the interval between gossip messages. The
+    other options are those of `Quorum`.
+    """
 
     def __init__(self, host: Host, *, handoff_ms: float = 300, gossip_ms: float = 200, **options: Any) -> None:
         super().__init__(host, **options)
@@ -51,7 +54,7 @@ class SloppyQuorum(Quorum):
         self.after(self._handoff_s, self._hand_over)
 
     async def _ask(self, key: Key, question: Body, needed: int) -> Answers:
-        """Polls the replicas of `key`, and then polls other servers in place of the replicas that did not respond.
+        """Sends a request to the replicas of `key`. If too few respond, asks other servers to stand in for the rest.
 
         Returns all responses.
         """
@@ -108,7 +111,7 @@ class SloppyQuorum(Quorum):
         self._journal.append([key, version, owner])
 
     def _held(self, key: Key) -> Version:
-        """Returns the latest version of `key` that this server holds, for itself or on behalf of another replica."""
+        """Returns the latest version of `key` on this server, including versions stored as hints for other replicas."""
         hinted = (hints[key] for hints in self._hints.values() if key in hints)
         return max([super()._held(key), *hinted])
 
@@ -142,7 +145,7 @@ class SloppyQuorum(Quorum):
         self.answer(source, body, {})
 
     def on_gossip(self, source: str, body: Body) -> None:
-        """Merges newer versions of this replica's keys from a peer. No sync is needed, because gossip repeats them."""
+        """Merges a peer's newer versions without syncing them. After a crash, gossip delivers them again."""
         for key, version in body["items"]:
             if self.name in replicas_of(key, self.nodes)[: self._n]:
                 self._take(key, version)

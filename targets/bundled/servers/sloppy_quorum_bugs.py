@@ -7,16 +7,20 @@ from splitbrain.targets.bundled.servers.sloppy_quorum import SloppyQuorum
 
 
 class HintsInMemory(SloppyQuorum):
-    """A fallback server that keeps hints only in memory, so a crash before the handoff loses acknowledged writes.
-    Real-world example: Cassandra's hints between two flushes."""
+    """A stand-in replica that keeps hinted writes only in memory. A crash before the handoff loses those writes.
+
+    The writes were already acknowledged. Real-world example: Cassandra's hints between two flushes.
+    """
 
     def _note_hint(self, key: Key, version: Version | None, owner: str) -> None:
         return
 
 
 class HintsSentOnce(SloppyQuorum):
-    """A fallback server that deletes a hint as soon as it is sent, without waiting for confirmation. Real-world
-    example: handoff over a transport that is assumed to be reliable."""
+    """A stand-in replica that deletes a hinted write as soon as it is sent, without waiting for confirmation.
+
+    Real-world example: handoff over a transport that is assumed to be reliable.
+    """
 
     async def _hand(self, owner: str, hints: list[tuple[Key, Version]]) -> None:
         self._drop(owner, hints)
@@ -24,8 +28,10 @@ class HintsSentOnce(SloppyQuorum):
 
 
 class HintsNeverSent(SloppyQuorum):
-    """A fallback server that stores hints but never hands them off. Real-world example: a stalled or disabled handoff,
-    like Cassandra's `hinted_handoff_enabled: false` without repairs."""
+    """A stand-in replica that stores hinted writes but never delivers them to the intended replica.
+
+    Real-world example: a stalled or disabled handoff, like Cassandra's `hinted_handoff_enabled: false` without repairs.
+    """
 
     def _hand_over(self) -> None:
         return

@@ -22,7 +22,7 @@ from splitbrain.targets.bundled.servers.ordered import PATIENCE_S, Ordered, unav
 from splitbrain.targets.bundled.servers.requests import key_of
 
 SILENT_NS_MAX = 400_000_000
-"""A replica that has been silent for this long is considered unreachable."""
+"""The time without a response after which a replica is considered unreachable."""
 
 
 class SyncReplicas(Ordered):
@@ -46,7 +46,7 @@ class SyncReplicas(Ordered):
             self.apply_upto(index)
 
     def held_by_all(self) -> int:
-        """Returns the index up to which every server has the log on disk."""
+        """Returns the highest log index that all servers have written to disk."""
         return min(self.own, *(peer.match for peer in self.progress.all.values()), self.state.last_index)
 
     async def on_read(self, source: str, body: Body) -> Body:
@@ -58,7 +58,7 @@ class SyncReplicas(Ordered):
         return self.registers.read(key)
 
     def is_unsure(self, key: str | int) -> bool:
-        """Returns whether this replica's log has a write to `key` beyond the last known commit index."""
+        """Returns whether this replica has a write to `key` that is not yet known to be committed."""
         pending = range(self.commit + 1, self.state.last_index + 1)
         return any(key in _written(self.state.command_at(index)) for index in pending)
 
@@ -79,7 +79,6 @@ class SyncReplicas(Ordered):
 
 
 def _written(command: list[Any] | None) -> list[str | int]:
-    """Returns the keys that `command` may write."""
     if command is None:
         return []
     return [key for _, key, _ in command[3]] if command[2] == "txn" else [command[3]]

@@ -6,7 +6,7 @@ from splitbrain.targets.bundled.servers.sync_replicas import SyncReplicas
 
 
 class WaitsForMost(SyncReplicas):
-    """A primary that waits for only a majority of the replicas, although every replica serves reads.
+    """A primary that acknowledges a write once a majority has stored it, although every replica serves reads.
 
     A lagging replica therefore returns stale values. This is semi-synchronous replication, as with MySQL's
     `rpl_semi_sync_source_wait_for_replica_count`.
@@ -17,8 +17,10 @@ class WaitsForMost(SyncReplicas):
 
 
 class ReadsUnacknowledged(SyncReplicas):
-    """A replica that serves unacknowledged writes, so a later read on another replica can return an older value.
-    Real-world example: dirty reads on synchronous standbys, as with PostgreSQL's `remote_apply`."""
+    """A replica that lets reads see uncommitted writes. A later read on another replica can return an older value.
+
+    Real-world example: dirty reads on synchronous standbys, as with PostgreSQL's `remote_apply`.
+    """
 
     def is_unsure(self, key: str | int) -> bool:
         self.apply_upto(self.state.last_index)

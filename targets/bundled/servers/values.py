@@ -79,7 +79,7 @@ def steps_of(body: dict[str, Any]) -> list[Step]:
 
 
 def is_read_only(steps: list[Step]) -> bool:
-    """Returns whether no step of a transaction can modify a value."""
+    """Returns whether all steps of a transaction are read-only."""
     return all(what in ("r", "is", "least") for what, _, _ in steps)
 
 
