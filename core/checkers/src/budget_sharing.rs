@@ -8,18 +8,17 @@ use crate::limits::Limits;
 use crate::parallel;
 use crate::sorting::sort_by_integer;
 
-/// The number of steps that each search may take in the first round. Only hard or long searches need more.
+/// The step limit of each search in the first round. Only hard or long searches need a later round.
 const FIRST_TURN: u64 = 1 << 15;
 
-/// The factor by which the step limit grows after each round. A search starts over in every round. With this factor,
-/// all earlier rounds together cost a seventh of the current round.
+/// The factor by which a search's step limit grows from one round to the next.
+///
+/// Every round restarts the search. With this factor, all earlier rounds together cost a seventh of the current round.
 const GROWTH: u64 = 8;
 
-/// The minimum step limit per operation. A search over n operations skips the rounds whose step limit is less than n
-/// times this number.
+/// The minimum step limit per operation. A search skips any round that allows fewer steps per operation.
 const STEPS_PER_OPERATION: u64 = 16;
 
-/// The result of running one search for one round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Turn {
     /// The search reached its step limit or the deadline. A later round may finish it.
@@ -29,8 +28,8 @@ pub enum Turn {
     Finished,
 }
 
-/// Calls `search` in parallel for each item, where `sizes` gives the number of operations in each item. Stops when all
-/// searches finish, a search finds a violation, or time runs out.
+/// Calls `search` for each item, in parallel. Stops when all searches finish, a search finds a violation, or time runs
+/// out. `sizes` holds the number of operations in each item.
 ///
 /// Returns one result per item, which is `None` if the item was skipped because of a violation elsewhere. Set
 /// `has_violation` if a violation is already known; only the first round then runs.

@@ -21,17 +21,15 @@ pub trait Events: Sync {
     }
     /// Returns the time in nanoseconds. Times may decrease because of clock jitter.
     fn time(&self, row: usize) -> i64;
-    /// Returns whether the history has meaningful timestamps.
     fn is_timed(&self) -> bool;
     /// Returns false if events are ordered only within each process.
     fn has_order(&self) -> bool {
         true
     }
-    /// Returns the event number shown to users.
+    /// Returns the event number that users see for `row`.
     fn index(&self, row: usize) -> usize {
         row
     }
-    /// Returns the process, which is negative for nemeses.
     fn process(&self, row: usize) -> i64;
     fn kind(&self, row: usize) -> Kind;
     fn f(&self, row: usize) -> &str;
@@ -47,7 +45,7 @@ pub trait Events: Sync {
 pub struct Malformed {
     pub row: usize,
     pub message: String,
-    /// Whether the model does not support the operation's function.
+    /// True if the error is an unsupported function name (`f`).
     pub unknown_f: bool,
 }
 
@@ -139,7 +137,6 @@ fn place(events: &impl Events, row: i64) -> usize {
     row.clamp(0, events.len().saturating_sub(1) as i64) as usize
 }
 
-/// Formats a time or duration in milliseconds.
 pub fn milliseconds(time: i64) -> String {
     let micros = (time + 500).div_euclid(1_000);
     let (millis, rest) = (micros.div_euclid(1_000), micros.rem_euclid(1_000));

@@ -1,4 +1,4 @@
-//! Verdicts without a proof, for callers that need only pass or fail.
+//! Pass-or-fail verdicts, for callers that do not need a proof.
 //!
 //! Building a readable proof takes one search for each operation that might be dropped, and the proof must then be
 //! confirmed by brute force. For short histories, that is most of the cost of a violation. A fast verdict has no proof
@@ -13,16 +13,16 @@ use crate::parallel;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FastVerdict {
     Linearizable,
-    /// A resource other than time ran out.
+    /// The check ran out of a resource other than time, such as memory.
     OutOfBudget,
     OutOfTime,
     Violation,
 }
 
-/// Returns the worst verdict of `count` objects, or `None` if there are no objects. Calls `quickly` with the index of
-/// each object first, and then `by_search` for the objects that are still undecided.
+/// Returns the worst verdict among `count` objects, or `None` if there are no objects.
 ///
-/// Stops at the first violation, since no other object can make the verdict worse.
+/// Tries `quickly` on each object first, then `by_search` on the undecided objects. Stops at the first violation, since
+/// no verdict is worse.
 pub fn fast_verdict_of(
     count: usize,
     limits: Limits,

@@ -21,7 +21,7 @@ impl<'a> Initial<'a> {
         }
     }
 
-    /// Returns the initial value of a key, which is given as JSON text.
+    /// Returns the initial value of `key`. The key is given as JSON text.
     pub fn of_key(&self, key: &str) -> &'a str {
         let bare = key.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(key);
         self.by_key.get(bare).copied().unwrap_or(self.others)

@@ -49,7 +49,6 @@ pub fn members(text: &str) -> Option<Vec<(&str, &str)>> {
     parts(text.trim().strip_prefix('{')?.strip_suffix('}')?)?.into_iter().map(member).collect()
 }
 
-/// Splits at top-level commas.
 fn parts(inside: &str) -> Option<Vec<&str>> {
     let mut parts = Vec::new();
     let (mut depth, mut in_string, mut escaped, mut start) = (0usize, false, false, 0);

@@ -15,8 +15,8 @@ pub struct Interval {
     pub call: i64,
     /// The return time, or `NEVER` if the operation is indeterminate and may take effect at any later time or never.
     pub ret: i64,
-    /// The number by which the [`Machine`] identifies the operation's action. Operations with the same number have the
-    /// same effect and result.
+    /// The operation's action number in the [`Machine`]. Operations that share a number have the same effect and
+    /// result.
     pub action: u32,
 }
 
@@ -29,13 +29,12 @@ impl Interval {
 /// The placeholder row of a synthetic operation that sets up an object's initial state.
 pub const BEFORE: u32 = u32::MAX;
 
-/// An operation with its time interval.
 #[derive(Clone, Debug)]
 pub struct Timed<O> {
     pub call: i64,
     pub ret: i64,
     pub op: O,
-    /// The row of its invocation, or `BEFORE`.
+    /// The row of the operation's invocation, or `BEFORE`.
     pub id: u32,
 }
 
@@ -46,16 +45,15 @@ pub struct Timed<O> {
 pub trait Machine {
     fn initial(&mut self) -> u32;
 
-    /// Returns false if `action` can never become possible from `state`, whatever other actions run first. Returning
-    /// true is always safe.
+    /// Returns whether `action` might be possible in some state reachable from `state`. Returning true is always safe.
     fn may_lead_to(&self, _state: u32, _action: u32) -> bool {
         true
     }
 
-    /// Returns true if the search need not try the indeterminate action `pending` directly before `action`.
+    /// Returns whether the search may postpone the indeterminate action `pending` until after `action`.
     ///
-    /// Returning true is correct if every valid sequence with `pending` directly before `action` stays valid when
-    /// `pending` is moved later or removed. The other actions must keep their order.
+    /// Consider any valid sequence with `pending` directly before `action`. Return true only if moving `pending` later,
+    /// or removing it, always leaves a valid sequence. The other actions must keep their order.
     fn may_wait(&self, _pending: u32, _action: u32) -> bool {
         false
     }
@@ -63,13 +61,16 @@ pub trait Machine {
     /// Returns the state after `action`, or `None` if the action's result is impossible in this state.
     fn step(&mut self, state: u32, action: u32) -> Option<u32>;
 
-    /// Returns a wildcard state, if the type has one. The wildcard accepts every sequence of actions that any other
-    /// state accepts. This lets a search check part of a history in isolation.
+    /// Returns a wildcard state, which stands for every possible state, or `None` if the data type has none.
+    ///
+    /// The wildcard accepts a sequence of actions if any state does. This lets a search check part of a history in
+    /// isolation.
     fn unknown(&mut self) -> Option<u32> {
         None
     }
 
-    /// Returns true only if `action` never changes the state, except to make an unknown state known.
+    /// Returns whether `action` always leaves the state unchanged. Revealing an unknown state does not count as a
+    /// change.
     fn is_read_only(&self, action: u32) -> bool;
 
     /// Discards all states except the given ones. A discarded state gets a new number if it is reached again.

@@ -1,4 +1,4 @@
-//! Parallel maps that share one instance of rayon's scheduler code.
+//! Parallel map functions, designed so that rayon's scheduler is compiled only once.
 //!
 //! Rayon's iterators are compiled again for every closure, and most callers here are generic over a data type as well.
 //! Those copies would be a large part of the build time. The cost of sharing is one dynamic call and one uncontended

@@ -1,4 +1,4 @@
-//! A sort by integer key whose code is shared between callers.
+//! A sort by integer key that is compiled only once for all callers.
 
 /// Sorts `items` by `key`, preserving the order of items with equal keys. To sort in descending order, return `!key`.
 ///

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use crate::arrow::{Column, DataType, SCHEMA, TIMES};
 use crate::history::History;
 
-/// The flag of a column that may contain nulls.
+/// The Arrow flag that marks a column as nullable.
 const NULLABLE: i64 = 2;
 
 /// `struct ArrowSchema`: the type of an array.

@@ -96,7 +96,6 @@ impl Text {
         self.is_present(row).then(|| &self.bytes[span])
     }
 
-    /// Returns the bytes of the last row.
     pub fn last(&self) -> Option<&[u8]> {
         self.get(self.len().checked_sub(1)?)
     }
@@ -106,14 +105,12 @@ impl Text {
         self.commit(text.is_some())
     }
 
-    /// Appends a copy of another column's row.
     fn push_from(&mut self, other: &Text, row: usize) -> Result<()> {
         let text = other.get(row);
         self.bytes.extend_from_slice(text.unwrap_or_default());
         self.commit(text.is_some())
     }
 
-    /// Appends a copy of an earlier row.
     pub fn repeat(&mut self, row: usize) -> Result<()> {
         let span = self.offsets[row] as usize..self.offsets[row + 1] as usize;
         let present = self.is_present(row);
@@ -283,7 +280,6 @@ impl Columns {
         self.error.push_from(&other.error, row)
     }
 
-    /// Returns a copy of a range of rows.
     pub fn slice(&self, from: usize, to: usize) -> Columns {
         Columns {
             time: self.time[from..to].to_vec(),

@@ -3,7 +3,6 @@
 use std::fmt;
 use std::io;
 
-/// An error from reading or writing a history.
 #[derive(Debug)]
 pub enum Error {
     /// An I/O operation on the file or stream failed.

@@ -25,7 +25,6 @@ pub struct History {
     partner: Vec<u32>,
     lines: Option<Vec<u32>>,
     origin: Option<Vec<u32>>,
-    /// True if the source file has timestamps.
     is_timed: bool,
     /// True if there are several events and all of them have the same time.
     is_constant: bool,
@@ -47,9 +46,7 @@ pub struct Provenance {
     pub timeless: bool,
     /// True if the file orders events only within each process, not between processes.
     pub lacks_order: bool,
-    /// True if the file is truncated.
     pub truncated: bool,
-    /// The corrections that the reader made.
     pub notes: Vec<Note>,
 }
 
@@ -61,14 +58,14 @@ impl History {
         Ok(history)
     }
 
-    /// Builds a history from columns whose events are already paired.
     pub(crate) fn from_paired(columns: Columns, partner: Vec<u32>) -> Result<History> {
         let mut history = History::unpaired(columns.finish()?, Provenance::default())?;
         history.partner = partner;
         Ok(history)
     }
 
-    /// Numbers the events consecutively from `row`. The recorder uses this for the tail of a longer history.
+    /// Renumbers the events consecutively, starting at `row`. The recorder uses this when it returns the tail of a
+    /// history.
     pub(crate) fn numbered_from(mut self, row: usize) -> History {
         self.origin = Some((row..row + self.len()).map(|index| index as u32).collect());
         self
@@ -196,7 +193,6 @@ impl History {
         self.lacks_order
     }
 
-    /// Returns the order of the events in time. The result is cached.
     pub fn timeline(&self) -> &Timeline {
         self.timeline.get_or_init(|| if self.is_in_order { Timeline::Rows } else { Timeline::of(self) })
     }
@@ -234,7 +230,6 @@ impl History {
         &self.columns.kind
     }
 
-    /// Returns views of all columns, in schema order.
     pub(crate) fn columns(&self) -> [Column<'_>; 8] {
         self.columns.views()
     }
@@ -266,8 +261,9 @@ impl History {
         })
     }
 
-    /// Returns at most `limit` problems, such as unpaired events and decreasing timestamps. See [`Problem`]. A sorted
-    /// copy of a history reports no problems, because a history with unpaired events is never sorted.
+    /// Returns at most `limit` problems, such as unpaired events and decreasing timestamps. See [`Problem`].
+    ///
+    /// A sorted copy of a history reports no problems, because only well-paired histories are sorted.
     pub fn problems(&self, limit: usize) -> Vec<Problem> {
         if self.is_in_order {
             return Vec::new();

@@ -51,14 +51,12 @@ pub struct Members {
 }
 
 impl Members {
-    /// Writes the opening brace.
     pub fn begin(out: &mut Vec<u8>) -> Members {
         let start = out.len();
         out.push(b'{');
         Members { start, name: 0..0, are_sorted: true }
     }
 
-    /// Writes the separator before the next member.
     pub fn next(&mut self, out: &mut Vec<u8>) {
         if out.len() > self.start + 1 {
             out.push(b',');
@@ -73,7 +71,6 @@ impl Members {
         out.push(b':');
     }
 
-    /// Writes the closing brace.
     pub fn end(self, out: &mut Vec<u8>) {
         if !self.are_sorted {
             let inside = out.split_off(self.start + 1);
@@ -165,7 +162,6 @@ fn item_end(text: &[u8]) -> usize {
     text.len()
 }
 
-/// Writes a quoted string.
 pub fn push_string(out: &mut Vec<u8>, text: &str) {
     out.push(b'"');
     push_escaped(out, text.as_bytes());

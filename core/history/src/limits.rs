@@ -9,7 +9,6 @@ pub const CELL_BYTES_MAX: usize = 256 << 20;
 /// The maximum size of a file that is read entirely into memory.
 pub const WHOLE_BYTES_MAX: usize = 1 << 30;
 
-/// Returns the error message for input that exceeds a limit.
 pub fn exceeded(what: &str, limit: usize) -> String {
     format!("{what} is larger than the limit of {} MiB", limit >> 20)
 }

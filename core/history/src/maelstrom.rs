@@ -41,9 +41,10 @@ impl History {
         (if self.f(row) == "broadcast" { "add" } else { self.f(row) }, self.key(row), value)
     }
 
-    /// Returns the `echo` member of the `echo_ok` response at `row`. Returns `None` if the completion has the same
-    /// value as its invocation. In that case the value is the echoed payload itself, even though it looks like a
-    /// response.
+    /// Returns the `echo` member of the `echo_ok` response at `row`.
+    ///
+    /// Returns `None` if the completion has the same value as its invocation. Such a value is the echoed payload
+    /// itself, even though it looks like a response.
     fn echoed(&self, row: usize) -> Option<&str> {
         let reply = self.value(row).filter(|_| self.kind(row) == Kind::Ok)?;
         let is_reply = member(reply, "type") == Some("\"echo_ok\"");
@@ -52,7 +53,6 @@ impl History {
     }
 }
 
-/// Returns a list with duplicate elements removed.
 fn distinct(list: &str) -> Cow<'_, str> {
     let Some(open) = list.strip_suffix(']') else { return list.into() };
     let mut set = open.as_bytes().to_vec();

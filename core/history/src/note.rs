@@ -106,7 +106,6 @@ impl Corrections {
     }
 }
 
-/// The corrections applied to a file.
 #[derive(Default)]
 pub struct Notes {
     found: Vec<(Correction, Option<u64>, usize)>,

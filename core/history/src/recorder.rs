@@ -21,14 +21,12 @@ use crate::pairing::NONE;
 /// The number of unwritten rows that triggers a flush. This limits the loss from a crash if the caller never flushes.
 pub const PENDING_ROWS_MAX: usize = 1 << 16;
 
-/// An error from recording or writing an event.
 #[derive(Debug)]
 pub enum RecordError {
     /// No invocation has the given index.
     NotAnInvocation(u64),
     /// The invocation with the given index has already been completed.
     AlreadyCompleted(u64),
-    /// The recorder was closed.
     Closed,
     /// The file could not be written. The event is still stored in memory.
     Io(io::Error),
@@ -113,7 +111,6 @@ impl Recorder {
         })
     }
 
-    /// Returns the number of recorded events.
     pub fn len(&self) -> usize {
         self.columns.len()
     }

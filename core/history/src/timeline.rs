@@ -137,9 +137,10 @@ fn are_pairs(history: &History) -> bool {
     })
 }
 
-/// Returns a `(time, flag)` sort key for each event. Events with equal keys keep their row order. The flag matters when
-/// operations were logged as pairs, because row order then cannot break ties. In that case, an invocation sorts before
-/// a completion with the same time.
+/// Returns a `(time, flag)` sort key for each event. Events with equal keys keep their row order.
+///
+/// Row order cannot break ties if operations were logged as pairs. The flag then sorts an invocation before a
+/// completion with the same time.
 fn places(history: &History, are_pairs: bool) -> Vec<(i64, bool)> {
     let mut places = vec![(i64::MAX, false); history.len()];
     let mut earliest = i64::MAX;

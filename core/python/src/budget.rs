@@ -11,7 +11,6 @@ use pyo3::prelude::*;
 use splitbrain_checkers::limits::Limits;
 use splitbrain_checkers::txn::Bounds;
 
-/// Adds this file's bindings to the Python module.
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(free_memory, module)?)
 }

@@ -5,7 +5,6 @@ use crate::{
     checkers_collections, checkers_objects, checkers_online, checkers_register, checkers_sessions, checkers_txn,
 };
 
-/// Adds this file's bindings to the Python module.
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     checkers_register::register(module)?;
     checkers_collections::register(module)?;

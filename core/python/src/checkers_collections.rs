@@ -13,7 +13,6 @@ use splitbrain_checkers::events::Malformed;
 use crate::checkers_events::{Refusal, Timeline};
 use crate::history::{os_error, History};
 
-/// Adds this file's bindings to the Python module.
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(check_set, module)?)?;
     module.add_function(wrap_pyfunction!(check_set_full, module)?)?;

@@ -1,4 +1,4 @@
-//! Support for models written in Python.
+//! Support for consistency checks against models written in Python.
 //!
 //! States and operations are numbered as they are encountered, and the result of each transition is cached. The number
 //! of Python calls therefore depends on the number of distinct transitions, not on the number of search steps.
@@ -34,7 +34,6 @@ struct Memory {
     numbers: Option<Py<PyDict>>,
     ops: FastMap<u32, Py<PyTuple>>,
     transitions: FastMap<(u32, u32), Option<u32>>,
-    /// The total size of the state objects.
     state_bytes: usize,
     error: Option<PyErr>,
 }

@@ -107,7 +107,6 @@ impl Events for Timeline<'_> {
     }
 }
 
-/// The reason why a history cannot be checked.
 pub struct Refusal {
     message: String,
     line: Option<u64>,

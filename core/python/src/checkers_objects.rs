@@ -16,7 +16,6 @@ use crate::checkers_events::Timeline;
 use crate::checkers_register::{fast_verdict_text, stopped_text, SKIPPED};
 use crate::history::History;
 
-/// Adds this file's bindings to the Python module.
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(check_objects, module)?)?;
     module.add_function(wrap_pyfunction!(decide_objects, module)?)?;
@@ -81,7 +80,7 @@ fn decide_objects(
     Ok(py.detach(|| of_type(&of, FastVerdicts { rows: &rows, limits }))?.map(fast_verdict_text))
 }
 
-/// A check of a history. The check is generic, so that it can use the model of any object type.
+/// A check that can run with the model of any object type.
 trait Question: Sized {
     type Answer;
     fn ask<M: Monitored + Clone + Send>(

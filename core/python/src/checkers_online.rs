@@ -9,7 +9,6 @@ use crate::checkers_events::{Refusal, Timeline};
 use crate::checkers_register::reading;
 use crate::history::History;
 
-/// Adds this file's bindings to the Python module.
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<RegisterStream>()
 }

@@ -14,7 +14,6 @@ use crate::budget::Budget;
 use crate::checkers_events::{Refusal, Timeline};
 use crate::history::History;
 
-/// Adds this file's bindings to the Python module.
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(check_registers, module)?)?;
     module.add_function(wrap_pyfunction!(decide_registers, module)?)?;
@@ -74,7 +73,7 @@ fn decide_registers(
     Ok(verdict.map(fast_verdict_text))
 }
 
-/// The reason reported for a key whose search was stopped before the budget ran out.
+/// The reason reported for a key that was left undecided because another key has a violation.
 pub const SKIPPED: &str = "the search of this key was stopped, because another key is not linearizable";
 
 /// Converts a `FastVerdict` to the verdict string that Python receives.

@@ -14,7 +14,6 @@ use crate::budget::Budget;
 use crate::checkers_events::{Refusal, Timeline};
 use crate::history::History;
 
-/// Adds this file's bindings to the Python module.
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(check_sessions, module)?)
 }
@@ -37,7 +36,6 @@ struct Answer {
     verdict: &'static str,
     kind: &'static str,
     text: String,
-    /// The invocation rows of the operations involved.
     rows: Vec<u32>,
     ops: usize,
     sessions: usize,

@@ -12,15 +12,15 @@ use crate::budget::Budget;
 use crate::checkers_events::{Refusal, Timeline};
 use crate::history::History;
 
-/// Adds this file's bindings to the Python module.
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(check_list_append, module)?)?;
     module.add_function(wrap_pyfunction!(check_rw_register, module)?)
 }
 
-/// Returns the isolation level to check. `family` names the level, and `order` names the order of transactions that
-/// must be preserved. If the history is ordered only within sessions, session order replaces `order`, because the tools
-/// that write such histories assume session order.
+/// Returns the isolation level to check. `family` names the level, and `order` names the transaction order to preserve.
+///
+/// If the history is ordered only within sessions, session order replaces `order`. The tools that write such histories
+/// assume session order.
 fn level(family: Option<&str>, order: &str, rows: &Timeline<'_>) -> PyResult<Option<Level>> {
     let Some(family) = family else { return Ok(None) };
     let order = match order {

@@ -24,7 +24,6 @@ create_exception!(
      unknown), and whether no operation of its function could be read."
 );
 
-/// Adds this file's bindings to the Python module.
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add("MalformedHistory", module.py().get_type::<MalformedHistory>())?;
     module.add_class::<Column>()?;

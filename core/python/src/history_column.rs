@@ -9,7 +9,6 @@ use pyo3::ffi;
 use pyo3::prelude::*;
 use splitbrain_history::History;
 
-/// The storage that backs a column.
 pub enum Numbers {
     Time(Arc<History>),
     Process(Arc<History>),

@@ -101,7 +101,6 @@ fn push_members(out: &mut Vec<u8>, dict: &Bound<'_, PyDict>, depth_left: usize) 
     Ok(())
 }
 
-/// Writes an integer of any size.
 pub fn push_int(out: &mut Vec<u8>, number: &Bound<'_, PyInt>) -> PyResult<()> {
     let mut overflow = 0;
     // SAFETY: `number` is an int and `overflow` is a local variable. This call cannot fail for an int.

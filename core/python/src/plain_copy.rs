@@ -5,7 +5,6 @@ use pyo3::types::{PyBool, PyDict, PyFloat, PyInt, PyList, PyString};
 /// The maximum nesting depth that is copied. A deeper value may be cyclic, so the caller must handle that value.
 const DEPTH_MAX: usize = 100;
 
-/// Adds this file's bindings to the Python module.
 pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(plain_copy, module)?)
 }

@@ -13,7 +13,6 @@ use crate::events::{Events, Malformed};
 use crate::intern::{FastMap, Interner};
 use crate::json;
 
-/// The expected properties of the bank.
 #[derive(Clone, Debug, Default)]
 pub struct Bank {
     pub accounts: Option<Vec<String>>,
@@ -166,8 +165,8 @@ impl<'a> BalanceReader<'a> {
     }
 }
 
-/// Looks up the expected `accounts` in `names`, the account names that reads returned. Returns the sorted numbers of
-/// the accounts that were found, and the names of the accounts that were not.
+/// Converts the expected `accounts` to their indices in `names`, the account names that reads returned. Returns the
+/// sorted indices, and the expected accounts that no read returned.
 fn numbers(accounts: &[String], names: &[&str]) -> (Vec<u32>, Vec<String>) {
     let places: FastMap<&str, u32> = (0u32..).zip(names).skip(1).map(|(number, name)| (*name, number)).collect();
     let mut known: Vec<u32> = accounts.iter().filter_map(|name| places.get(name.as_str()).copied()).collect();

@@ -1,4 +1,5 @@
-//! Checker for causal reverse: a read sees write B but misses write A, which was acknowledged before B was called.
+//! Checker for the *causal reverse* anomaly. Write A is acknowledged before write B is called, yet a read sees B
+//! without A.
 //!
 //! Strict serializability forbids this; serializability does not.
 //!

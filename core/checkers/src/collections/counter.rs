@@ -76,8 +76,8 @@ fn check<E: Events>(object: &Object<'_, E>, initial: i128) -> Result<Report, Mal
     Ok(report)
 }
 
-/// The lowest possible value of the counter over time. `from` holds the times at which that value changes, and `tree`
-/// is a segment tree of the values, for range-minimum queries.
+/// The lowest possible value of the counter at each time. `from` holds the times at which that value changes. `tree` is
+/// a segment tree of the values, for range-minimum queries.
 ///
 /// Times are doubled, and an acknowledgement is placed at `2 * time + 1`. It thus takes effect after calls with the
 /// same timestamp, which count as concurrent.
@@ -87,7 +87,7 @@ struct Sums {
 }
 
 impl Sums {
-    /// Builds the minimum sums of the adds, or of the negated adds if `sign` is -1.
+    /// Computes the counter's lowest possible value at each time. If `sign` is -1, all amounts are negated first.
     fn over(adds: &[Add], initial: i128, sign: i128) -> Self {
         let change = |add: &Add| {
             let delta = sign * add.delta;
@@ -162,8 +162,10 @@ fn above<E: Events>(object: &Object<'_, E>, adds: &[Add], read: &Op, value: i128
 /// The maximum number of adds listed in a proof. The bound stated in the explanation still includes every add.
 const PROOF_MAX: usize = 100;
 
-/// Returns the rows that prove a read to be out of bounds by `off_by`: the read itself, and the largest acknowledged
-/// adds with sign `sign`. Includes just enough adds to put the read out of bounds, up to `PROOF_MAX`.
+/// Returns the rows that prove that `read` is out of bounds by `off_by`.
+///
+/// These are the read and the largest acknowledged adds whose sign is `sign`. Only as many adds as necessary are
+/// included, and at most `PROOF_MAX`.
 fn proof(adds: &[Add], read: &Op, sign: i128, off_by: i128) -> Vec<u32> {
     let counts = |add: &&Add| add.delta.signum() == sign && add.op.ret < read.ret;
     let mut before: Vec<&Add> = adds.iter().filter(counts).collect();

@@ -12,7 +12,7 @@ pub const NO_INDEX: u32 = u32::MAX;
 pub struct Element {
     /// The earliest call time among the adds that did not fail, or `NEVER` if there was no such add.
     pub called: i64,
-    /// The row of the add that was called at time `called`.
+    /// The row of the add whose call time is `called`. This is the first add that did not fail.
     pub caller: u32,
     /// The earliest time at which an add was acknowledged, or `NEVER` if no add was acknowledged.
     pub acknowledged: i64,
@@ -108,13 +108,12 @@ impl<'a> Elements<'a> {
     }
 }
 
-/// Counts the occurrences of an element in a read's result.
 pub fn times_in<E: Events>(object: &Object<'_, E>, read: &Op, text: &str) -> usize {
     scan::items(object.answer(read).unwrap_or("null")).filter(|item| *item == Ok(text)).count()
 }
 
-/// Explains why a read should not have returned an element: the element was never added, its add failed, or its add was
-/// called after the read returned.
+/// Explains why a read should not have returned an element. The element was never added, its add failed, or its add
+/// began after the read returned.
 pub fn unexpected<E: Events>(object: &Object<'_, E>, read: &Op, text: &str, element: &Element) -> (String, Vec<u32>) {
     let (value, reader, at) = (super::object::short(text), object.who(read.row), object.at(read.ret));
     let saw = format!("Process {reader} read {value} at {at}");

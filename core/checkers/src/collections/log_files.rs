@@ -26,14 +26,13 @@ pub struct Hit {
     pub text: String,
 }
 
-/// The result of scanning one file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scan {
     pub lines: u64,
     /// The number of lines longer than `LINE_MAX`.
     pub cut: u64,
     pub hits: u64,
-    /// The first few hits.
+    /// The first few matching lines.
     pub reported: Vec<Hit>,
     pub out_of_time: bool,
 }

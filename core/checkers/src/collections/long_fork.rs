@@ -37,10 +37,11 @@ struct Forks<'o, 'a, E> {
     written: Vec<Written<'a>>,
     /// A map from each (key, value) pair to a failed write of that value.
     failed: FastMap<(u32, &'a str), u32>,
-    /// A map from each distinct read result to the row of the first read that returned it. A result is a sorted list
-    /// with one number per key read: `2 * key` if the value was null, and `2 * key + 1` otherwise.
+    /// The row of the first read that returned each distinct result.
+    ///
+    /// A result is a sorted list with one number per key read: `2 * key` for null, and `2 * key + 1` for a value.
     kinds: FastMap<Box<[u32]>, u32>,
-    /// For keys x and y, the first read that saw x but not y.
+    /// For each pair of keys (x, y), the first read that saw the write of x but missed the write of y.
     saw_without: FastMap<(u32, u32), u32>,
     report: Report,
     early: usize,

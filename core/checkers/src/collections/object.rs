@@ -4,7 +4,6 @@ use crate::events::{invocations_by_key, moment, Events, Kind, Malformed};
 use crate::model::NEVER;
 use crate::parallel;
 
-/// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Ok,
@@ -18,7 +17,6 @@ pub enum Outcome {
 /// is `NEVER` if the operation is indeterminate.
 #[derive(Clone, Copy, Debug)]
 pub struct Op {
-    /// The row of the invocation.
     pub row: u32,
     pub outcome: Outcome,
     pub call: i64,
@@ -68,7 +66,6 @@ impl<'a, E: Events> Object<'a, E> {
         self.rows.len()
     }
 
-    /// Returns the rows of the invocations.
     pub fn rows(&self) -> &'a [u32] {
         self.rows
     }
@@ -89,12 +86,12 @@ impl<'a, E: Events> Object<'a, E> {
         self.events.f(op.row as usize)
     }
 
-    /// Returns the value of the invocation.
+    /// Returns the value in the operation's invocation event.
     pub fn asked(&self, op: &Op) -> Option<&'a str> {
         self.events.value(op.row as usize)
     }
 
-    /// Returns the value of the completion.
+    /// Returns the value in the operation's completion event.
     pub fn answer(&self, op: &Op) -> Option<&'a str> {
         op.completion.and_then(|row| self.events.value(row as usize))
     }
@@ -125,7 +122,6 @@ impl<'a, E: Events> Object<'a, E> {
     }
 }
 
-/// Truncates a value for a message.
 pub fn short(text: &str) -> String {
     const CHARS_MAX: usize = 60;
     match text.char_indices().nth(CHARS_MAX) {

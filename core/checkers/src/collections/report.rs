@@ -3,7 +3,6 @@
 /// The maximum number of violations reported in full, per kind and key. All violations are counted.
 pub const REPORTED_MAX: usize = 20;
 
-/// The maximum number of entries in `Report::worst`.
 pub const WORST_MAX: usize = 8;
 
 /// One violation and the operations that prove it. Each operation is identified by the row of its invocation.
@@ -23,15 +22,15 @@ pub struct Report {
     pub keys: usize,
     pub ops: usize,
     pub findings: Vec<Finding>,
-    /// The kinds of findings that the independent check did not confirm.
+    /// The kinds of finding that failed independent confirmation.
     pub unconfirmed: Vec<&'static str>,
     /// The number of findings of each kind, in order of first appearance.
     pub found: Vec<(&'static str, u64)>,
     pub counts: Vec<(&'static str, u64)>,
     /// Durations in nanoseconds, for quantiles.
     pub samples: Vec<(&'static str, Vec<i64>)>,
-    /// The longest durations, longest first. Each entry holds nanoseconds, a description and the operations involved.
-    /// An entry is not necessarily a violation.
+    /// The longest measured durations, longest first, as (nanoseconds, description, operations involved). A long
+    /// duration is not necessarily a violation.
     pub worst: Vec<(i64, String, Vec<u32>)>,
     /// Informational notes, such as an inferred total or a range.
     pub notes: Vec<(&'static str, String)>,
@@ -60,7 +59,7 @@ impl Report {
         entry(&mut self.samples, name).extend(samples);
     }
 
-    /// Records a duration if it is among the `WORST_MAX` longest.
+    /// Adds a duration to `worst` if it is one of the `WORST_MAX` longest so far.
     pub fn worst(&mut self, duration: i64, explain: impl FnOnce() -> (String, Vec<u32>)) {
         let place = self.worst.partition_point(|known| known.0 >= duration);
         if place < WORST_MAX {
@@ -78,7 +77,6 @@ impl Report {
         self.found.iter().find(|found| found.0 == kind).map_or(0, |found| found.1)
     }
 
-    /// Merges the report of one key into this report.
     pub fn merge(&mut self, other: Report, key: Option<&str>, ops: usize) {
         let key = key.map(str::to_owned);
         self.keys += 1;

@@ -108,7 +108,6 @@ impl<'a> Walk<'a> {
         Some(found)
     }
 
-    /// Consumes one entry and the separator after it.
     #[inline]
     fn following<T>(&mut self, entry: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
         let found = entry(self)?;

@@ -56,13 +56,14 @@ fn check<E: Events>(object: &Object<'_, E>, mark: Option<usize>) -> Result<Repor
     Ok(report)
 }
 
-/// A summary of the final reads that contained one element. The `_in` fields are indices into the list of final reads.
+/// A summary of the final reads that contained one element. A field whose name ends in `_in` is an index into the list
+/// of final reads.
 #[derive(Clone, Copy)]
 struct Seen {
     last_in: u32,
     twice_in: u32,
     unexpected_in: u32,
-    /// The number of final reads that contain the element and were invoked after it was acknowledged.
+    /// The number of final reads that contain the element. Only reads invoked after its add was acknowledged count.
     held: u32,
 }
 
@@ -93,7 +94,7 @@ impl Seen {
         self.twice_in != NO_INDEX
     }
 
-    /// Counts the final reads that must contain the element but do not. `calls` holds their sorted call times.
+    /// Counts the final reads that wrongly lack the element. `calls` holds the sorted call times of all final reads.
     fn missed_by(&self, element: &Element, calls: &[i64]) -> usize {
         let should = calls.len() - calls.partition_point(|&call| call <= element.acknowledged);
         should - self.held as usize

@@ -21,13 +21,14 @@ use crate::events::{between, milliseconds, Events, Malformed};
 use crate::model::NEVER;
 use crate::sorting::sort_by_integer;
 
-/// Checks a continuously read set. If `linearizable` is set, stale elements are also violations.
+/// Checks a set that is read throughout the run. If `linearizable` is true, a stale read is a violation too.
 pub fn check_set_full(events: &impl Events, linearizable: bool) -> Result<Report, Malformed> {
     each_key(events, |object| check(object, linearizable))
 }
 
-/// A summary of the reads that contained or lacked one element. The `_in` fields are indices into the list of reads, in
-/// which the most recently invoked read comes first.
+/// A summary of which reads contained one element.
+///
+/// A field whose name ends in `_in` is an index into the list of reads. That list starts with the latest invocation.
 #[derive(Clone, Copy)]
 struct Seen {
     /// The last read that lacks the element, or `NO_INDEX` if all reads contain it.
@@ -35,15 +36,14 @@ struct Seen {
     visited_in: u32,
     twice_in: u32,
     unexpected_in: u32,
-    /// The first read to return among those that contain the element.
+    /// The earliest-returning read that contains the element.
     first_in: u32,
     first_ret: i64,
     last_ret: i64,
     last_call: i64,
 }
 
-/// The summary of an element that no read has contained yet. The element counts as absent from the history's last read
-/// until the checker finds it in that read.
+/// The initial summary of an element. It assumes that the history's last read lacks the element.
 const UNSEEN: Seen = Seen {
     absent_in: 0,
     visited_in: NO_INDEX,
@@ -72,7 +72,6 @@ impl Seen {
         self.last_call = self.last_call.max(read.call);
     }
 
-    /// Returns the time at which the element became known.
     fn known(&self, element: &Element) -> i64 {
         self.first_ret.min(element.acknowledged)
     }
@@ -181,7 +180,7 @@ impl<E: Events> Case<'_, '_, E> {
         (format!("The read by process {reader} at {at} returned {} {times} times.", short(self.text)), vec![read.row])
     }
 
-    /// Describes a read that lacks the element, the operation that made the element known, and the delay between them.
+    /// Describes a read that missed the element. Names the earlier add or read that showed the element, and the delay.
     fn missed_by(&self, read: &Op, then: &str) -> (String, Vec<u32>) {
         let (object, value, known) = (self.object, short(self.text), self.seen.known(self.element));
         let (witness, how) = if self.element.acknowledged == known {

@@ -6,7 +6,7 @@ use crate::events::{Events, Malformed};
 use crate::intern::FastMap;
 use crate::json;
 
-/// The first two operations that received an identifier.
+/// The first two operations that received the same identifier.
 struct Given {
     first: Op,
     second: Option<Op>,
@@ -67,7 +67,7 @@ fn explain<E: Events>(object: &Object<'_, E>, id: &str, given: &Given) -> (Strin
     (explanation, vec![given.first.row, second.row])
 }
 
-/// The least and the greatest of the identifiers that are integers.
+/// The range of the integer identifiers.
 #[derive(Default)]
 struct Range {
     least: Option<i128>,

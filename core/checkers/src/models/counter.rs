@@ -13,7 +13,7 @@ pub enum CounterOp {
 pub struct Counter;
 
 impl Model for Counter {
-    /// The value, or `None` if unknown.
+    /// The counter's value, or `None` if it is unknown.
     type State = Option<i128>;
     type Op = CounterOp;
 

@@ -12,7 +12,7 @@ pub struct Text {
     hashes: [u64; 2],
 }
 
-/// A Mersenne prime, so that remainders are cheap.
+/// The modulus of the string hashes. It is a Mersenne prime, which makes remainders cheap.
 const PRIME: u64 = (1 << 61) - 1;
 const BASES: [u64; 2] = [1_442_695_040_888_963_407 % PRIME, 1_181_783_497_276_652_981 % PRIME];
 
@@ -57,7 +57,7 @@ pub struct Kv {
 }
 
 impl Model for Kv {
-    /// The value, or `None` if unknown.
+    /// The key's value, or `None` if it is unknown.
     type State = Option<Text>;
     type Op = KvOp;
 

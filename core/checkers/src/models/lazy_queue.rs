@@ -1,4 +1,4 @@
-//! A FIFO queue model for searches, in which dequeues determine the order of concurrent enqueues.
+//! A FIFO queue model that leaves concurrent enqueues unordered until a dequeue reveals their order.
 //!
 //! A search that fixes the order of two concurrent enqueues discovers a wrong choice only at their dequeues, perhaps a
 //! thousand operations later, and must first backtrack over all choices in between. This model fixes no order. Its
@@ -19,7 +19,6 @@ use super::{Model, QueueOp};
 use crate::model::Timed;
 use crate::sorting::sort_by_integer;
 
-/// An enqueue.
 struct Element {
     value: u32,
     call: i64,
@@ -27,7 +26,7 @@ struct Element {
 }
 
 pub struct LazyQueue {
-    /// The enqueues, sorted by return time.
+    /// The elements of all enqueues, sorted by the enqueue's return time.
     elements: Vec<Element>,
 }
 

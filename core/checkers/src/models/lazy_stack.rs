@@ -1,4 +1,4 @@
-//! A stack model for searches, in which pops determine the order of concurrent pushes.
+//! A stack model that leaves concurrent pushes unordered until a pop reveals their order.
 //!
 //! A search that fixes the order of two concurrent pushes discovers a wrong choice only at their pops, much later. This
 //! model fixes no order. Consecutive pushes in a linearization may be reordered in any way that their times allow, so
@@ -11,7 +11,6 @@ use super::{Model, StackOp};
 use crate::model::Timed;
 use crate::sorting::sort_by_integer;
 
-/// A push.
 struct Element {
     value: u32,
     call: i64,
@@ -19,7 +18,7 @@ struct Element {
 }
 
 pub struct LazyStack {
-    /// The pushes, sorted by call time.
+    /// The elements of all pushes, sorted by the push's call time.
     elements: Vec<Element>,
 }
 
@@ -35,12 +34,12 @@ pub enum LateOp {
 /// The contents of the stack, grouped into layers. A layer holds consecutive pushes whose order is not fixed yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Layers {
-    /// Whether the contents below the known layers are unknown.
+    /// True if the stack may hold unknown elements below its known layers.
     on_unknown: bool,
-    /// Whether new pushes join the top layer.
+    /// True if the next push joins the top layer instead of starting a new layer.
     is_open: bool,
-    /// The elements from the bottom layer up, sorted by call within a layer. The first element of each layer has the
-    /// `FIRST` bit set.
+    /// The stack's elements, bottom layer first. Each layer is sorted by the call time of its pushes, and its first
+    /// element has the `FIRST` bit set.
     held: Vec<u32>,
 }
 

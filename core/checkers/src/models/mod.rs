@@ -38,16 +38,15 @@ pub trait Model: Sync {
     /// Returns the state after `op`, or `None` if the operation's result is impossible in this state.
     fn step(&self, state: &Self::State, op: &Self::Op) -> Option<Self::State>;
 
-    /// Returns true only if `op` never changes the state, except to make an unknown state known.
+    /// Returns whether `op` always leaves the state unchanged. Revealing an unknown state does not count as a change.
     fn is_read_only(&self, op: &Self::Op) -> bool;
 
-    /// Returns false if `op` can never become possible from `state`, whatever other operations run first. Returning
-    /// true is always safe.
+    /// Returns whether `op` might be possible in some state reachable from `state`. Returning true is always safe.
     fn may_lead_to(&self, _state: &Self::State, _op: &Self::Op) -> bool {
         true
     }
 
-    /// Returns true if the search need not try the indeterminate operation `pending` directly before `op` (see
+    /// Returns whether the search may postpone the indeterminate operation `pending` until after `op` (see
     /// `Machine::may_wait`).
     fn may_wait(&self, _pending: &Self::Op, _op: &Self::Op) -> bool {
         false
@@ -102,7 +101,7 @@ impl Call<'_> {
 #[derive(Debug)]
 pub struct Unreadable {
     pub message: String,
-    /// Whether the model does not support the call's function.
+    /// True if the error is an unsupported function name (`f`).
     pub unknown_f: bool,
 }
 
@@ -185,7 +184,7 @@ impl<'a, M: Model> Interned<'a, M> {
         (Self::new(model, actions), ops)
     }
 
-    /// Returns the heap memory used by the two stored copies of a state.
+    /// Returns the heap memory needed to store `state`. Each state is stored twice.
     fn allocated(&self, state: &M::State) -> usize {
         match self.model.heap_bytes(state) {
             0 => 0,

@@ -20,7 +20,6 @@ pub struct MultiRegister<'a> {
     initial: Arc<Initial<'a>>,
     registers: ValueNumbers,
     values: ValueNumbers,
-    /// The initial value of each register.
     first: Vec<u32>,
 }
 
@@ -46,15 +45,14 @@ impl<'a> MultiRegister<'a> {
     }
 }
 
-/// The interned initial value of every register that is not given its own initial value.
+/// The interned default initial value. It applies to every register that has no initial value of its own.
 const OTHERS: u32 = 0;
 
-/// The contents of the registers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Held {
     /// The registers that differ from their initial values, with their values, sorted by register.
     pub values: Vec<(u32, u32)>,
-    /// Whether the values of the unlisted registers are unknown.
+    /// True if only the listed registers have known values.
     pub is_unknown: bool,
 }
 

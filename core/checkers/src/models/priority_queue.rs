@@ -9,7 +9,7 @@ pub enum PriorityQueueOp {
     Dequeue(i128),
     /// A dequeue that found the queue empty.
     Empty,
-    /// An indeterminate dequeue, which removed the smallest element, if any.
+    /// An indeterminate dequeue. If it took effect, it removed the smallest element.
     DequeueUnknown,
 }
 
@@ -17,7 +17,7 @@ pub enum PriorityQueueOp {
 pub struct PriorityQueue;
 
 impl Model for PriorityQueue {
-    /// The elements in descending order, or `None` if unknown.
+    /// The queue's elements in descending order, or `None` if they are unknown.
     type State = Option<Vec<i128>>;
     type Op = PriorityQueueOp;
 
@@ -51,7 +51,7 @@ impl Model for PriorityQueue {
         size_of_val(state.as_deref().unwrap_or_default())
     }
 
-    /// Returns true for an indeterminate dequeue directly before an enqueue, because the dequeue can be postponed.
+    /// Lets the search postpone an indeterminate dequeue until after an enqueue.
     ///
     /// The indeterminate dequeue can usually move directly after the enqueue. If the new element is smaller than the
     /// element that the dequeue removed, the dequeue instead waits until the new element has been dequeued. If that

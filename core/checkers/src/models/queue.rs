@@ -13,7 +13,7 @@ pub enum QueueOp {
     Dequeue(u32),
     /// A dequeue that found the queue empty.
     Empty,
-    /// An indeterminate dequeue, which removed the first element, if any.
+    /// An indeterminate dequeue. If it took effect, it removed the first element.
     DequeueUnknown,
 }
 
@@ -23,7 +23,7 @@ pub struct Queue {
 }
 
 impl Model for Queue {
-    /// The elements, or `None` if unknown.
+    /// The queue's elements, or `None` if they are unknown.
     type State = Option<Vec<u32>>;
     type Op = QueueOp;
 
@@ -53,7 +53,7 @@ impl Model for Queue {
         size_of_val(state.as_deref().unwrap_or_default())
     }
 
-    /// Returns true for an indeterminate dequeue directly before an enqueue, because the two can be swapped.
+    /// Lets the search postpone an indeterminate dequeue until after an enqueue. Swapping the two is always valid.
     fn may_wait(&self, pending: &QueueOp, op: &QueueOp) -> bool {
         matches!((pending, op), (QueueOp::DequeueUnknown, QueueOp::Enqueue(_)))
     }

@@ -19,7 +19,7 @@ pub struct Set {
 }
 
 impl Model for Set {
-    /// The sorted elements, or `None` if unknown.
+    /// The set's sorted elements, or `None` if they are unknown.
     type State = Option<Vec<u32>>;
     type Op = SetOp;
 

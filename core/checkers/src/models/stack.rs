@@ -12,7 +12,7 @@ pub enum StackOp {
     Pop(u32),
     /// A pop that found the stack empty.
     Empty,
-    /// An indeterminate pop, which removed the top element, if any.
+    /// An indeterminate pop. If it took effect, it removed the top element.
     PopUnknown,
 }
 
@@ -24,7 +24,7 @@ pub struct Stack {
 /// The contents of a stack, with the newest element last.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Held {
-    /// Whether the contents below the known elements are unknown.
+    /// True if the stack may hold unknown elements below its known elements.
     pub on_unknown: bool,
     pub known: Vec<u32>,
 }
@@ -59,7 +59,7 @@ impl Model for Stack {
         size_of_val(state.known.as_slice())
     }
 
-    /// Returns true for an indeterminate pop directly before a push, because the pop can be postponed.
+    /// Lets the search postpone an indeterminate pop until after a push.
     ///
     /// The pop can wait until the pushed element has been popped. If that element is never popped, nothing below it is
     /// seen again, so the indeterminate pop has no observable effect.

@@ -20,7 +20,6 @@ impl ValueNumbers {
     }
 }
 
-/// Parses an integer.
 pub fn integer(text: &str) -> Result<i128, String> {
     json::integer(text).ok_or_else(|| format!("expected an integer, not {text}"))
 }

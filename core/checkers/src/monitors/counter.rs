@@ -33,8 +33,8 @@ pub fn judge(ops: Ops<'_>) -> Judgement<CounterOp> {
     Pattern::of("non-linearizable", ops, &all, "No order of these additions explains what the reads saw.")
 }
 
-/// Returns the starting value and the remaining operations. If an addition precedes all other operations, its amount is
-/// the starting value. Otherwise the counter starts at 0.
+/// Returns the counter's starting value and the operations left to check. The counter starts at 0, unless one addition
+/// precedes all other operations. That addition then supplies the starting value.
 fn start(ops: Ops<'_>) -> (i128, Ops<'_>) {
     match ops.split_first() {
         Some((&Timed { op: CounterOp::Add(number), ret, .. }, rest)) if rest.iter().all(|timed| ret < timed.call) => {
@@ -70,8 +70,7 @@ impl Sums {
     }
 }
 
-/// Finds a read that returned less than the smallest or more than the largest value that the counter can have held
-/// during the read.
+/// Finds a read whose value lies outside the range that the counter can have held during that read.
 fn find_out_of_bounds(ops: Ops<'_>) -> Option<Judgement<CounterOp>> {
     let additions = |positive: bool| {
         ops.iter().filter_map(move |timed| match timed.op {
@@ -106,7 +105,7 @@ fn find_out_of_bounds(ops: Ops<'_>) -> Option<Judgement<CounterOp>> {
     })
 }
 
-/// The value used in place of a deadline for an addition that does not have to precede any read.
+/// The deadline of an addition that no read depends on.
 const NEVER: i128 = i128::MAX;
 
 fn is_schedulable(ops: Ops<'_>, start: i128) -> bool {

@@ -36,7 +36,6 @@ impl<V> Lifetime<V> {
         self.from < self.to
     }
 
-    /// Returns the element's insertion and removal.
     pub fn ops(&self) -> impl Iterator<Item = u32> {
         [Some(self.put), self.take].into_iter().flatten()
     }
@@ -44,16 +43,17 @@ impl<V> Lifetime<V> {
 
 /// The lifetimes of all elements of a collection in which each element is inserted once.
 pub struct Lifetimes<V> {
-    /// The elements that some removal returned.
+    /// The elements that were removed by a known operation.
     pub taken: Vec<Lifetime<V>>,
-    /// The elements that were certainly inserted but that no removal returned. Sorted by the time at which their
-    /// insertions returned.
+    /// The elements that were certainly inserted but never seen again, sorted by the return times of their insertions.
     ///
-    /// Elements whose insertion is uncertain are omitted. This is safe because a linearization stays valid when such an
-    /// element's insertion and removal are deleted.
+    /// Elements whose insertion is uncertain are omitted. This is safe because deleting such an element's insertion and
+    /// removal leaves a linearization valid.
     pub left: Vec<Lifetime<V>>,
-    /// The indices of the indeterminate removals, sorted by call. Each removal took either nothing or an element of
-    /// `left`, at any time after its call. It cannot have taken an element that another removal returned.
+    /// The indices of the indeterminate removals, sorted by call time.
+    ///
+    /// Each may have taken an element of `left` at any time after its call. None can have taken an element that another
+    /// removal returned.
     pub takers: Vec<u32>,
 }
 
@@ -101,7 +101,6 @@ impl<V: Copy + Eq + Hash> Lifetimes<V> {
 }
 
 impl<V: Copy> Lifetime<V> {
-    /// Returns this lifetime with `taker` as its removal.
     pub fn taken_by<O>(self, taker: u32, ops: &[Timed<O>]) -> Self {
         Self { take: Some(taker), to: ops[taker as usize].call, ..self }
     }
@@ -144,8 +143,8 @@ impl Spans {
     }
 }
 
-/// Selects as few elements as possible such that, at every moment between `start` and `end`, one of them was certainly
-/// present. `lifetimes` must contain such a selection.
+/// Returns the fewest elements needed to prove that the collection was never empty between `start` and `end`. The
+/// caller must ensure that `lifetimes` proves this.
 pub fn shortest_cover<'a, V>(
     lifetimes: impl IntoIterator<Item = &'a Lifetime<V>>,
     start: i64,
@@ -170,8 +169,8 @@ pub fn shortest_cover<'a, V>(
     cover
 }
 
-/// Finds an operation that reported an empty collection, although the collection was certainly non-empty for the whole
-/// duration of the operation.
+/// Finds an operation that wrongly reported an empty collection. Some element was certainly present at every moment of
+/// that operation.
 pub fn false_empty<O: Clone, V>(
     ops: &[Timed<O>],
     lifetimes: &[Lifetime<V>],

@@ -69,7 +69,6 @@ impl Monitored for Stack {
     }
 }
 
-/// The result of a monitor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Judgement<O> {
     Linearizable,

@@ -55,16 +55,16 @@ struct Sweep {
     all: usize,
     called: [usize; 2],
     returned: [usize; 2],
-    /// The minimum numbers of acquires and of releases that must have taken effect so far.
+    /// Lower bounds on how many acquires and how many releases have taken effect so far.
     forced: [usize; 2],
-    /// The times by which an acquire or release must have taken effect. Lists only the times that are not yet matched
-    /// to an operation.
+    /// The times by which some acquire or release must have taken effect. A time is removed once an operation is
+    /// matched to it.
     unclaimed: [BTreeSet<(i64, usize)>; 2],
     known: Option<Known>,
 }
 
-/// A moment at which the number of held permits is the same in every linearization. If `is_full` is set, all permits
-/// are held; otherwise none is.
+/// A moment at which the number of held permits is certain. All permits are held if `is_full` is set, and none
+/// otherwise.
 #[derive(Clone, Copy)]
 struct Known {
     time: i64,
@@ -72,8 +72,7 @@ struct Known {
     forced: [usize; 2],
 }
 
-/// A violation: by the time the operation `returning` returns, more acquires (or releases) must have taken effect than
-/// were invoked.
+/// A violation in which too few acquires (or releases) were invoked to explain the operation `returning`.
 struct Excess {
     all: usize,
     side: usize,
@@ -142,9 +141,10 @@ impl Sweep {
 }
 
 impl Excess {
-    /// Selects enough operations to prove the violation. Starts from the last moment at which the number of held
-    /// permits is known. Of the operations that ended earlier, includes only the acquires that still hold permits at
-    /// that moment.
+    /// Selects the operations that prove the violation.
+    ///
+    /// The proof starts at the last moment when the number of held permits is certain. An earlier operation is included
+    /// only if it is an acquire whose permit is still held at that moment.
     fn pattern(&self, ops: Ops<'_>) -> Judgement<PermitOp> {
         let now = ops[self.returning as usize].ret;
         let since = self.since.unwrap_or(Known { time: i64::MIN, is_full: false, forced: [0, 0] });

@@ -2,8 +2,8 @@
 //!
 //! A complete history is linearizable if and only if two conditions hold. First, every element was enqueued before it
 //! was dequeued. Second, every dequeue can take effect at a moment when no smaller element was certainly present. That
-//! moment must lie within the dequeue's interval, and not before the call of its element's enqueue. A dequeue that
-//! found the queue empty counts as taking an element larger than all others.
+//! moment must be during the dequeue, and the element's enqueue must have been called by then. A dequeue that found the
+//! queue empty counts as taking an element larger than all others.
 //!
 //! To see that the conditions suffice, remove the largest element and linearize the rest. Let `t` be a moment at which
 //! no other element was certainly present. Each other element can then have left by `t` or arrived after `t`. Order the
@@ -92,8 +92,7 @@ fn is_empty(op: &PriorityQueueOp) -> bool {
     *op == PriorityQueueOp::Empty
 }
 
-/// Finds a dequeue that skipped a smaller element: at every moment when the dequeue can have taken effect, some smaller
-/// element was present.
+/// Finds a dequeue that returned an element although a smaller element was certainly in the queue.
 fn find_overtaking(ops: Ops<'_>, elements: &[Lifetime], smaller: &mut Spans) -> Option<Judgement<PriorityQueueOp>> {
     let mut by_value: Vec<&Lifetime> = elements.iter().collect();
     by_value.sort_unstable_by_key(|element| element.value);

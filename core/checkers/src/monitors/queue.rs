@@ -13,13 +13,12 @@
 //! indeterminate dequeues by call, and match the two lists in order. If the history is linearizable at all, it is
 //! linearizable with this matching.
 //!
-//! Proof: an element x must have left by a moment m for one of two reasons. Either a dequeue that returned at m took an
-//! element whose enqueue was called after the enqueue of x returned, or a dequeue found the queue empty at m, after the
-//! enqueue of x returned. Both reasons apply equally to every element whose enqueue returned before that of x. At each
-//! such moment, the elements that must have left are therefore the first k for some k, and the only requirement is that
-//! k dequeues had been called. If any k dequeues had been called, then so had the first k, which the matching assigns
-//! to those elements. An indeterminate dequeue never returned, so it cannot have taken an element too early: it can be
-//! linearized last.
+//! Proof: only two things can force an element x to have left by a moment m. First, a dequeue found the queue empty at
+//! m, after x was enqueued. Second, a dequeue that returned at m took an element enqueued strictly after x. Both apply
+//! equally to every element whose enqueue returned before that of x. The elements that must have left by m are
+//! therefore the first k in the sorted list, for some k. The only requirement is that k dequeues were called by m. If
+//! any k were, then so were the first k, which the matching assigns to those elements. An indeterminate dequeue never
+//! returned, so it can be linearized last and never takes an element too early.
 use super::lifetimes::{self, Lifetimes, Move, Spans};
 use super::unknown_takes::blame_takers;
 use super::{Judgement, Pattern};

@@ -3,7 +3,7 @@ use std::ops::Range;
 
 /// An array of optional numbers that supports range-maximum queries.
 pub struct Largest {
-    /// The maximum of each subtree. The leaves occupy the second half.
+    /// The maximum of each subtree of the segment tree. The leaves occupy the second half of the vector.
     nodes: Vec<Option<i64>>,
 }
 
@@ -32,7 +32,7 @@ impl Largest {
         }
     }
 
-    /// Returns the maximum in `part`.
+    /// Returns the largest number in the index range `part`.
     pub fn largest(&self, part: &Range<usize>) -> Option<i64> {
         let leaves = self.nodes.len() / 2;
         let (mut start, mut end, mut largest) = (part.start + leaves, part.end + leaves, None);
@@ -50,7 +50,7 @@ impl Largest {
         largest
     }
 
-    /// Returns the first index in `part` whose number is at least `least`.
+    /// Returns the first index in the range `part` at which the array holds `least` or more.
     pub fn find(&self, part: &Range<usize>, least: i64) -> Option<usize> {
         self.find_below(1, 0..self.nodes.len() / 2, part, least)
     }
@@ -71,13 +71,13 @@ impl Largest {
 /// A segment tree that counts the intervals covering each position. As intervals are removed, `uncovered` reports each
 /// position whose count has reached zero, exactly once.
 pub struct Cover {
-    /// The minimum count of each subtree, excluding decrements applied to its ancestors.
+    /// The minimum count in each subtree. The decrements in its ancestors' `taken` entries are not yet subtracted.
     least: Vec<i64>,
-    /// The decrement applied to each whole subtree.
+    /// For each subtree, the amount subtracted from all of its counts.
     taken: Vec<i64>,
 }
 
-/// The placeholder count for a position that is out of range or that `uncovered` has already returned.
+/// The count stored for a position that `uncovered` must skip, because it is out of range or was already reported.
 const GONE: i64 = i64::MAX / 2;
 
 impl Cover {
@@ -92,7 +92,7 @@ impl Cover {
         Self { least, taken: vec![0; 2 * leaves] }
     }
 
-    /// Removes one interval.
+    /// Removes the interval `part`, which decrements the count of each of its positions.
     pub fn uncover(&mut self, part: &Range<usize>) {
         self.uncover_below(1, 0..self.least.len() / 2, part);
     }
@@ -120,7 +120,7 @@ impl Cover {
         found
     }
 
-    /// Collects the uncovered positions of a subtree. `taken` is the total decrement of its ancestors.
+    /// Adds the subtree's positions with a count of zero to `found`. `taken` is the sum of its ancestors' decrements.
     fn uncovered_below(
         &mut self,
         node: usize,

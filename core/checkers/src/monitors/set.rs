@@ -101,8 +101,8 @@ impl Chain<'_> {
         self.pattern("non-linearizable", &[first, second], only.into_iter().flatten(), text)
     }
 
-    /// Builds a violation from the operations `members` and the additions of `elements`. Each read in the result lists
-    /// only what it saw of `elements`.
+    /// Builds a violation from the operations in `members` and the operations that added `elements`. The reads in the
+    /// violation are trimmed to show only `elements`.
     fn pattern(
         &self,
         kind: &'static str,

@@ -1,8 +1,8 @@
 //! Monitor for stacks of distinct elements.
 //!
-//! An element is on the stack from some moment during its push to some moment during its pop, and these periods are
-//! disjoint or nested for any two elements. An element's *span* is the time between the two operations, during which it
-//! is certainly present.
+//! An element is on the stack from some moment during its push to some moment during its pop. For any two elements,
+//! these periods are disjoint or nested. An element's *span* is the time between its push and its pop, when it is
+//! certainly present.
 //!
 //! The history can be split at every moment that no span covers. All elements that can have left by then are ordered
 //! before the others, with an empty stack in between. A pop that found the stack empty is valid if its interval
@@ -14,8 +14,8 @@
 //! the element may split the stretch, and the procedure recurses. If no element qualifies, the history is not
 //! linearizable (compare Lee and Mathur, "Efficient decrease-and-conquer linearizability monitoring", 2024).
 //!
-//! An indeterminate pop may have removed an element that was never seen again. That element must have left before the
-//! pop of any element that was certainly on the stack when it was pushed.
+//! An indeterminate pop may have removed an element X that was never seen again. If Y was certainly on the stack when X
+//! was pushed, X must have left before Y was popped.
 use super::lifetimes::{self, shortest_cover, Lifetimes, Move, Spans};
 use super::segment_trees::{Cover, Largest};
 use super::unknown_takes::{self, Collection, Demands};
@@ -80,11 +80,11 @@ fn is_empty(op: &StackOp) -> bool {
     *op == StackOp::Empty
 }
 
-/// A table of the time by which an element must be popped, depending on when it was pushed. The element must leave
-/// before any element that was certainly below it is popped.
+/// A table that maps an element's push time to the deadline for its pop. An element must be popped before the elements
+/// that are certainly below it.
 struct Below {
     moments: Vec<i64>,
-    /// For each push time, the time by which the element must be popped. Indexed by position (see `Peeling::moments`).
+    /// The pop deadline for each push time, indexed by position (see `Peeling::moments`).
     pops: Largest,
 }
 
@@ -109,7 +109,7 @@ impl Below {
         Self { pops: Largest::new(pops.into_iter()), moments }
     }
 
-    /// Returns the latest time by which an element must be popped if it was pushed between `first` and `last`.
+    /// Returns the pop deadline of an element that was pushed at some time between `first` and `last`.
     fn first_pop(&self, first: i64, last: i64) -> i64 {
         let place = |moment: i64| match self.moments.binary_search(&moment) {
             Ok(at) => Some(2 * at),
@@ -120,7 +120,7 @@ impl Below {
     }
 }
 
-/// Returns, in order, the times at which some element begins or ceases to be certainly on the stack.
+/// Returns the start and end times of `spans`, sorted and deduplicated.
 fn moments(spans: &[&Lifetime]) -> Vec<i64> {
     let mut moments: Vec<i64> = spans.iter().flat_map(|span| [span.from, span.to]).collect();
     moments.sort_unstable();
@@ -128,21 +128,25 @@ fn moments(spans: &[&Lifetime]) -> Vec<i64> {
     moments
 }
 
-/// The state of the stack check. The check repeatedly takes a period in which the stack was never empty, and removes
-/// the elements that can have been at the bottom throughout that period.
+/// The state of the stack check.
+///
+/// The check repeatedly takes a period in which the stack was never empty. It removes every element that may have been
+/// at the bottom for that whole period.
 struct Peeling<'a> {
     ops: Ops<'a>,
-    /// The elements that were certainly on the stack at some moment, sorted by the return of their pushes. Any other
-    /// element fits anywhere, since its push and pop can be adjacent.
+    /// The elements whose push returned before their pop was called, sorted by the return time of the push.
+    ///
+    /// Other elements fit anywhere in a linearization, because their push and pop can be adjacent.
     spans: Vec<&'a Lifetime>,
-    /// The sorted start and end times of `spans`. Time `i` has *position* `2 * i`, and the gap after it has position
-    /// `2 * i + 1`.
+    /// The sorted start and end times of `spans`. They define *positions*: `moments[i]` has position `2 * i`, and the
+    /// gap after it has position `2 * i + 1`.
     moments: Vec<i64>,
     covered: Cover,
-    /// For each element of `spans`, the call time of its push, bitwise inverted so that the earliest call is the
-    /// largest. An element moves to `late` once its push is early enough for it to be at the bottom.
+    /// The call time of each element's push, bitwise inverted so that the earliest call is the maximum.
+    ///
+    /// An element moves to `late` once it was pushed early enough to be at the bottom.
     early: Largest,
-    /// For each element whose push is early enough for it to be at the bottom, the return time of its pop.
+    /// The return time of each element's pop. Only elements pushed early enough to be at the bottom have an entry.
     late: Largest,
 }
 
@@ -180,8 +184,8 @@ impl<'a> Peeling<'a> {
         None
     }
 
-    /// Removes every element that can have been at the bottom of the stack from `start` to `end`. Returns false if
-    /// there is no such element.
+    /// Removes every element that may have been at the bottom of the stack for the whole period from `start` to `end`.
+    /// Returns whether any element was removed.
     fn peel(&mut self, members: &Range<usize>, start: i64, end: i64) -> bool {
         while let Some(span) = self.early.find(members, !start) {
             self.early.set(span, None);
@@ -197,7 +201,7 @@ impl<'a> Peeling<'a> {
         is_peeled
     }
 
-    /// Splits the period `places` wherever the stack may now be empty, and appends the parts to `stretches`.
+    /// Splits the period `places` at every moment when the stack may be empty. Appends the parts to `stretches`.
     fn split(&mut self, places: Range<usize>, stretches: &mut Vec<Range<usize>>) {
         let inside = places.start + 1..places.end;
         let uncovered = self.covered.uncovered(&inside);

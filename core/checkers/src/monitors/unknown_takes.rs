@@ -1,9 +1,9 @@
 //! Monitoring of collections with indeterminate removals, such as a dequeue that timed out.
 //!
-//! An indeterminate removal took either nothing or, at any time after its call, an element that was never seen again.
-//! The task is to determine which of those elements left, and by when. Each element has a deadline: the latest moment
-//! at which it can have been taken, given what is known. Elements with deadlines are matched to removals, earliest
-//! deadline to earliest call. If that fails, no matching exists (Hall's theorem).
+//! An indeterminate removal may have taken an element that was never seen again, at any time after its call. The task
+//! is to determine which of those elements left, and by when. Each element has a deadline, which is the latest moment
+//! at which it can have been taken. The element with the earliest deadline is matched to the earliest removal, and so
+//! on. If that fails, no matching exists (Hall's theorem).
 //!
 //! A matching gives every removal a result, so a monitor can check the history. If the monitor accepts it, the original
 //! history is linearizable. Otherwise some element in the reported violation must have been taken earlier than in this
@@ -18,34 +18,31 @@ use crate::sorting::sort_by_integer;
 use std::collections::BTreeMap;
 use std::hash::Hash;
 
-/// The maximum total number of elements to examine while matching elements to indeterminate removals. Beyond this
-/// limit, the history is left to the search.
+/// The work limit for matching elements to indeterminate removals, counted in elements examined. Beyond this limit, the
+/// general search checks the history instead.
 const WORK_MAX: usize = 20_000_000;
 /// The maximum number of operations examined while shrinking a proof.
 const PROOF_WORK_MAX: usize = 10_000_000;
 
-/// The behaviour specific to one type of collection.
 pub trait Collection {
     type Op: Clone;
     type Value: Copy + Eq + Hash;
 
     fn lifetimes(&self, ops: &[Timed<Self::Op>]) -> Result<Lifetimes<Self::Value>, Judgement<Self::Op>>;
 
-    /// Returns the operation that represents the insertion of `value` in a proof. The element `value` was never seen
-    /// again. If such elements are interchangeable, they may all get the same value, which makes the proof cheaper to
-    /// confirm.
+    /// Returns an insertion of `value`, an element that was never seen again, for use in a proof.
+    ///
+    /// If such elements are interchangeable, they may all get the same value. That makes the proof cheaper to confirm.
     fn unseen(&self, value: Self::Value) -> Self::Op;
 
-    /// Finds a violation, assuming that each element was removed by the operation in its `Lifetime::take`, or never if
-    /// that is `None`.
+    /// Finds a violation, given which operation removed each element (`Lifetime::take`). `None` there means that the
+    /// element stayed.
     fn violation(&self, ops: &[Timed<Self::Op>], lifetimes: &[Lifetime<Self::Value>]) -> Option<Judgement<Self::Op>>;
 
-    /// Returns, for each element of `lifetimes.left`, the time by which it must have been removed, or `NEVER` if it may
-    /// have stayed.
+    /// Returns the removal deadline of each element in `lifetimes.left`. An element that may have stayed gets `NEVER`.
     fn deadlines(&self, ops: &[Timed<Self::Op>], lifetimes: &Lifetimes<Self::Value>) -> Vec<i64>;
 }
 
-/// Checks whether a collection of distinct elements is linearizable.
 pub fn judge<C: Collection>(collection: &C, ops: &[Timed<C::Op>]) -> Judgement<C::Op> {
     let lifetimes = match collection.lifetimes(ops) {
         Ok(lifetimes) => lifetimes,
@@ -74,8 +71,8 @@ struct Matching<'a, C: Collection> {
 }
 
 impl<C: Collection> Matching<'_, C> {
-    /// Returns whether some choice of results for the indeterminate removals makes the history linearizable, or `None`
-    /// if the work limit is reached.
+    /// Returns whether the indeterminate removals can be given results that make the history linearizable. Returns
+    /// `None` if the work limit is reached.
     fn is_possible(&mut self) -> Option<bool> {
         let mut open = vec![self.collection.deadlines(self.ops, self.lifetimes)];
         let mut seen: FastSet<Vec<i64>> = FastSet::default();
@@ -117,10 +114,10 @@ impl<C: Collection> Matching<'_, C> {
         Some(left)
     }
 
-    /// Checks the history with the removals that `left` assigns. If that gives a violation, returns the indices in
-    /// `left` of the elements involved. At least one of these elements must be removed earlier.
+    /// Tests the matching of elements to removals in `left`. Returns the indices of the elements involved in a
+    /// violation. At least one of these elements must be removed earlier.
     ///
-    /// The result is empty if the matching is valid, and `None` if the work limit is reached.
+    /// Returns an empty list if the matching is valid, and `None` if the work limit is reached.
     fn obstacles(&mut self, left: &[Lifetime<C::Value>]) -> Option<Vec<usize>> {
         let all: Vec<Lifetime<C::Value>> = self.lifetimes.taken.iter().chain(left).copied().collect();
         self.work += all.len() + 100;
@@ -134,7 +131,7 @@ impl<C: Collection> Matching<'_, C> {
         Some((0..left.len()).filter(|&at| known.contains(&left[at].put)).collect())
     }
 
-    /// Returns the latest time before `moment` at which an indeterminate removal was called.
+    /// Returns the call time of the last indeterminate removal that was called before `moment`.
     fn call_before(&self, moment: i64) -> i64 {
         let takers = &self.lifetimes.takers;
         let earlier = takers.partition_point(|&taker| self.call(taker) < moment);
@@ -142,12 +139,12 @@ impl<C: Collection> Matching<'_, C> {
     }
 }
 
-/// Deadlines for removing elements. Each entry maps a time to the deadline of all elements inserted before that time.
+/// Deadlines for removing elements. An entry `(t, d)` means that every element inserted before `t` must be gone by `d`.
 #[derive(Default)]
 pub struct Demands(BTreeMap<i64, i64>);
 
 impl Demands {
-    /// Requires every element that was certainly present before `first` to have left by `last`.
+    /// Records that every element inserted before the time `first` must be gone by the time `last`.
     pub fn add(&mut self, (first, last): (i64, i64)) {
         if self.deadline(first - 1) <= last {
             return;
@@ -158,15 +155,15 @@ impl Demands {
         self.0.insert(first, last);
     }
 
-    /// Returns the time by which an element must be removed if its insertion returned at `from`.
+    /// Returns the removal deadline of an element whose insertion returned at the time `from`.
     pub fn deadline(&self, from: i64) -> i64 {
         self.0.range(from + 1..).next().map_or(NEVER, |(_, &deadline)| deadline)
     }
 }
 
-/// Finds a few operations that are not linearizable, whatever the indeterminate removals took.
+/// Finds a few operations that are not linearizable, no matter what the indeterminate removals returned.
 ///
-/// Dropping an element with all its operations, or an operation that found the collection empty, never introduces a
+/// The function drops whole elements, and operations that found the collection empty. Neither can introduce a
 /// violation.
 fn shorten<C: Collection>(collection: &C, ops: &[Timed<C::Op>]) -> Judgement<C::Op> {
     let Ok(lifetimes) = collection.lifetimes(ops) else { return Judgement::Undecided };
@@ -213,8 +210,8 @@ fn shorten<C: Collection>(collection: &C, ops: &[Timed<C::Op>]) -> Judgement<C::
     Judgement::Violation(Pattern { kind: "out-of-order", ops, text: text.to_owned() })
 }
 
-/// Completes the proof of a violation that involves elements that were never seen again. Adds the elements that had to
-/// be removed before those elements, and the indeterminate removals that were called in time to take any of them.
+/// Completes a proof that involves elements that were never seen again. Adds every element that had to leave earlier.
+/// Also adds the indeterminate removals that could have taken any of these elements.
 ///
 /// `lifetimes.left` must be in the required order of removal. `put` returns the operation that stands in the proof for
 /// the insertion of an unseen element (see `Collection::unseen`).

@@ -23,7 +23,6 @@ pub struct Object<'a, M: Readable> {
     pub ops: Vec<Timed<M::Op>>,
 }
 
-/// The result for one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Finding {
     Linearizable,
@@ -34,13 +33,12 @@ pub enum Finding {
         text: String,
     },
     OutOfBudget(Stopped),
-    /// Not decided, because another object is not linearizable.
+    /// The object was left undecided, because another object is not linearizable.
     Skipped,
-    /// An independent check rejected the violation. One of the two checks is wrong, so neither result is trusted.
+    /// The checker found a violation, but an independent check rejected it. Neither result is trusted.
     Unconfirmed,
 }
 
-/// The algorithm that produced a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Method {
     Monitor,

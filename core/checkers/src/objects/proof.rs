@@ -5,10 +5,10 @@ use crate::limits::Limits;
 use crate::models::Readable;
 use crate::search::{is_span_impossible, is_span_impossible_by_brute_force, Answer, Refutation};
 
-/// The maximum size of a refutation to shrink. Larger ones are reported unchanged.
+/// The maximum number of operations in a proof that is shrunk. Larger proofs are reported unchanged.
 const SHRINK_OPS_MAX: usize = 2_000;
 
-/// The step limit of each attempt to shrink a refutation.
+/// The step limit of each attempt to shrink the proof of a violation.
 ///
 /// Removing reads can make a violation far harder to prove, and the verdict is not reported until the proof is ready.
 /// Shrinking therefore stops after `UNDECIDED_TRIALS_MAX` attempts have exceeded the limit.
@@ -23,9 +23,10 @@ enum Trial {
 }
 
 impl<M: Readable> Object<'_, M> {
-    /// Removes read-only operations that the violation does not need. Tries to remove large chunks first, then halves
-    /// the chunk size. Other operations are kept, because for an arbitrary data type removing them could introduce a
-    /// violation.
+    /// Removes unneeded read-only operations from the proof of a violation.
+    ///
+    /// Tries large chunks first, then halves the chunk size. Other operations stay, because removing them could
+    /// introduce a violation.
     pub(super) fn reduce(&self, mut refutation: Refutation, limits: Limits) -> Refutation {
         if refutation.ops.len() > SHRINK_OPS_MAX {
             return refutation;
@@ -53,8 +54,8 @@ impl<M: Readable> Object<'_, M> {
         refutation
     }
 
-    /// Checks whether `part`, a subset of the operations in `whole`, still has no linearization. Makes the same
-    /// assumption about the starting state as `whole`.
+    /// Checks whether the operations in `part`, a subset of the proof `whole`, still conflict. Assumes the same
+    /// starting state as `whole`.
     fn refute(&self, part: Vec<u32>, whole: &Refutation, limits: Limits) -> Trial {
         let Some(start) = whole.span_start else {
             return match self.search(&part, limits) {
@@ -72,8 +73,10 @@ impl<M: Readable> Object<'_, M> {
         }
     }
 
-    /// Returns whether brute force contradicts the refutation by finding a linearization. Returns false if there are
-    /// too many operations for brute force; the search has then already confirmed the result with a second hash seed.
+    /// Returns true if brute force finds a linearization, which proves the refutation wrong.
+    ///
+    /// Returns false if there are too many operations for brute force. The search has already confirmed such a
+    /// refutation with a second hash seed.
     pub(super) fn is_denied(&self, refutation: &Refutation) -> bool {
         let (mut machine, ops) = self.machine_of(&refutation.ops);
         let is_impossible = match refutation.span_start {

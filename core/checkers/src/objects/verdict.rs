@@ -1,4 +1,5 @@
-//! Decides whether one object is linearizable, by its monitor or by the search.
+//! Decides whether one object is linearizable. Uses the data type's specialized check (its *monitor*) or the general
+//! search.
 //!
 //! A violation found by a monitor is reported only if it is confirmed. A violation found by the search is reported
 //! unless brute force contradicts it.

@@ -1,8 +1,9 @@
 //! Detection of ambiguous reads. A read is ambiguous if its value was written more than once.
 use super::op::{RegisterHistory, RegisterOp, INITIAL};
 
-/// An operation (`observer`) that saw a value written by both `first` and `second`. The fields are indices into the
-/// history's `ops`. `first` is `None` if the value is also the initial value.
+/// An ambiguous read: `observer` saw a value that both `first` and `second` wrote.
+///
+/// The fields are indices into the history's `ops`. `first` is `None` if it stands for the initial value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ambiguous {
     pub observer: u32,
@@ -10,8 +11,10 @@ pub struct Ambiguous {
     pub second: u32,
 }
 
-/// Returns the first completed operation that saw a value with two writers. Ignores operations for which `counts`
-/// returns false. An indeterminate write counts as a writer, but a failed write does not.
+/// Returns the first completed operation that saw a value with two writers.
+///
+/// Only operations that satisfy `counts` are considered. An indeterminate write counts as a writer, but a failed write
+/// does not.
 pub fn ambiguous(history: &RegisterHistory, counts: impl Fn(&RegisterOp) -> bool) -> Option<Ambiguous> {
     let mut writers: Vec<(Option<u32>, Option<u32>)> = vec![(None, None); history.values as usize];
     for (index, op) in (0u32..).zip(&history.ops) {

@@ -7,7 +7,7 @@ use crate::model::NEVER;
 
 pub const NONE: u32 = u32::MAX;
 
-/// A minimum or maximum time, and the operation that attains it.
+/// An earliest or latest time, and the operation that the time belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Extreme {
     pub time: i64,
@@ -54,14 +54,12 @@ pub struct Link {
     pub reads: Reads,
 }
 
-/// The reason why chains could not be built.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Obstacle {
     /// An observed value has two possible writers.
     NotUnique(Value),
-    /// The history contains a failed compare-and-set, which shows only which value the register did not hold.
+    /// The history contains a failed compare-and-set. That operation does not reveal the register's value.
     Negation,
-    /// A violation was found while building the chains.
     Violation(Conflict),
 }
 
@@ -77,10 +75,10 @@ pub struct Chains {
 }
 
 impl Chains {
-    /// Links the values of `history`, in linear time.
+    /// Links the values of `history` into chains, in linear time.
     ///
-    /// A pending write or compare-and-set is included if and only if its value was observed. Omitting the others is
-    /// sound and complete: they may never have happened, and removing an unobserved write invalidates nothing.
+    /// An indeterminate write or compare-and-set is included only if its value was observed. Omitting the others does
+    /// not change the verdict. They may never have happened, and no operation depends on them.
     pub fn build(history: &RegisterHistory) -> Result<Chains, Obstacle> {
         let size = history.values as usize;
         let (writer, shared) = writers(history);
@@ -159,8 +157,7 @@ impl Chains {
         Link { writer, value, reads: self.reads[value as usize] }
     }
 
-    /// Returns the number of compare-and-sets that took effect. If the chains contain fewer, the missing
-    /// compare-and-sets form a cycle.
+    /// Returns the number of compare-and-sets that took effect. Any of them that belong to no chain form a cycle.
     pub fn cas_count(&self) -> usize {
         self.cas_count
     }
@@ -191,8 +188,8 @@ impl Chains {
     }
 }
 
-/// Returns two vectors indexed by value: the operation that wrote the value, and whether the value was written more
-/// than once. The initial value counts as already written once.
+/// Returns the writer of each value, and whether each value was written more than once. Being the initial value counts
+/// as one write.
 fn writers(history: &RegisterHistory) -> (Vec<u32>, Vec<bool>) {
     let mut writer = vec![NONE; history.values as usize];
     let mut shared = vec![false; history.values as usize];
@@ -205,8 +202,9 @@ fn writers(history: &RegisterHistory) -> (Vec<u32>, Vec<bool>) {
     (writer, shared)
 }
 
-/// Marks the values that were certainly observed. If the new value of a pending compare-and-set was observed, its
-/// expected value counts as observed too.
+/// Returns whether each value was certainly observed.
+///
+/// Suppose that an indeterminate compare-and-set changes 1 to 2. If 2 was observed, 1 counts as observed too.
 fn observed(history: &RegisterHistory, writer: &[u32]) -> Vec<bool> {
     let mut observed = vec![false; history.values as usize];
     let mut reach: Vec<Value> = Vec::new();

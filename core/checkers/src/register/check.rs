@@ -19,7 +19,6 @@ pub struct Registers<'a, E> {
     events: &'a E,
 }
 
-/// The verdict for one key.
 pub struct KeyVerdict<'a> {
     pub key: Option<&'a str>,
     pub ops: usize,
@@ -100,10 +99,10 @@ impl<'a, E: Events> Registers<'a, E> {
         parallel::map(&self.registers, of)
     }
 
-    /// Returns the lost writes of each key. The list may be incomplete if an operation saw a value that was written
-    /// twice; that operation is then returned too.
+    /// Returns the lost writes of each key.
     ///
-    /// A read counts as final if it was invoked after the start of the `final` phase.
+    /// If an operation saw a value that was written twice, the list may be incomplete, and that operation is returned
+    /// too. A read counts as final if it was invoked after the start of the `final` phase.
     pub fn lost_writes(&self) -> Vec<(Vec<LostWrite>, Option<Ambiguous>)> {
         let final_from = phase_mark(self.events, "final").map(|row| row as u32);
         let answer = |register: &Register<'a, E>| {
@@ -125,7 +124,6 @@ fn ascending_times(events: &impl Events) -> Vec<i64> {
 }
 
 impl<E> Register<'_, E> {
-    /// Counts the acknowledged writes.
     pub fn acknowledged_writes(&self) -> usize {
         let RegisterHistory { ops, .. } = &self.history;
         ops.iter().filter(|op| !op.is_pending() && op.action.written().is_some()).count()

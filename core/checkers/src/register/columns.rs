@@ -7,13 +7,13 @@ use crate::json;
 use crate::model::NEVER;
 use crate::parallel;
 
-/// The interpretation of a failed compare-and-set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailedCas {
-    /// Ignores the operation, because a failed comparison cannot be told apart from other errors. If the error reports
-    /// the current value, the operation counts as a read of that value.
+    /// Ignores the compare-and-set, because a mismatch looks like any other error. If the error reports the current
+    /// value, the operation counts as a read of that value.
     Drop,
-    /// Asserts that the register did not hold the expected value at some moment during the operation.
+    /// Treats the failure as proof that the register differed from the expected value at some moment during the
+    /// operation.
     Assert,
 }
 

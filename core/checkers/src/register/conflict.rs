@@ -11,10 +11,12 @@ pub enum Conflict {
     Fork { first: u32, second: u32 },
     /// A cycle of compare-and-sets in which each operation found the value that its predecessor wrote.
     Cycle { ops: Vec<u32> },
-    /// The values show that `earlier` took effect before `later`, but `earlier` was called only after `later` returned.
+    /// The values show that `earlier` took effect before `later`. Real time shows the opposite order.
     Order { earlier: u32, later: u32 },
-    /// Two chains of values (see `Chains`) must each come before the other. `first` and `fourth` belong to one chain,
-    /// and `second` and `third` to the other. In real time, `first` precedes `second` and `third` precedes `fourth`.
-    /// `first` is `None` if its chain starts with the initial value, which always comes first.
+    /// Two chains of values (see `Chains`) each have to precede the other.
+    ///
+    /// Chain A contains `first` and `fourth`. Chain B contains `second` and `third`. In real time, `first` precedes
+    /// `second`, so A precedes B. But `third` precedes `fourth`, so B precedes A. `first` is `None` if A starts with
+    /// the initial value.
     Zones { first: Option<u32>, second: u32, third: u32, fourth: u32 },
 }

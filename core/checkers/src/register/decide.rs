@@ -10,7 +10,6 @@ use crate::limits::Limits;
 use crate::model::Interval;
 use crate::search::{search, Answer, Resource, Stopped};
 
-/// The verdict for one register.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verdict {
     pub outcome: Decision,
@@ -28,9 +27,9 @@ pub enum Decision {
     Linearizable,
     Violation(Proof),
     OutOfBudget(Stopped),
-    /// Not decided, because another key is not linearizable.
+    /// The key was left undecided, because another key is not linearizable.
     Skipped,
-    /// A violation could not be confirmed. One of the two checks is wrong, so neither result is trusted.
+    /// The checker found a violation, but an independent check did not confirm it. Neither result is trusted.
     Unconfirmed,
 }
 

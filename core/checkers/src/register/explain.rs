@@ -4,7 +4,7 @@ use super::op::{Action, RegisterOp, Value, INITIAL};
 use super::witness::Witness;
 use crate::model::NEVER;
 
-/// The details of a history that an explanation needs besides the operations.
+/// A source of the process numbers, values and times that appear in an explanation.
 pub trait Labels {
     fn process(&self, id: u32) -> i64;
     /// Formats a value as it appears in the history.
@@ -116,8 +116,8 @@ impl<S: Labels> Explainer<'_, S> {
         )
     }
 
-    /// Explains a contradiction: the values show that `later` took effect after `earlier`, but `later` returned before
-    /// `earlier` was called.
+    /// Explains a contradiction: the values show that `earlier` took effect first, but real time shows that `later`
+    /// did.
     fn order(&self, earlier: u32, later: u32) -> (&'static str, String) {
         let (late, early) = (self.op(later), self.op(earlier));
         match (early.action, late.action) {
@@ -146,8 +146,8 @@ impl<S: Labels> Explainer<'_, S> {
         }
     }
 
-    /// Explains a stale value: `reader` saw `value` although `newer`, which wrote or saw a newer value, had already
-    /// returned.
+    /// Explains why `reader` should not have seen `value`. The operation `newer` had already written or seen a newer
+    /// value.
     fn stale(&self, reader: u32, value: Value, newer: u32) -> String {
         let verb = match self.op(reader).action {
             Action::Cas(_, to) => format!("changed {} into {}", self.value(value), self.value(to)),
@@ -174,8 +174,7 @@ impl<S: Labels> Explainer<'_, S> {
         }
     }
 
-    /// Explains that `first` precedes `second` and `third` precedes `fourth` in real time, while the values allow only
-    /// one of these orders.
+    /// Explains a `Conflict::Zones`, in which two chains of values each have to precede the other.
     fn zones(&self, first: Option<u32>, second: u32, third: u32, fourth: u32) -> (&'static str, String) {
         let is_read = |op: u32| matches!(self.op(op).action, Action::Read(_));
         // If possible, explain the conflict as a stale read.
@@ -209,13 +208,14 @@ impl<S: Labels> Explainer<'_, S> {
         (kind, text)
     }
 
-    /// Returns whether `older` is a plain write of `value`. If so, the message need not explain which value is newer.
+    /// Returns whether the operation `older` is a plain write of `value`. If so, the order of the values needs no
+    /// explanation.
     fn is_obvious(&self, older: u32, value: Value) -> bool {
         self.op(older).action == Action::Write(value)
     }
 
-    /// Explains why each of two values must be newer than the other. Used when the conflict cannot be described as a
-    /// stale read.
+    /// Explains a conflict in which each of two values has to be newer than the other. This is the fallback when no
+    /// read is simply stale.
     fn mutual_conflict(&self, first: Option<u32>, second: u32, third: u32, fourth: u32) -> String {
         let before = |a: u32, b: u32| {
             format!(

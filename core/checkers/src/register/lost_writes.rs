@@ -15,11 +15,11 @@ pub struct LostWrite {
     pub shown_by: u32,
 }
 
-/// Returns every lost write, sorted by `write`, in O(n log n). Reads with an id of at least `final_from` count as final
-/// reads, made after the system has settled.
+/// Returns all lost writes, sorted by the `write` field. Takes O(n log n).
 ///
-/// If a compare-and-set or final read saw a value with two writers, it is assumed to have seen the later write. The
-/// result is then a lower bound.
+/// Reads with an id of at least `final_from` are final reads, made after the system has settled. If a compare-and-set
+/// or final read saw a value with two writers, it is assumed to have seen the later write. The result is then a lower
+/// bound.
 pub fn lost_writes(history: &RegisterHistory, final_from: Option<u32>) -> Vec<LostWrite> {
     let written = last_written(history);
     let mut lost = overlooked(history, &written, final_from);
@@ -50,8 +50,10 @@ pub fn decides(op: &RegisterOp, final_from: Option<u32>) -> bool {
     !op.is_pending() && (op.action.written().is_some() || final_from.is_some_and(|first| op.id >= first))
 }
 
-/// Finds acknowledged writes that left no effect. Such a write began after an older value was written, yet a
-/// compare-and-set or final read that began after the write returned still saw the older value.
+/// Finds acknowledged writes that left no effect.
+///
+/// For example, a write of 1 returns, then a write of 2 runs and returns. If a later compare-and-set or final read
+/// still sees 1, the write of 2 is lost.
 fn overlooked(history: &RegisterHistory, written: &[i64], final_from: Option<u32>) -> Vec<LostWrite> {
     let decides = |op: &RegisterOp| decides(op, final_from);
     let mut deciding: Vec<(i64, i64, u32)> = (0u32..)
@@ -78,8 +80,8 @@ fn overlooked(history: &RegisterHistory, written: &[i64], final_from: Option<u32
         .collect()
 }
 
-/// Finds lost compare-and-sets. If a value was replaced more often than it was written, the excess compare-and-sets are
-/// lost.
+/// Finds lost compare-and-sets. For example, if 5 was written once and three compare-and-sets replaced it, two of them
+/// are lost.
 ///
 /// The history does not show which of the compare-and-sets were lost. This function blames those in `known` first, and
 /// then those that returned earliest.

@@ -16,7 +16,7 @@ impl RegisterMachine {
         Self { actions }
     }
 
-    /// Replaces the action with the given number.
+    /// Makes the action number `number` stand for `action`.
     pub fn set(&mut self, number: u32, action: Action) {
         self.actions[number as usize] = action;
     }

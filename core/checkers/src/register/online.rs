@@ -1,4 +1,4 @@
-//! Online linearizability checking of one register.
+//! Checks the linearizability of one register while its history is still being recorded.
 //!
 //! The algorithm in `zones` needs the whole history. This module instead checks each operation when it completes, and
 //! then discards the operation. As in `zones`, a *chain* is a sequence of values linked by compare-and-sets. Its `min`
@@ -45,12 +45,11 @@ pub enum Asked {
     Cas(Token, Token),
 }
 
-/// The verdict so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// Some continuation of the history is linearizable.
+    /// The history so far can still be completed to a linearizable history.
     Linearizable,
-    /// The given operation made the history non-linearizable, whatever happens later.
+    /// This operation violated linearizability. No later event can change that.
     Violated(u32),
     /// A value was written twice, so this checker cannot decide. Like a violation, this verdict is final.
     NotUnique,
@@ -62,17 +61,16 @@ struct Open {
     asked: Asked,
 }
 
-/// A value that operations may still see.
+/// A register value that later operations may still observe.
 #[derive(Clone, Copy, Debug)]
 struct Known {
     writer: u32,
     call: i64,
-    /// The value that the writer expected, if it was a compare-and-set.
+    /// The expected value, if a compare-and-set wrote this value.
     from: Option<Token>,
     /// The index of the value's chain, or `None` until the value is known to have been written.
     chain: Option<u32>,
-    /// The time by which a compare-and-set had certainly replaced this value, or `NEVER` if none is known to have done
-    /// so.
+    /// The time by which a compare-and-set had certainly replaced this value, or `NEVER` if no replacement is known.
     replaced: i64,
 }
 
@@ -82,7 +80,7 @@ struct Chain {
     max: i64,
 }
 
-/// The number of stored values and chains above which `sweep` first runs.
+/// `sweep` first runs when more than this many values and chains are stored.
 const SWEEP_AT: usize = 128;
 
 /// The online checker of one register. Event times must be strictly increasing.
@@ -91,16 +89,16 @@ pub struct OnlineRegister {
     standing: Standing,
     open: FastMap<u32, Open>,
     values: FastMap<Token, Known>,
-    /// The chains, sorted by `min`.
+    /// The chains of values, sorted by their earliest return time (`min`).
     chains: Vec<Chain>,
-    /// The indices in `chains` of the chains with `min < max`.
+    /// The indices of the chains that have a forward zone, that is, `min < max`.
     forward: BTreeSet<u32>,
-    /// The greatest `max` of any discarded chain.
+    /// The latest call time (`max`) among all discarded chains.
     forgotten_max: i64,
     sweep_at: usize,
 }
 
-/// A violation. The caller attributes it to the operation being processed.
+/// The error that signals a violation. The caller blames the operation that it is processing.
 struct Impossible;
 
 impl OnlineRegister {
@@ -130,7 +128,6 @@ impl OnlineRegister {
         self.standing != Standing::Linearizable
     }
 
-    /// Records the invocation of `op`.
     pub fn invoke(&mut self, op: u32, call: i64, asked: Asked) {
         if self.is_settled() {
             return;
@@ -268,7 +265,7 @@ impl OnlineRegister {
         self.chains.len() as u32 - 1
     }
 
-    /// Adds an operation called at `call` to a chain.
+    /// Adds an operation with call time `call` to the chain at index `place`.
     fn join(&mut self, place: u32, call: i64) -> Result<(), Impossible> {
         let Chain { min, max } = self.chains[place as usize];
         if call <= max {
@@ -288,7 +285,7 @@ impl OnlineRegister {
         Ok(())
     }
 
-    /// Fails if some chain with `min < max` begins before the time `until` and ends after the time `min`.
+    /// Fails if a forward zone (`min < max`) begins before the time `until` and ends after the time `min`.
     fn not_inside(&self, until: i64, min: i64) -> Result<(), Impossible> {
         let end = self.chains.partition_point(|chain| chain.min < until) as u32;
         match self.forward.range(..end).next_back() {
@@ -297,8 +294,8 @@ impl OnlineRegister {
         }
     }
 
-    /// Fails if another chain conflicts with the chain at index `place`. Another chain conflicts if its `min` lies in
-    /// `from..call` and its `max` is later than the `min` of the chain at `place`.
+    /// Fails if the chain Y at index `place` conflicts with another chain X. They conflict if `X.min` lies in
+    /// `from..call` and `X.max > Y.min`.
     fn nothing_inside(&self, place: u32, from: i64, call: i64) -> Result<(), Impossible> {
         let min = self.chains[place as usize].min;
         let start = self.chains.partition_point(|chain| chain.min < from);

@@ -1,7 +1,7 @@
 //! The operations of one register, with interned values.
 use crate::model::NEVER;
 
-/// An interned value; equal numbers are equal values.
+/// An interned register value. Two values are equal if their numbers are equal.
 pub type Value = u32;
 
 /// The value the register holds before the first write.
@@ -14,12 +14,11 @@ pub enum Action {
     Write(Value),
     /// A successful compare-and-set from the first value to the second.
     Cas(Value, Value),
-    /// A failed compare-and-set, which shows only that the register did not hold this value.
+    /// A failed compare-and-set. It shows only that the register did not hold the expected value.
     Not(Value),
 }
 
 impl Action {
-    /// Returns the value that the action writes, if any.
     pub fn written(self) -> Option<Value> {
         match self {
             Action::Write(to) | Action::Cas(_, to) => Some(to),
@@ -27,8 +26,8 @@ impl Action {
         }
     }
 
-    /// Returns a copy of the action that observes `value`. A compare-and-set keeps its new value, and any other action
-    /// becomes a read.
+    /// Returns a copy of the action, changed to observe `value`. A compare-and-set then expects `value`. Any other
+    /// action becomes a read of `value`.
     pub fn observing(self, value: Value) -> Action {
         match self {
             Action::Cas(_, to) => Action::Cas(value, to),

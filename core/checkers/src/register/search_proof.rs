@@ -15,7 +15,7 @@ use crate::limits::Limits;
 use crate::model::{Interval, Machine, NEVER};
 use crate::search::{Refutation, Searches};
 
-/// The maximum size of a refutation to shrink. Larger ones are reported unchanged.
+/// The maximum number of operations in a proof that is shrunk. Larger proofs are reported unchanged.
 const SHRINK_OPS_MAX: usize = 2_000;
 
 /// Conflicting operations, sorted by call.
@@ -29,11 +29,10 @@ pub struct Refuted {
     culprit: Option<(usize, Vec<Value>)>,
 }
 
-/// The result of rechecking a refutation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reduced {
     Confirmed(Refuted),
-    /// The operations are linearizable after all, so one of the two checks is wrong.
+    /// The recheck found a linearization, so either the search or the recheck is wrong.
     Denied,
     /// The budget ran out before the recheck finished.
     Open,
@@ -104,8 +103,8 @@ impl Refuted {
         })
     }
 
-    /// Finds the last operation for which a different result would make the operations linearizable. Returns its index
-    /// and the values that it could have observed.
+    /// Finds the last operation that could resolve the conflict by returning a different value. Returns its index and
+    /// those values.
     fn find_culprit(&self, limits: Limits) -> Option<(usize, Vec<Value>)> {
         let mut values: Vec<Value> = self.ops.iter().filter_map(|op| op.action.written()).collect();
         values.extend(self.ops.iter().filter_map(|op| op.action.observed()));
@@ -127,7 +126,6 @@ impl Refuted {
         )
     }
 
-    /// Returns the name of the anomaly and an explanation.
     pub fn explain(&self, labels: &impl Labels) -> (&'static str, String) {
         let count = self.ops.len();
         let Some((culprit, possible)) = &self.culprit else {
@@ -158,9 +156,9 @@ impl Refuted {
     }
 }
 
-/// The machine and buffers that are reused while testing which subsets of a proof's operations still conflict.
+/// Reusable state for testing whether subsets of a proof's operations still conflict.
 struct Trials<'a> {
-    /// A machine with a separate action for every operation.
+    /// A register state machine in which every operation has its own action number.
     machine: RegisterMachine,
     start: u32,
     ops: Vec<Interval>,
@@ -196,10 +194,10 @@ impl<'a> Trials<'a> {
 /// Counts of the operations that observed each value. A write can be dropped from a proof only if no remaining
 /// operation observed its value.
 struct Observers {
-    /// For each operation, the numbers of the values that it observed and wrote.
+    /// For each operation, the interned value that it observed and the interned value that it wrote.
     numbers: Vec<(Option<u32>, Option<u32>)>,
     seen: Vec<u32>,
-    /// Whether some operation asserts that the register did not hold a value.
+    /// True if the operations include a failed compare-and-set (`Action::Not`).
     negates: bool,
     is_left_out: Vec<bool>,
 }
@@ -221,7 +219,8 @@ impl Observers {
         }
     }
 
-    /// Copies `kept` into `rest`, omitting those operations of `kept[part]` whose removal cannot introduce a violation.
+    /// Copies `kept` into `rest`, dropping the operations in `kept[part]`. An operation stays if dropping it could
+    /// introduce a violation.
     fn without(&mut self, ops: &[RegisterOp], kept: &[u32], part: Range<usize>, rest: &mut Vec<u32>) {
         self.seen.fill(0);
         self.negates = false;

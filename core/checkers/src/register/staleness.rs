@@ -10,11 +10,10 @@ use super::conflict::Conflict;
 use super::op::{Action, RegisterHistory, RegisterOp};
 use super::zones::{find_overlap, Zone};
 
-/// The staleness of one register.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Staleness {
-    /// The history becomes linearizable if every read starts `delta` nanoseconds earlier, and no smaller shift
-    /// suffices. `worst` is the stalest read, or `None` if `delta` is zero.
+    /// The reads are stale by at most `delta` nanoseconds, and no smaller bound holds. Starting every read that much
+    /// earlier makes the history linearizable. `worst` is the stalest read, or `None` if `delta` is zero.
     Within { delta: i64, worst: Option<Late> },
     /// The history has a violation that stale reads do not explain. `at_least` is a lower bound on the staleness of the
     /// reads.
@@ -23,15 +22,17 @@ pub enum Staleness {
     Undecided { at_least: i64, worst: Option<Late> },
 }
 
-/// A stale read. The operation `newer` wrote or saw a newer value, and returned before `read` was invoked. Both fields
-/// are indices into the history's `ops`.
+/// A stale read. Before `read` was invoked, the operation `newer` had written or seen a newer value and returned.
+///
+/// Both fields are indices into the history's `ops`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Late {
     pub read: u32,
     pub newer: u32,
 }
 
-/// Computes how much earlier the reads of one register would have to start for its history to be linearizable.
+/// Computes the staleness of one register's reads. This is how much earlier they would have to start to be
+/// linearizable.
 pub fn staleness(history: &RegisterHistory) -> Staleness {
     match Chains::build(history).and_then(|chains| measure(history, &chains).map_err(Obstacle::Violation)) {
         Ok((delta, worst)) => Staleness::Within { delta, worst },
@@ -107,8 +108,9 @@ impl Needed {
     }
 }
 
-/// The time bounds of a chain of values, like `Zone`, but with reads tracked separately so that they can be shifted.
-/// `min` is the earliest return, `read` is the latest call of a read, and `fixed` is the latest call of any other
+/// The time bounds of a chain of values. Unlike `Zone`, it tracks reads separately, so that they can be shifted.
+///
+/// `min` is the earliest return. `read` is the latest call of a read, and `fixed` is the latest call of any other
 /// operation.
 struct Span {
     min: Extreme,

@@ -20,7 +20,6 @@ pub struct Broken {
     pub event: u32,
 }
 
-/// A key and its checker.
 #[derive(Debug)]
 pub struct Watched {
     pub key: Option<Box<str>>,
@@ -45,7 +44,6 @@ pub struct OnlineRegisters {
     places: FastMap<Box<str>, u32>,
     nameless: Option<u32>,
     open: FastMap<i64, Running>,
-    /// The time of the last event.
     time: i64,
     /// The number of events so far, which is the logical time of the next event.
     events: u32,
@@ -80,9 +78,9 @@ impl OnlineRegisters {
         }
     }
 
-    /// Checks the next batch of events, and returns the first key that is found not to be linearizable, if any.
+    /// Checks the next batch of events. Returns the first key that violates linearizability, if any.
     ///
-    /// Malformed events are rejected with their row in this batch. No more events can be fed after an error.
+    /// The error for a malformed event gives its row in this batch. No more events can be fed after an error.
     pub fn feed(&mut self, events: &impl Events) -> Result<Option<Broken>, Malformed> {
         let mut broken = None;
         for row in 0..events.len() {
@@ -115,8 +113,8 @@ impl OnlineRegisters {
         }
     }
 
-    /// Calls `change` with the register at index `place` and the current logical time. If the call causes the
-    /// register's first violation, returns that violation.
+    /// Applies `change` to the register at index `place`, passing the current logical time. Returns the register's
+    /// first violation if `change` caused it.
     fn change(&mut self, place: u32, event: u32, change: impl FnOnce(&mut OnlineRegister, i64)) -> Option<Broken> {
         let watched = &mut self.watched[place as usize];
         let before = watched.register.standing();

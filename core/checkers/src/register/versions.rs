@@ -11,14 +11,16 @@ use std::collections::BinaryHeap;
 use super::op::{Action, RegisterHistory, RegisterOp, Value, INITIAL};
 use crate::model::NEVER;
 
-/// Bounds on the staleness k in versions: the smallest k such that each read returned one of the last k values written.
+/// Bounds on how stale the reads are. The staleness is the smallest k such that each read returned one of the last k
+/// values written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Versions {
     pub at_least: usize,
-    /// The upper bound, or `None` if no k suffices or none is known.
+    /// The upper bound on the staleness k. `None` if no k suffices or no bound is known.
     pub at_most: Option<usize>,
-    /// The operations that prove the lower bound, as indices into `ops`: the write of a value (if any), the writes that
-    /// overwrote it, and a read of it. Empty if the bound is 1.
+    /// The operations that prove the lower bound, as indices into `ops`. Empty if the bound is 1.
+    ///
+    /// The list holds the write of a value (if any), the writes that overwrote the value, and a read of the value.
     pub witness: Vec<u32>,
 }
 
@@ -37,7 +39,6 @@ pub fn versions(history: &RegisterHistory) -> Option<Versions> {
 
 /// The writes that certainly happened: those that were acknowledged, and those whose value was read.
 struct Writes {
-    /// The writer of each value.
     writer: Vec<Option<u32>>,
     counted: Vec<u32>,
     /// For each value, the earliest moment by which it had certainly been written.
@@ -76,8 +77,10 @@ impl Writes {
         Some(Writes { writer, counted, written_by })
     }
 
-    /// Returns a lower bound on k, and the read that proves it. For each read, counts the writes that began after the
-    /// read's value was written and returned before the read began. The bound is the largest count plus one.
+    /// Returns a lower bound on the staleness k, and the read that proves it.
+    ///
+    /// A read skipped every write that lies wholly between the write that it saw and the read itself. The bound is the
+    /// largest number of skipped writes, plus one.
     fn certainly_between(&self, history: &RegisterHistory) -> (usize, Option<u32>) {
         // Process gaps by descending start: insert the writes that begin late enough, then count those that end early
         // enough.
@@ -120,8 +123,8 @@ impl Writes {
         writer.into_iter().chain(between).chain([read]).collect()
     }
 
-    /// Returns an upper bound on k by constructing one valid order of the operations. Sorts the writes by `written_by`,
-    /// and places every read as early as real time allows.
+    /// Returns an upper bound on the staleness k by building one valid order of the operations. The writes are sorted
+    /// by `written_by`, and every read is placed as early as real time allows.
     ///
     /// The order agrees with real time: if write A returns before write B begins, A has been written before B.
     fn in_one_order(&self, history: &RegisterHistory) -> Option<usize> {

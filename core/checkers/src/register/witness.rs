@@ -1,9 +1,9 @@
 //! Reduces a conflict to the few operations that prove it.
 //!
-//! A proof is a sub-history that is not linearizable, chosen so that the whole history cannot be linearizable either.
-//! Reads can always be dropped. The writer of an observed value cannot be dropped, because its readers would appear to
-//! have seen a value that was never written. Only the writer's own observation can be dropped: treating a
-//! compare-and-set as a plain write weakens it, and cuts off the chain of values before it.
+//! A proof is a small sub-history that is not linearizable. It is chosen so that the whole history cannot be
+//! linearizable either. Reads can always be dropped. The writer of an observed value must stay, or its readers would
+//! appear to have seen a value that was never written. A compare-and-set can still be weakened to a plain write, which
+//! removes the need for the values before it.
 use std::collections::{HashMap, HashSet};
 
 use super::chains::NONE;
@@ -14,7 +14,7 @@ use super::zones::{judge, Outcome};
 use crate::brute;
 use crate::model::Interval;
 
-/// The maximum size of a proof that includes the compare-and-sets leading up to the conflicting values.
+/// The size up to which a proof also shows the compare-and-sets that led to the conflicting values.
 const READABLE_OPS_MAX: usize = 6;
 
 /// A sub-history that is not linearizable, confirmed by brute force.
@@ -22,7 +22,7 @@ const READABLE_OPS_MAX: usize = 6;
 pub struct Witness {
     /// The operations, sorted by call. A compare-and-set may appear as a plain write of its new value.
     pub ops: Vec<RegisterOp>,
-    /// The conflict, with indices into `ops`.
+    /// The conflict among the operations in `ops`, which it identifies by index.
     pub conflict: Conflict,
 }
 
@@ -42,13 +42,12 @@ pub fn prove(history: &RegisterHistory, conflict: &Conflict) -> Option<Witness> 
     is_violation(&best).then(|| Witness { conflict: reduced_conflict(&best, history, conflict), ops: best })
 }
 
-/// The operations and values involved in a conflict.
 struct Core {
     ops: Vec<u32>,
     /// The values whose order is in question. The proof can omit the compare-and-sets that led up to these values.
     places: HashSet<Value>,
-    /// Whether the proof must be reported without shrinking. This applies to values that were never validly written,
-    /// and to cycles of compare-and-sets.
+    /// True if the proof must not be shrunk. This is the case for a cycle of compare-and-sets, and for a value without
+    /// a valid write.
     is_whole: bool,
 }
 
@@ -73,7 +72,7 @@ impl Core {
     }
 }
 
-/// The writer of each value, and an observer that proves that the value was written.
+/// For each value, the operation that wrote it and an operation that observed it.
 struct Lineage<'a> {
     history: &'a RegisterHistory,
     writer: Vec<u32>,
@@ -105,9 +104,8 @@ impl<'a> Lineage<'a> {
         (value != INITIAL && writer != NONE).then_some(writer)
     }
 
-    /// Returns the operations of `core` together with the operations that they depend on. Adds the writer of each
-    /// observed value, and an observer of each indeterminate write. Returns `None` if the result is too large for brute
-    /// force.
+    /// Returns the operations of `core`, plus the operations that they depend on. These are the writer of each observed
+    /// value and an observer of each indeterminate write. Returns `None` if there are too many for brute force.
     ///
     /// Unless `full` is set, omits the compare-and-sets that led up to the values in `core.places`. The first
     /// compare-and-set that remains in each chain then becomes a plain write.
@@ -140,7 +138,7 @@ impl<'a> Lineage<'a> {
         Some(ops)
     }
 
-    /// Returns whether no other value in `places` precedes `value` in its chain.
+    /// Returns true unless a value in `places` comes before `value` in the same chain.
     fn leads(&self, value: Value, places: &HashSet<Value>) -> bool {
         let before = |value: &Value| self.history.ops[self.writer(*value)? as usize].action.observed();
         // Bound the walk in case of a cycle. There are no more values than operations.
@@ -149,7 +147,7 @@ impl<'a> Lineage<'a> {
     }
 }
 
-/// Drops operations one at a time while the rest remains a violation.
+/// Drops operations one at a time, as long as the remaining operations still violate linearizability.
 fn shrink(mut ops: Vec<RegisterOp>) -> Vec<RegisterOp> {
     let mut at = 0;
     while at < ops.len() {
@@ -177,7 +175,7 @@ fn is_violation(ops: &[RegisterOp]) -> bool {
     brute::is_linearizable(&mut machine, &intervals) == Some(false)
 }
 
-/// Returns the conflict of the reduced history, with indices into `ops`.
+/// Finds the conflict again in the reduced history `ops`. The result holds indices into `ops`.
 fn reduced_conflict(ops: &[RegisterOp], history: &RegisterHistory, original: &Conflict) -> Conflict {
     let mut names: HashMap<Value, Value> = HashMap::from([(INITIAL, INITIAL)]);
     let mut name = |value: Value| {

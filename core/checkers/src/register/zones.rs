@@ -1,4 +1,5 @@
-//! Linearizability of a register with unique values in O(n log n), regardless of how many clients crashed.
+//! The zone algorithm, which checks the linearizability of a register whose written values are unique. It takes O(n log
+//! n), no matter how many clients crashed.
 //!
 //! General searches are exponential in the number of open operations, and an operation whose client crashed stays open
 //! forever. When no observed value has two writers, the data identifies the write that each read saw, and no search is
@@ -15,7 +16,6 @@ use super::chains::{Chains, Extreme, Link, Obstacle};
 use super::conflict::Conflict;
 use super::op::{RegisterHistory, RegisterOp};
 
-/// The result for one register.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Linearizable,
@@ -65,8 +65,8 @@ fn zones(history: &RegisterHistory, chains: &Chains) -> Result<Vec<Zone>, Confli
     Ok(zones)
 }
 
-/// Returns the zone of a chain and its number of values. Returns a conflict if the order of the values contradicts real
-/// time.
+/// Returns a chain's zone and the number of values in the chain. Fails with a conflict if the order of the values
+/// contradicts real time.
 fn zone(ops: &[RegisterOp], chain: impl Iterator<Item = Link>) -> Result<(Zone, usize), Conflict> {
     let mut min = Extreme::LATEST;
     let mut max = Extreme::EARLIEST;
@@ -96,7 +96,7 @@ fn in_order(called: Extreme, ret: i64, op: u32) -> Result<(), Conflict> {
     Ok(())
 }
 
-/// Finds the earliest two zones that must each precede the other. The zone of the initial value comes before all
+/// Finds the earliest pair of zones in which each zone has to precede the other. The initial value's zone precedes all
 /// others.
 pub fn find_overlap(zones: &[Zone]) -> Option<Conflict> {
     let mut forward: Vec<Zone> = zones.iter().copied().filter(Zone::is_forward).collect();

@@ -7,12 +7,11 @@ use std::time::{Duration, Instant};
 use super::Resource;
 use crate::limits::Limits;
 
-/// The maximum time between clock reads, provided that steps do not get slower.
+/// The target for the longest time between two clock reads. It is exceeded only if the search's steps slow down.
 const UNSEEN_MAX: Duration = Duration::from_millis(2);
 const STEPS_MAX: u32 = 256;
 
 pub struct BudgetCheck {
-    /// The number of steps that the current search has taken.
     taken: u64,
     steps_left: u32,
     steps: u32,
@@ -54,7 +53,7 @@ impl BudgetCheck {
     }
 }
 
-/// Returns the number of steps until the next clock read, given the duration of the last `steps` steps.
+/// Returns how many steps to take before reading the clock again. The last `steps` steps took the time `took`.
 fn next_check_interval(steps: u32, took: Duration) -> u32 {
     let fitting = u128::from(steps) * UNSEEN_MAX.as_nanos() / took.as_nanos().max(1);
     fitting.clamp(1, u128::from(STEPS_MAX.min(2 * steps))) as u32

@@ -3,8 +3,9 @@ use super::refill;
 use super::remaining::Remaining;
 use crate::model::NEVER;
 
-/// A completed operation that may be linearized next, because no remaining operation precedes it. `next` is the state
-/// after the operation, or `None` if the operation is impossible in the current state.
+/// A completed operation that the search may linearize next, because no remaining operation precedes it.
+///
+/// `next` is the resulting state, or `None` if the operation is impossible in the current state.
 #[derive(Clone, Copy)]
 pub struct Candidate {
     pub op: u32,
@@ -15,7 +16,8 @@ pub struct Candidate {
 #[derive(Default)]
 pub struct Candidates {
     all: Vec<Candidate>,
-    /// For each action, the index in `all` of the one candidate that is retained for that action (see `add`).
+    /// For each action, the index in `all` of its candidate. `add` retains only one interchangeable candidate per
+    /// action.
     slot_of_action: Vec<u32>,
     earliest_ret: i64,
 }
@@ -36,7 +38,7 @@ impl Candidates {
         self.earliest_ret = NEVER;
     }
 
-    /// Returns the earliest return time of all candidates passed to `add`, including those that `add` did not retain.
+    /// Returns the earliest return time among all candidates, even those that `add` discarded.
     pub fn earliest_ret(&self) -> i64 {
         self.earliest_ret
     }

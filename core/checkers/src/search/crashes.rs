@@ -1,5 +1,5 @@
-//! Operations that may or may not take effect. These are crashed (indeterminate) operations, and operations that are
-//! only partly inside the time window being searched.
+//! Optional operations, which may or may not take effect. An operation is optional if it crashed (is indeterminate), or
+//! if it is only partly inside the time window being searched.
 //!
 //! Operations with the same action and deadline are interchangeable and form a *class*. To *spend* an operation is to
 //! linearize it. The operations of a class are spent in call order, so the search only counts how many it has spent.
@@ -13,8 +13,8 @@ struct Class {
     action: u32,
     /// The range of the class's operations in `Crashes::ops`, sorted by call.
     members: Range<usize>,
-    /// The deadline of the class. Its operations can no longer take effect once an operation called after this time has
-    /// been linearized.
+    /// The deadline of this class of operations. The class expires once the search linearizes an operation called after
+    /// the deadline.
     deadline: i64,
 }
 
@@ -26,7 +26,8 @@ pub struct Crashes {
 }
 
 impl Crashes {
-    /// Replaces the contents with the crashed operations of `ops` and all of `optional`, reusing the allocation.
+    /// Replaces the stored operations with the crashed operations in `ops` and every operation in `optional`. Reuses
+    /// the allocation.
     pub fn refill(&mut self, ops: &[Interval], optional: &[Interval]) {
         refill(&mut self.ops, ops.iter().filter(|op| op.is_pending()).chain(optional).copied());
         self.ops.sort_unstable_by_key(|op| (op.action, op.ret, op.call));
@@ -46,12 +47,12 @@ impl Crashes {
         self.classes[class as usize].action
     }
 
-    /// Returns whether the operations of a class have no deadline.
+    /// Returns whether the operations in `class` may take effect arbitrarily late.
     pub fn is_pending(&self, class: u32) -> bool {
         self.classes[class as usize].deadline == NEVER
     }
 
-    /// Returns, for each class, the number of its operations that have been linearized.
+    /// Returns how many operations of each class the search has linearized.
     pub fn used(&self) -> &Used {
         &self.used
     }
@@ -64,10 +65,10 @@ impl Crashes {
         self.used[class as usize] -= 1;
     }
 
-    /// Returns whether `class` has an unused operation that can take effect during `time`. Each entry of `to_spend`
-    /// names a class and counts as one more used operation of that class.
+    /// Returns whether `class` has an unused operation that can take effect during `time`.
     ///
-    /// `time` runs from the latest call of any linearized operation to the earliest return of any remaining operation.
+    /// Each occurrence of `class` in `to_spend` counts as one more used operation. `time` runs from the latest call of
+    /// any linearized operation to the earliest return of any remaining operation.
     pub fn is_available(&self, class: u32, to_spend: &[u32], time: &RangeInclusive<i64>) -> bool {
         let Class { members, deadline, .. } = &self.classes[class as usize];
         let spent = self.used[class as usize] as usize + to_spend.iter().filter(|&&other| other == class).count();
@@ -75,8 +76,7 @@ impl Crashes {
         calls.get(spent).is_some_and(|op| op.call <= *time.end()) && deadline >= time.start()
     }
 
-    /// Returns the earliest deadline among the optional operations that can still take effect, or `NEVER` if there is
-    /// none.
+    /// Returns the earliest deadline of any optional operation that is still available, or `NEVER` if there is none.
     ///
     /// Linearizing an operation that was called after this deadline rules out an optional operation. The search must
     /// therefore treat that step as a choice that it may have to undo.

@@ -19,8 +19,7 @@ use crate::intern::FastSet;
 use crate::limits::Limits;
 use crate::model::Machine;
 
-/// A sequence of crashed operations after which the completed operation `op` is possible. `next` is the state after
-/// `op`.
+/// A sequence of crashed operations that makes the completed operation `op` possible. `next` is the state after `op`.
 pub struct Detour {
     /// The class of each crashed operation (see `crashes`), in ascending order.
     pub spend: Vec<u32>,
@@ -28,23 +27,23 @@ pub struct Detour {
     pub next: u32,
 }
 
-/// All sequences of crashed operations that enable a completed operation at one point of the search.
+/// The detours that are available at one point of the search.
 pub type Detours = Vec<Detour>;
 
-/// The maximum number of states to explore when looking for useful crashed operations at one point of the search.
+/// The maximum number of states that one call of `BranchPoint::detours` explores.
 const STATES_MAX: usize = 20_000;
 
 /// One point of the search: the current state, and the operations that can be linearized next.
 pub struct BranchPoint<'a> {
     pub state: u32,
-    /// The time range in which the next operation takes effect.
+    /// The time range in which the next linearized operation must take effect.
     pub time: RangeInclusive<i64>,
     pub candidates: &'a [Candidate],
     pub remaining: &'a Remaining,
     pub crashes: &'a Crashes,
 }
 
-/// The result of `BranchPoint::detours`: the sequences of crashed operations that enable a completed operation.
+/// The result of `BranchPoint::detours`.
 #[derive(Default)]
 pub struct Found {
     pub detours: Detours,
@@ -52,16 +51,18 @@ pub struct Found {
     pub out_of: Option<Resource>,
 }
 
-/// A sequence of crashed operations that is being explored. `states` lists the states that the sequence visits,
-/// starting with the current state. `spend` lists the classes of its operations in ascending order.
+/// A sequence of crashed operations that the search is exploring.
+///
+/// `states` lists the states along the sequence, starting with the current state. `spend` lists the classes of the
+/// operations, in ascending order.
 struct Way {
     states: Vec<u32>,
     spend: Vec<u32>,
 }
 
 impl BranchPoint<'_> {
-    /// Finds the sequences of crashed operations that make one of the candidates possible. `bytes` is the memory that
-    /// the search already uses, excluding the machine.
+    /// Finds the sequences of crashed operations that make a candidate operation possible. `bytes` is the search's
+    /// current memory use, not counting the state machine.
     pub fn detours(
         &self,
         machine: &mut impl Machine,
@@ -106,10 +107,11 @@ impl BranchPoint<'_> {
         found
     }
 
-    /// Appends to `detours` an entry for each candidate that becomes possible when a crashed operation of `class`
-    /// extends the path `states` to `state`. The caller fills in the `spend` field of the new entries.
+    /// Finds the candidates that become possible in `state`, and appends a detour for each. Returns whether a longer
+    /// path may find more detours.
     ///
-    /// Returns whether extending the path further may find more detours.
+    /// The path visits `states`, and then a crashed operation of `class` leads to `state`. The caller fills in the
+    /// `spend` field of the new detours.
     fn arrive(
         &self,
         machine: &mut impl Machine,
@@ -143,9 +145,10 @@ impl BranchPoint<'_> {
     }
 }
 
-/// Returns the state that `action` reaches from the last of `states`, if that step is useful. Returns `None` if the
-/// action is impossible or the new state is already in `states`. Also returns `None` if the action reaches the same
-/// state from an earlier entry, because the steps in between are then redundant.
+/// Applies `action` to the last of `states` and returns the new state, or `None` if the step is useless.
+///
+/// A step is useless if it is impossible or leads back to one of `states`. It is also useless if `action` leads from an
+/// earlier state to the same result, because the steps in between are then redundant.
 fn new_state(machine: &mut impl Machine, states: &[u32], action: u32) -> Option<u32> {
     let (&last, before) = states.split_last()?;
     let state = machine.step(last, action)?;
@@ -159,7 +162,6 @@ fn with(spend: &[u32], class: u32) -> Vec<u32> {
     spend
 }
 
-/// Returns the memory that the detours use.
 pub fn bytes_of(detours: &[Detour]) -> usize {
     detours.iter().map(|detour| size_of::<Detour>() + size_of_val(detour.spend.as_slice())).sum()
 }

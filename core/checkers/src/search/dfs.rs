@@ -33,12 +33,11 @@ struct Frame {
     detours: Option<Box<Detours>>,
 }
 
-/// The bit that marks an entry of `Dfs::trail` as the class of a crashed operation. Entries without this bit are
-/// completed operations.
+/// The flag bit of a `Dfs::trail` entry. A flagged entry is a class of crashed operations. An unflagged entry is a
+/// completed operation.
 const SPENT: u32 = 1 << 31;
 const STATE_SALT: u64 = 1 << 40;
 
-/// A depth-first search for a linearization.
 #[derive(Default)]
 pub struct Dfs {
     remaining: Remaining,
@@ -55,12 +54,11 @@ pub struct Dfs {
     is_new: bool,
     rank: usize,
     detours: Option<Box<Detours>>,
-    /// The total memory used by `Frame::detours` in all frames.
     detour_bytes: usize,
     memo: Memo,
     at_cuts: Memo,
     is_forgetful: bool,
-    /// The memory that the machine used directly after the last call of `Machine::keep_only`.
+    /// The state machine's memory use just after the last `Machine::keep_only`.
     kept_bytes: usize,
     seed: u64,
     configurations: u64,
@@ -111,8 +109,9 @@ impl Dfs {
         self.lacked = None;
     }
 
-    /// Lets the search discard machine states that it no longer needs when memory is short. This invalidates state
-    /// numbers, so no other user of the machine may hold any.
+    /// Allows the search to discard unneeded machine states when memory is short.
+    ///
+    /// Discarding invalidates state numbers, so no other code may hold state numbers of the same machine.
     pub fn forgetful(mut self) -> Self {
         self.is_forgetful = true;
         self
@@ -122,13 +121,14 @@ impl Dfs {
         self.configurations
     }
 
-    /// Returns the index of the operation at which the search got stuck. This is the first remaining operation to
-    /// return, at the furthest point that the search reached.
+    /// Returns the index of the operation at which the search got stuck.
+    ///
+    /// At the search's furthest point, this was the remaining operation with the earliest return.
     pub fn stuck_at(&self) -> Option<u32> {
         self.farthest.map(|(_, op)| self.remaining.origin(op))
     }
 
-    /// Continues the search for at most `interval` more configurations.
+    /// Resumes the search, and pauses again after exploring `interval` configurations.
     pub fn run(&mut self, machine: &mut impl Machine, limits: Limits, interval: u64) -> Step {
         let pause_at = self.configurations + interval;
         loop {
@@ -159,14 +159,14 @@ impl Dfs {
         }
     }
 
-    /// Returns the search's memory use, excluding the machine.
+    /// Returns the search's memory use, not counting the state machine.
     pub fn own_bytes(&self) -> usize {
         let path = self.frames.capacity() * size_of::<Frame>() + self.trail.capacity() * size_of::<u32>();
         self.memo.bytes() + self.at_cuts.bytes() + self.remaining.bytes() + path + self.detour_bytes
     }
 
-    /// Linearizes the read-only operations that are possible in the current state. Collects the other operations that
-    /// may come next in `candidates`, sorted by return time.
+    /// Linearizes every read-only operation that fits the current state. Stores the other operations that may come next
+    /// in `candidates`, sorted by return time.
     ///
     /// An operation may come next if no remaining operation returned before it was called. Linearizing one operation
     /// never disqualifies another, so one pass in call order suffices.
@@ -203,8 +203,10 @@ impl Dfs {
         self.at_cuts.insert(key, self.crashes.used())
     }
 
-    /// Frees memory at a *cut*, a point at which no completed operation is open. Existing memo entries matter only if
-    /// the search backtracks past the cut, and backtracking needs only the states on the current path.
+    /// Frees memory at a *cut*, a point at which no completed operation is open.
+    ///
+    /// The memo's entries matter only if the search backtracks past the cut. Backtracking needs only the states on the
+    /// current path.
     fn forget_the_past(&mut self, machine: &mut impl Machine, bytes_max: usize) {
         if self.memo.bytes() > bytes_max {
             self.memo.clear();
@@ -220,7 +222,7 @@ impl Dfs {
         }
     }
 
-    /// Moves the search forward by the next untried choice at the current point. Returns false if no choice is left.
+    /// Tries the next choice at the search's current point. Returns false if every choice has been tried.
     fn advance(&mut self, machine: &mut impl Machine, limits: Limits) -> bool {
         let mut possible = self.candidates.all().iter().filter_map(|candidate| Some((candidate.op, candidate.next?)));
         let choices = possible.clone().count();

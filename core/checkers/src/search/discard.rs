@@ -4,7 +4,8 @@
 //! deadline.
 use std::thread::Builder;
 
-/// The maximum number of allocations to free on the calling thread. For so few, starting a thread would be slower.
+/// The maximum number of allocations that the calling thread frees itself. Up to this number, a background thread would
+/// be slower.
 const SMALL_MAX: usize = 10_000;
 
 /// Frees a value made of `parts` allocations, in the background if there are many.

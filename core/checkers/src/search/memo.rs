@@ -9,7 +9,7 @@
 //! incorrect in a window, where an unknown state is determined by the reads.
 use crate::intern::{map_bytes, FastMap};
 
-/// Returns the pseudorandom number of `item` under `seed`.
+/// Hashes `item` and `seed` to a pseudorandom 128-bit number.
 pub fn fingerprint(seed: u64, item: u64) -> u128 {
     let low = mix(seed ^ item.wrapping_mul(0x9e37_79b9_7f4a_7c15));
     let high = mix(low ^ seed.rotate_left(32) ^ item.wrapping_mul(0xd6e8_feb8_6659_fd93));
@@ -32,7 +32,7 @@ struct Fingerprints {
 const EMPTY: u128 = 0;
 /// The initial table size. Most searches for a proof visit only a few configurations.
 const SLOTS_MIN: usize = 1 << 6;
-/// The maximum size of a table that stays allocated when it is cleared.
+/// The largest hash table that keeps its allocation when it is cleared.
 const SLOTS_KEPT_MAX: usize = 1 << 10;
 
 impl Fingerprints {
@@ -86,10 +86,11 @@ impl Fingerprints {
     }
 }
 
-/// For each class of interchangeable crashed operations, the number that have been linearized.
+/// The number of linearized operations in each class of interchangeable crashed operations.
 pub type Used = [u32];
 
-/// The configurations (linearized operations and state) from which the search has failed.
+/// The configurations that the search has found to be dead ends. A configuration is a set of linearized operations and
+/// a state.
 ///
 /// The fingerprint of a configuration does not cover crashed operations. Instead, each fingerprint maps to the `Used`
 /// counts with which the search failed. The search would also fail with higher counts, so only the minimal counts are
@@ -101,17 +102,18 @@ pub struct Memo {
     spent_bytes: usize,
 }
 
-/// The maximum number of `Used` vectors stored per fingerprint. Comparing more would cost more than it saves.
+/// The maximum number of `Used` vectors stored per fingerprint. With more, the comparisons would cost more time than
+/// the memo saves.
 ///
 /// The limit does not affect correctness, because a configuration that is not recorded is searched again. The search
 /// terminates even without a memo, because every choice linearizes one more operation.
 const ANTICHAIN_MAX: usize = 64;
-/// The memory overhead of one `Used` vector, assuming a half-full list.
+/// The memory overhead of one `Used` vector, assuming that the list that holds it is half full.
 const ENTRY_BYTES: usize = 56;
 
 impl Memo {
-    /// Records a configuration. Returns false if the memo already holds `key` with counts that are all at most those in
-    /// `used`.
+    /// Records a configuration. Returns false if it is a known dead end, that is, if `key` was recorded before with no
+    /// count higher than in `used`.
     pub fn insert(&mut self, key: u128, used: &Used) -> bool {
         let key = key.max(1);
         if used.iter().all(|&count| count == 0) {
@@ -135,7 +137,7 @@ impl Memo {
         true
     }
 
-    /// Returns the number of fingerprints that were recorded with at least one crashed operation linearized.
+    /// Returns how many fingerprints were recorded after the search had linearized a crashed operation.
     pub fn spendings(&self) -> usize {
         self.spent.len()
     }

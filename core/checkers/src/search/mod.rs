@@ -41,7 +41,6 @@ use crate::model::{Interval, Machine};
 use dfs::{Dfs, Step};
 pub use discard::discard;
 
-/// The result of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
     Linearizable,
@@ -54,8 +53,10 @@ pub enum Answer {
 pub struct Refutation {
     /// The indices of operations that have no linearization, even without the rest of the history.
     pub ops: Vec<u32>,
-    /// The time at which the conflict starts, if known. The operations conflict whatever the state was at that time.
-    /// Operations that were called earlier may already have taken effect.
+    /// The time at which the conflict starts, if known.
+    ///
+    /// The operations conflict no matter what the state was at that time. Operations called earlier may already have
+    /// taken effect.
     pub span_start: Option<i64>,
     /// The first operation that cannot be linearized. The operations that returned before it are linearizable.
     pub stuck_at: u32,
@@ -66,13 +67,13 @@ pub struct Refutation {
 pub struct Stopped {
     pub out_of: Resource,
     pub configurations: u64,
-    /// All operations that returned before this moment are linearizable.
+    /// The time up to which the history is known to be linearizable. Only operations that returned earlier are covered.
     pub linearizable_before: i64,
 }
 
 impl Stopped {
-    /// Chooses which of two unfinished searches of the same history to report. Prefers a search that ran out of time,
-    /// since more time could help it, and otherwise returns `later`.
+    /// Chooses which of two unfinished searches to report. A search that timed out is preferred, since more time could
+    /// help it. Otherwise returns `later`.
     pub fn and(self, later: Stopped) -> Stopped {
         if self.out_of == Resource::Time && later.out_of != Resource::Time {
             self
@@ -87,12 +88,14 @@ pub enum Resource {
     /// The deadline has passed, or the search has taken all its steps.
     Time,
     Memory,
-    /// There were too many combinations of crashed operations to try.
+    /// The search gave up because the crashed operations have too many combinations.
     Crashes,
 }
 
-/// The number of configurations that the search explores before it first pauses to look for a violation in a short time
-/// window. Each later pause comes after four times as many configurations.
+/// The number of configurations that the search explores before its first pause. During a pause, it looks for a
+/// violation in a short time window.
+///
+/// Each later pause comes after four times as many configurations.
 const FIRST_WINDOW_AFTER: u64 = 5_000;
 const SEEDS: [u64; 2] = [0x5851_f42d_4c95_7f2d, 0x1405_7b7e_f767_814f];
 
@@ -140,7 +143,7 @@ fn search_seeded(machine: &mut impl Machine, ops: &[Interval], limits: Limits, s
     }
 }
 
-/// The result of an exploration.
+/// The way in which a search ended.
 enum End {
     Found,
     Exhausted,
@@ -172,8 +175,8 @@ fn explore(dfs: &mut Dfs, machine: &mut impl Machine, ops: &[Interval], limits: 
     }
 }
 
-/// Builds a refutation from all operations invoked before `stuck_at` returned. Used when no shorter refutation is
-/// found.
+/// Builds a proof from all operations that were invoked before the operation `stuck_at` returned. This is the fallback
+/// when no shorter proof is found.
 fn whole_prefix(ops: &[Interval], stuck_at: Option<u32>) -> Refutation {
     let stuck_at = stuck_at.unwrap_or(0);
     let end = ops.get(stuck_at as usize).map_or(i64::MAX, |op| op.ret);
@@ -200,8 +203,7 @@ impl Searches {
     }
 }
 
-/// Returns whether a time span has no linearization, like `is_span_impossible` but by brute force. Returns `None` if
-/// there are too many operations.
+/// Like `is_span_impossible`, but uses brute force. Returns `None` if there are too many operations.
 pub fn is_span_impossible_by_brute_force(
     machine: &mut impl Machine,
     ops: &[Interval],
@@ -215,8 +217,10 @@ pub fn is_span_impossible_by_brute_force(
     brute::is_possible(machine, state, &all, &|op| op < required).map(|is_possible| !is_possible)
 }
 
-/// Returns whether the operations between `start` and `end` have no linearization from any state, or `None` if
-/// undecided. To guard against hash collisions, two searches with different seeds must both find the conflict.
+/// Returns true if the operations between `start` and `end` conflict, no matter what the starting state is. Returns
+/// `None` if undecided.
+///
+/// To guard against hash collisions, two searches with different seeds must both find the conflict.
 pub fn is_span_impossible(
     machine: &mut impl Machine,
     ops: &[Interval],

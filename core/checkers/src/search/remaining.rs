@@ -32,7 +32,7 @@ impl Remaining {
         refill(&mut self.is_cut, cuts(&self.call, &self.ret));
     }
 
-    /// Returns one more than the highest action number.
+    /// Returns the highest action number plus one.
     pub fn actions(&self) -> usize {
         self.action.iter().max().map_or(0, |&action| action as usize + 1)
     }
@@ -47,7 +47,7 @@ impl Remaining {
         self.next[self.call.len()]
     }
 
-    /// Returns the operation that follows `op` in call order. Also works directly after `op` was removed by `take`.
+    /// Returns the operation that follows `op` in call order. `op` may be the operation that `take` has just removed.
     pub fn after(&self, op: u32) -> u32 {
         self.next[op as usize]
     }
@@ -56,7 +56,7 @@ impl Remaining {
         self.first() == self.end()
     }
 
-    /// Returns whether all earlier operations returned before the first remaining operation was called.
+    /// Returns whether the search is at a cut, where no completed operation is open.
     pub fn is_at_cut(&self) -> bool {
         self.is_cut[self.first() as usize]
     }
@@ -73,7 +73,7 @@ impl Remaining {
         self.action[op as usize]
     }
 
-    /// Returns the operation's index in the caller's list.
+    /// Returns the operation's index in the list that was passed to `refill`.
     pub fn origin(&self, op: u32) -> u32 {
         self.origin[op as usize]
     }
@@ -84,7 +84,7 @@ impl Remaining {
         self.prev[next as usize] = prev;
     }
 
-    /// Undoes the most recent `take` that has not been undone.
+    /// Undoes the latest `take`. Removals must be undone in reverse order.
     pub fn put_back(&mut self, op: u32) {
         let (prev, next) = (self.prev[op as usize], self.next[op as usize]);
         self.next[prev as usize] = op;
@@ -96,7 +96,7 @@ impl Remaining {
     }
 }
 
-/// Returns, for each operation, whether all earlier operations returned before its call.
+/// Returns whether there is a cut before each operation. At a cut, all earlier operations have returned.
 fn cuts<'a>(call: &'a [i64], ret: &'a [i64]) -> impl Iterator<Item = bool> + 'a {
     let mut latest = i64::MIN;
     let is_cut = move |(&call, &ret): (&i64, &i64)| {

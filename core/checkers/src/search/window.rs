@@ -10,14 +10,16 @@ use super::{Refutation, SEEDS};
 use crate::limits::Limits;
 use crate::model::{Interval, Machine, NEVER};
 
-/// The size of the first window, in returned operations. Each further window is eight times as large.
+/// The number of completed operations in the first time window. Each later window is eight times as large.
 const SMALLEST: usize = 16;
 const LARGEST: usize = 8192;
 /// The maximum number of configurations that the search explores in one window.
 const CONFIGURATIONS_MAX: u64 = 200_000;
 
-/// The operations of a time window. The `optional` operations were called before the window and may already have taken
-/// effect. An optional operation can take effect only until an operation called after its return is linearized.
+/// The operations of a time window.
+///
+/// The `optional` operations were called before the window, so they may already have taken effect. An optional
+/// operation expires once the search linearizes an operation called after its return.
 pub struct Span {
     pub required: Vec<Interval>,
     pub optional: Vec<Interval>,
@@ -25,7 +27,8 @@ pub struct Span {
     pub members: Vec<u32>,
 }
 
-/// Returns whether the required operations have no linearization from `start`, or `None` if the budget runs out.
+/// Returns true if the operations in `span` cannot be linearized from the state `start`. Returns `None` if the budget
+/// runs out.
 pub fn is_refuted(
     dfs: &mut Dfs,
     machine: &mut impl Machine,
@@ -43,8 +46,9 @@ pub fn is_refuted(
     }
 }
 
-/// Looks for a time window that has no linearization and ends when `stuck_at` returns. To guard against hash
-/// collisions, each result is confirmed with a second seed.
+/// Looks for a time window that is not linearizable. Every window tried ends at the return of the operation `stuck_at`.
+///
+/// To guard against hash collisions, each result is confirmed with a second seed.
 pub fn refute(machine: &mut impl Machine, ops: &[Interval], stuck_at: u32, limits: Limits) -> Option<Refutation> {
     let state = machine.unknown()?;
     let end = ops[stuck_at as usize].ret;

@@ -12,7 +12,6 @@ pub enum Guarantee {
     Sequential,
 }
 
-/// The result of checking a guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Holds,

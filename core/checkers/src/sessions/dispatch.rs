@@ -4,7 +4,6 @@ use super::history::SessionHistory;
 use super::{guarantees, sequential, views};
 use crate::limits::Limits;
 
-/// Checks whether a whole history satisfies one consistency guarantee.
 pub fn judge(history: &SessionHistory, guarantee: Guarantee, limits: Limits) -> Outcome {
     // Vector clocks take one number per event and session, and twice that while they are recomputed.
     if history.events.len() * history.sessions.len() * 8 > limits.memory_bytes {

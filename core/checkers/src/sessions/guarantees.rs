@@ -11,7 +11,6 @@ use super::history::{SessionHistory, NONE};
 /// For each key, the (earlier, later) pairs of writes whose order a guarantee requires.
 type Forced = HashMap<u32, Vec<(u32, u32)>>;
 
-/// Checks whether every session satisfies a session guarantee.
 pub fn judge(history: &SessionHistory, guarantee: Guarantee) -> Outcome {
     let writes = history.writes();
     let follows = if guarantee == Guarantee::WritesFollowReads { overwritten(history) } else { Forced::new() };
@@ -30,8 +29,8 @@ pub fn judge(history: &SessionHistory, guarantee: Guarantee) -> Outcome {
     Outcome::Holds
 }
 
-/// A flag that marks the second element of a `Forced` pair as the index of a read, not of a write. Used for reads of
-/// the initial value, which has no write.
+/// A flag bit for the second element of a `Forced` pair. If set, that element is a read of the initial value instead of
+/// a write.
 const INITIAL_READ: u32 = 1 << 31;
 
 /// Returns the orderings that writes-follow-reads requires. If a session reads a write W of a key and later writes that

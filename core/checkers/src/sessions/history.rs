@@ -12,7 +12,7 @@ pub struct Event {
     /// The write that the event saw: `Some(NONE)` for the initial value, or `None` if it read nothing.
     pub saw: Option<u32>,
     pub writes: bool,
-    /// The id that the operation has in its `RegisterHistory`.
+    /// The operation's id in its key's `RegisterHistory`.
     pub id: u32,
 }
 
@@ -27,7 +27,6 @@ pub struct SessionHistory {
     pub keys: u32,
 }
 
-/// The reason why a history cannot be checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Obstacle {
     /// An observed value has two possible writers.
@@ -37,8 +36,8 @@ pub enum Obstacle {
 }
 
 impl SessionHistory {
-    /// Builds the history from one register per key. `session_of` maps an operation's id to its session. Ids must
-    /// increase with time within a session.
+    /// Builds the history from one register per key. `session_of` maps an operation's id to its session. Within a
+    /// session, later operations must have higher ids.
     pub fn new<'a>(
         registers: impl IntoIterator<Item = &'a RegisterHistory>,
         session_of: impl Fn(u32) -> i64,

@@ -8,7 +8,7 @@ pub struct Order<'a> {
     pub before: Vec<Vec<u32>>,
 }
 
-/// For each event and session, the number of that session's events that strictly precede the event.
+/// A vector clock for each event. It counts how many events of each session strictly precede the event.
 pub struct Clocks {
     width: usize,
     counts: Vec<u32>,
@@ -19,7 +19,6 @@ impl Clocks {
         self.counts[event as usize * self.width + session as usize]
     }
 
-    /// Returns whether `a` precedes `b`.
     pub fn precedes(&self, history: &SessionHistory, a: u32, b: u32) -> bool {
         self.count(b, history.events[a as usize].session) > history.place(a)
     }

@@ -1,8 +1,8 @@
 //! Reduces a violation to the few events that prove it, and confirms it by brute force.
 //!
 //! The confirmation is independent of the main algorithms. It takes at most 64 events, and tests their possible orders
-//! directly against the definition of the guarantee. Two partial orders are equivalent if they contain the same events
-//! and leave the same last write on each key, so only one of the two is extended.
+//! against the definition of the guarantee. Two incomplete orders are equivalent if they contain the same events and
+//! leave the same last write on each key. Only one of them is extended.
 use std::collections::HashSet;
 use std::time::Instant;
 
@@ -16,19 +16,16 @@ use crate::register::RegisterHistory;
 pub const EVENTS_MAX: usize = 64;
 const PREFIXES_MAX: usize = 200_000;
 
-/// The result of proving a violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proof {
-    /// The events of a minimal proof. The violation disappears if any event is removed along with the events that read
-    /// its write.
+    /// The events of a minimal proof. Removing any event, together with the reads of its write, removes the violation.
     Events(Vec<u32>),
     /// The proof could not be made small enough for the brute-force check. Holds the number of events that remain.
     TooLarge(usize),
-    /// The brute-force check found a valid order of these events, so either that check or the main algorithm is wrong.
+    /// Brute force found a valid order of these events. Either the brute-force check or the main algorithm is wrong.
     Refuted(Vec<u32>),
 }
 
-/// Reduces a violation to a minimal proof.
 pub fn prove(history: &SessionHistory, guarantee: Guarantee, reason: &Reason, limits: Limits) -> Proof {
     let mut events = shrink(history, guarantee, reason, limits);
     match holds(&history.select(&events), guarantee) {
@@ -133,8 +130,10 @@ fn causality(history: &SessionHistory) -> Vec<u64> {
     }
 }
 
-/// A search for a serial order of events, consistent with `before`, in which every read sees the last write of its key.
-/// If `reader` is set, only that session's reads are checked, and other sessions contribute only their writes.
+/// A search for a serial order in which every read sees the last write to its key.
+///
+/// The order must respect `before`. If `reader` is set, only that session's reads are checked. Other sessions then
+/// contribute only their writes.
 struct Served<'a> {
     history: &'a SessionHistory,
     before: Vec<u64>,
@@ -180,8 +179,9 @@ impl Served<'_> {
     }
 }
 
-/// Returns whether the writes of a key can be ordered to satisfy a session guarantee. For each read of the session,
-/// every write that must be visible to the read has to come no later than the write that the read saw.
+/// Returns whether some order of a key's writes satisfies a session guarantee.
+///
+/// The guarantee requires certain writes to be visible to each read. The read must see each such write or a later one.
 fn is_arrangeable(history: &SessionHistory, guarantee: Guarantee, session: u32, key: u32) -> bool {
     let all = || (0..history.events.len() as u32).filter(|&event| history.events[event as usize].key == key);
     let writes: Vec<u32> = all().filter(|&event| history.events[event as usize].writes).collect();

@@ -30,7 +30,7 @@ pub fn judge(history: &SessionHistory, limits: Limits) -> Outcome {
     }
 }
 
-/// Adds an edge from each read to the writes that overwrite the value that it saw. Returns whether any edge was added.
+/// Orders each read before the writes that overwrite the value it saw. Returns whether any edge was added.
 fn add_overwrites(
     history: &SessionHistory,
     order: &mut Order<'_>,

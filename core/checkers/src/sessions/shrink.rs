@@ -6,7 +6,7 @@ use crate::limits::Limits;
 use std::collections::HashSet;
 use std::time::Instant;
 
-/// The maximum number of smaller histories tried.
+/// The maximum number of smaller histories to try while shrinking a violation.
 const TRIES_MAX: usize = 4_000;
 
 /// Returns a small set of events that still violates the guarantee. For every read in the set, the set also contains
@@ -35,7 +35,7 @@ pub fn shrink(history: &SessionHistory, guarantee: Guarantee, reason: &Reason, l
     events
 }
 
-/// Returns the events of the cycle, the events of the reader's session, and the writes that any of these events saw.
+/// Returns the events in the cycle and in the reader's session. Also includes every write that these events read.
 fn supported(history: &SessionHistory, reason: &Reason) -> Vec<u32> {
     let mut events = reason.cycle.clone();
     if let Some(reader) = reason.reader {
@@ -56,7 +56,7 @@ fn supported(history: &SessionHistory, reason: &Reason) -> Vec<u32> {
     events
 }
 
-/// Returns `events` without the `size` events that start at index `from`. A write is kept if a remaining event read it.
+/// Returns a copy of `events` without the range `from..from + size`. A write stays if a remaining event read it.
 fn without(history: &SessionHistory, events: &[u32], from: usize, size: usize) -> Vec<u32> {
     let chosen = from..(from + size).min(events.len());
     let mut kept: HashSet<u32> =

@@ -5,8 +5,10 @@ use super::order::Order;
 use crate::limits::Limits;
 use std::time::Instant;
 
-/// Checks that each session has a valid *view*: an order of all writes and the session's own reads, in which each read
-/// sees the last write to its key. The view must respect causality if `is_causal` is set, and program order otherwise.
+/// Checks that each session has a valid *view*. A view is an order of all writes and of that session's reads.
+///
+/// Each read in the view must see the last write to its key. The view must respect causality if `is_causal` is set, and
+/// program order otherwise.
 pub fn each(history: &SessionHistory, is_causal: bool, limits: Limits) -> Outcome {
     let writes = history.writes();
     if is_causal {
@@ -36,8 +38,9 @@ pub fn each(history: &SessionHistory, is_causal: bool, limits: Limits) -> Outcom
     Outcome::Holds
 }
 
-/// Adds the orderings that `reads` imply, repeating until no new ordering appears. If a read saw write W, every other
-/// write to that key that precedes the read must also precede W.
+/// Adds the orderings that `reads` imply, until no new ordering appears.
+///
+/// Suppose that a read saw write W. Any other write to that key that precedes the read must also precede W.
 pub fn saturate(
     history: &SessionHistory,
     order: &mut Order<'_>,

@@ -3,7 +3,7 @@ use super::order_search::Isolation;
 use super::reasoning::Member;
 use crate::intern::FastSet;
 
-/// The maximum number of states explored.
+/// The maximum number of states that the brute-force search explores.
 const SITUATIONS_MAX: usize = 200_000;
 
 /// Returns whether some order explains every read, or `None` if there are too many orders to try.
@@ -34,8 +34,8 @@ pub fn every_order(members: &[Member], precedes: impl Fn(usize, usize) -> bool, 
     Some(false)
 }
 
-/// A search state: bit sets of the transactions that have begun and that have committed, and the last committed writer
-/// of each key.
+/// A state of the search. `begun` and `committed` are bit sets of transactions. `current` holds the last committed
+/// writer of each key.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Situation {
     begun: u32,
@@ -86,8 +86,8 @@ impl Search<'_, '_> {
         }
     }
 
-    /// Returns whether a transaction's reads match this state. Reads whose writer is not among the transactions being
-    /// ordered are ignored.
+    /// Returns whether a transaction's reads match the state `situation`. A read is ignored if its writer is not part
+    /// of the search.
     fn sees(&self, situation: &Situation, txn: usize) -> bool {
         self.members[txn].reads.iter().all(|&(key, value)| {
             let writer = self.members.iter().position(|member| member.wrote(key) == Some(value));

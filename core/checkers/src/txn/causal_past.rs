@@ -33,14 +33,15 @@ struct Past<'a> {
     of: &'a Sessions<'a>,
     session: Vec<(u32, u32)>,
     sessions: u32,
-    /// The transactions in topological order. `place` holds the position of each.
+    /// The transactions in topological order.
     order: Vec<u32>,
+    /// The index of each transaction in `order`.
     place: Vec<u32>,
-    /// The writers of every key, as (key, (session, position in the session, transaction)).
+    /// The writers of all keys. Each entry is `(key, (session, position in session, transaction))`.
     writers: Vec<(u32, (u32, u32, u32))>,
     key_first: Vec<u32>,
-    /// For each session, the range of `order` that its writes can affect. The range starts at the session's first
-    /// writing transaction and ends at the last read of a key that the session wrote.
+    /// For each session, the range of `order` that the session's writes can affect. The range runs from its first write
+    /// to the last read of any key that it wrote.
     span: Vec<(u32, u32)>,
 }
 
@@ -74,7 +75,8 @@ impl<'a> Past<'a> {
         Self { of, session, sessions, order, place, writers, key_first, span }
     }
 
-    /// Returns the orderings forced by the clocks of the block of sessions that starts at `base`.
+    /// Computes the vector clocks for the block of sessions that starts at `base`, and returns the orderings that they
+    /// force.
     fn block(&self, base: u32) -> Vec<Forced> {
         let spans = &self.span[base as usize..self.sessions.min(base + WIDTH) as usize];
         let start = spans.iter().map(|span| span.0).min().unwrap_or(NONE);
@@ -110,8 +112,10 @@ impl<'a> Past<'a> {
         forced
     }
 
-    /// Adds the orderings that one read forces. For each session, finds the last writer of the key in the reader's
-    /// causal past, and orders that writer before the writer that the read saw.
+    /// Adds the orderings that one read forces.
+    ///
+    /// In each session, finds the last writer of the key that causally precedes the reader. That writer must precede
+    /// the writer that the read saw.
     fn read(
         &self,
         base: u32,

@@ -19,7 +19,6 @@ use super::weak_levels::{self, WeakAnswer};
 use super::write_index::Writes;
 use crate::events::{Events, Malformed};
 
-/// The time and memory limits of a check.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
     pub deadline: Instant,
@@ -39,21 +38,19 @@ impl Bounds {
 /// The maximum number of anomalies reported in full, per name. All anomalies are counted.
 pub const REPORTED_MAX: usize = 16;
 
-/// The maximum number of search steps spent on finding example cycles of one class, summed over all strongly connected
-/// components.
+/// The step limit for finding example cycles of one class. All strongly connected components share this limit.
 const STEPS_MAX: usize = 4_000_000;
 
-/// The result of checking a history of transactions.
 #[derive(Default)]
 pub struct Report {
     pub anomalies: Vec<Anomaly>,
-    /// The number of anomalies of each name, in order of discovery.
+    /// The count of each kind of anomaly, in order of discovery.
     pub counts: Vec<(&'static str, usize)>,
     /// The kinds of dependency cycle for which the search was inconclusive.
     pub undecided: Vec<&'static str>,
-    /// The names of anomalies that the independent check did not confirm. Either the analysis or that check is wrong.
+    /// The names of the anomalies that failed independent confirmation. This indicates a bug in the analysis or in the
+    /// confirmation.
     pub unconfirmed: Vec<&'static str>,
-    /// The reason why the check ended early, if it did.
     pub stopped: Option<String>,
     pub txns: usize,
     pub ok: usize,
@@ -61,19 +58,20 @@ pub struct Report {
     pub failed: usize,
     pub keys: usize,
     pub edges: usize,
-    /// The number of transactions on cycles.
+    /// The number of transactions that are part of a dependency cycle.
     pub entangled: usize,
-    /// Whether a strict serial order was found, in which case every level holds.
+    /// True if the history is strictly serializable, in which case every isolation level holds.
     pub is_strict: bool,
 }
 
 impl Report {
-    /// Returns whether the check has not been stopped early and has found no anomaly that violates the level.
+    /// Returns whether `level` is still undecided. Returns false if the check was stopped or an anomaly violates the
+    /// level.
     fn leaves_open(&self, level: Level) -> bool {
         self.stopped.is_none() && !self.counts.iter().any(|&(name, _)| level.is_broken_by(name))
     }
 
-    /// Adds the result of a search for an order.
+    /// Adds the result of the search for a transaction order to the report.
     fn conclude(&mut self, result: Strong) {
         match result {
             Strong::Holds => {}
@@ -85,9 +83,10 @@ impl Report {
         }
     }
 
-    /// Adds anomalies and their counts to the report. An entry of `judged` is `None` if the independent check rejected
-    /// the anomaly, and its name is then added to `unconfirmed`. If all anomalies with a name were rejected, that name
-    /// gets no count.
+    /// Adds anomalies and their counts to the report.
+    ///
+    /// `None` in `judged` stands for an anomaly that the independent check rejected. Its name is added to
+    /// `unconfirmed`. A name gets no count if all of its anomalies were rejected.
     fn add_anomalies(
         &mut self,
         judged: impl Iterator<Item = (&'static str, Option<Anomaly>)>,
@@ -179,7 +178,7 @@ pub fn check_registers<E: Events>(
     Ok(report)
 }
 
-/// Checks the axioms of a weak level, if one is requested. Returns `Some(None)` if time runs out.
+/// Checks a weak isolation level. Returns `None` if `level` is not a weak level, and `Some(None)` if time runs out.
 fn weak_answer(
     txns: &Txns,
     writes: &Writes,
@@ -272,7 +271,6 @@ fn judge<E: Events>(
     (report, graph)
 }
 
-/// Returns a report with only the transaction counts.
 fn summary(txns: &Txns) -> Report {
     let count = |status| txns.status.iter().filter(|&&other| other == status).count();
     Report {

@@ -7,7 +7,6 @@ pub struct Rows {
 }
 
 impl Rows {
-    /// Builds the table from (row, member) pairs.
     pub fn new(pairs: &[(u32, u32)], rows: u32) -> Self {
         let mut first = vec![0u32; rows as usize + 2];
         pairs.iter().for_each(|pair| first[pair.0 as usize + 2] += 1);

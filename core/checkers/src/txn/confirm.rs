@@ -32,7 +32,6 @@ impl<'a, E: Events> Explainer<'a, E> {
         Some(Finding { txns: witness.iter().map(|raw| raw.txn).collect(), ..*finding })
     }
 
-    /// Returns the text of the value that a finding refers to.
     pub fn value(&self, finding: &Finding) -> &'a str {
         if finding.value == NONE {
             "null"

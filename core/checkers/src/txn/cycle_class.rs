@@ -26,7 +26,7 @@ impl Class {
         self == other || matches!((self, other), (G0, G1c) | (Single, Nonadjacent | G2) | (Nonadjacent, G2))
     }
 
-    /// Returns the kind of edge that every cycle of the class contains.
+    /// Returns the kind of edge that a cycle of this class must contain.
     pub fn required(self) -> u8 {
         match self {
             Class::G0 => WW,
@@ -35,8 +35,7 @@ impl Class {
         }
     }
 
-    /// Returns the index of the subgraph that is searched for cycles of this class. The index selects a row of `Grid`
-    /// in `cycles`.
+    /// Returns the row of `cycles::Grid` that holds the subgraphs for this class of cycle.
     pub fn row(self) -> usize {
         match self {
             Class::G0 => 0,
@@ -64,11 +63,10 @@ pub fn name(class: Class, variant: Variant) -> &'static str {
     NAMES[class as usize][variant as usize]
 }
 
-/// Returns the anomaly name for a set of cycles of which at least one must exist. Each cycle is given as the kinds of
-/// its edges.
+/// Returns the anomaly name for a set of alternative cycles, at least one of which must exist.
 ///
-/// The name combines the least severe class among the cycles with the strongest order (process or real time) that any
-/// cycle needs.
+/// Each cycle is given as the kinds of its edges. The name uses the least severe class among the cycles. Its suffix is
+/// the strongest order (process or real time) that any cycle needs.
 pub fn name_of_alternatives(cycles: impl Iterator<Item = Vec<u8>>) -> &'static str {
     let (class, variant) = cycles.map(|kinds| classify(&kinds)).fold((Class::G0, Variant::Plain), |all, one| {
         let class = if (one.0 as usize) > all.0 as usize { one.0 } else { all.0 };

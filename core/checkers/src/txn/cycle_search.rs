@@ -5,9 +5,11 @@ use super::cycle_class::{Class, Variant};
 use super::graph::{Graph, PROCESS, REALTIME, RW, VIA, WR, WW};
 use super::history::NONE;
 
-/// Flags that describe the path followed so far. `TWO` is set if the path has at least two anti-dependencies, and
-/// `LAST` if its last edge is an anti-dependency. `ORDERED` is set if it has a process or real-time edge, whichever the
-/// requested variant requires.
+/// Flags that describe the path followed so far.
+///
+/// - `TWO`: the path has at least two anti-dependencies.
+/// - `LAST`: the last edge is an anti-dependency.
+/// - `ORDERED`: the path has the process or real-time edge that the requested variant requires.
 const TWO: u8 = 1;
 const LAST: u8 = 2;
 const ORDERED: u8 = 4;
@@ -45,7 +47,7 @@ impl Seen {
         self.walk += 1;
     }
 
-    /// Marks a pair as reached. Returns whether it is new.
+    /// Marks a (node, flags) pair as visited. Returns true on the first visit.
     fn insert(&mut self, node: u32, facts: u8) -> bool {
         let last = &mut self.last[node as usize * FACTS + facts as usize];
         std::mem::replace(last, self.walk) != self.walk
@@ -95,8 +97,8 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Returns the shortest cycle of at most `longest` edges. Returns `None` if there is no such cycle, if the budget
-    /// `steps` runs out, or if the path found visits a transaction twice.
+    /// Returns the shortest cycle of at most `longest` edges, if any. Also returns `None` if `steps` runs out, or if
+    /// the path found visits a transaction twice.
     pub fn run(mut self, longest: usize, steps: &mut usize) -> Option<Vec<(u32, u8)>> {
         let mut waiting: Vec<u32> = Vec::new();
         loop {
@@ -129,7 +131,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Returns the flags after following an edge, or `None` if the class forbids the edge.
+    /// Returns the path's flags after an edge of this `kind`, or `None` if the class of cycle forbids that edge.
     fn after(&self, facts: u8, kind: u8) -> Option<u8> {
         match kind {
             VIA => Some(facts),
@@ -157,8 +159,8 @@ impl<'a> Walk<'a> {
         node == self.goal && is_ordered && is_class
     }
 
-    /// Queues the successors of the search state `at`. If one of its edges completes the cycle, returns `at` and the
-    /// kind of that edge.
+    /// Queues the successors of the search state `at`. If an edge from `at` closes the cycle, returns `at` and that
+    /// edge's kind.
     fn expand(&mut self, at: u32) -> Option<(u32, u8)> {
         let place = self.places[at as usize];
         let graph = self.graph;
@@ -198,8 +200,8 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Queues the transactions that began after the transaction of search state `at` completed. Skips transactions that
-    /// an earlier real-time edge already reached.
+    /// Follows the real-time edges from the search state `at`, and queues their targets. Skips targets that an earlier
+    /// real-time edge reached.
     fn later(&mut self, at: u32, steps: &mut usize) {
         let place = self.places[at as usize];
         let start = self.graph.start[place.node as usize];
@@ -240,8 +242,8 @@ impl<'a> Walk<'a> {
         (nodes.len() == steps.len()).then_some(steps)
     }
 
-    /// Returns the kind of dependency that a path through auxiliary nodes represents. This is the kind of the edge from
-    /// the last transaction before `at` to the first auxiliary node.
+    /// Returns the kind of dependency that a path through auxiliary nodes stands for. This is the kind of the path's
+    /// first edge.
     fn entered(&self, mut at: u32) -> u8 {
         while self.places[at as usize].kind == VIA {
             at = self.places[at as usize].parent;

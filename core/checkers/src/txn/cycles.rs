@@ -1,4 +1,5 @@
-//! Finds the dependency cycles of each class, and a short example (a *witness*) of each.
+//! Finds the dependency cycles of each class, such as G0 or G2. Reports a short example cycle (a *witness*) for each
+//! class.
 //!
 //! The strongly connected components of twelve subgraphs decide, exactly and in linear time, whether a level holds.
 //! There are three subgraphs for each of four classes of cycles. The first has only data dependencies, the second adds
@@ -32,12 +33,11 @@ impl Cycle {
     }
 }
 
-/// The cycles found in a graph.
 #[derive(Default)]
 pub struct Cycles {
     pub witnesses: Vec<Cycle>,
-    /// For each class, the number of components that contain a cycle of that class. A component is not counted if a
-    /// more severe class already implies the cycle.
+    /// For each class of cycle, the number of strongly connected components that contain such a cycle. A component is
+    /// not counted if a more severe class already implies the cycle.
     pub counts: Vec<(&'static str, usize)>,
     /// The classes of cycle for which the search was inconclusive.
     pub undecided: Vec<&'static str>,
@@ -80,8 +80,10 @@ pub fn cycles(graph: &Graph, effort: &Effort) -> Option<Cycles> {
     Some(found)
 }
 
-/// Copies the components in `all` into a new graph, in which each component is a region. Transactions are renumbered
-/// component by component, followed by the auxiliary nodes. Also returns the original number of each new node.
+/// Copies the strongly connected components in `all` into a new graph. Also returns the original number of each node.
+///
+/// Each component becomes a region. Transactions are renumbered component by component, and the auxiliary nodes come
+/// last.
 pub fn compact(graph: &Graph, all: &Components) -> (Graph, Vec<u32>) {
     let mut local = vec![NONE; graph.nodes as usize];
     let (mut names, mut region, mut others) = (Vec::new(), Vec::new(), Vec::new());
@@ -132,8 +134,8 @@ pub fn compact(graph: &Graph, all: &Components) -> (Graph, Vec<u32>) {
 /// The strongly connected components of the twelve subgraphs, indexed by [`Class::row`] and then by [`Variant`].
 struct Grid {
     plain: [[Components; 3]; 4],
-    /// The components of the subgraphs in which no cycle has two consecutive anti-dependencies (row 2). They are
-    /// computed on demand, because these subgraphs have twice as many nodes.
+    /// The components of the subgraphs that forbid consecutive anti-dependencies (row 2). These subgraphs have twice as
+    /// many nodes, so their components are computed on demand.
     nonadjacent: [Option<Components>; 3],
 }
 
@@ -188,8 +190,7 @@ struct Search<'a> {
     graph: &'a Graph,
     effort: &'a Effort,
     regions: u32,
-    /// The classes and variants of the cycles found so far in each region (a strongly connected component of the whole
-    /// graph).
+    /// The classes and variants of the cycles found so far, for each strongly connected component of the whole graph.
     worse: FastMap<u32, Vec<(Class, Variant)>>,
     /// A label for each node. The nodes of the component that is being searched have the label `mark`.
     comp: Vec<u32>,
@@ -258,7 +259,8 @@ impl Search<'_> {
         component.iter().filter_map(node).collect()
     }
 
-    /// Returns the shortest cycle of a class in a component, and whether every starting edge was tried.
+    /// Returns the shortest cycle of `class` in the component `members`. Also returns whether the search tried every
+    /// starting edge.
     fn component(
         &mut self,
         class: Class,
@@ -296,8 +298,9 @@ impl Search<'_> {
         (best, is_complete)
     }
 
-    /// Returns the edges from which to search for a cycle of `class`. Edges that lead to a lower-numbered node come
-    /// first, because every cycle contains such an edge.
+    /// Returns the starting edges for a search for a cycle of `class`.
+    ///
+    /// Edges to a lower-numbered node come first, because every cycle contains such an edge.
     fn starts(&self, class: Class, members: &[u32]) -> Vec<(u32, u32)> {
         const STARTS_MAX: usize = 1 << 14;
         let mut starts = Vec::new();

@@ -39,8 +39,8 @@ impl<E: Events> Explainer<'_, E> {
         }
     }
 
-    /// Returns whether the assumptions in `assume` force a cyclic order on the versions of `key` that the witness
-    /// transactions read or wrote.
+    /// Returns whether `assume` forces a cycle among the versions of `key`. Only versions that the witness transactions
+    /// read or wrote count.
     fn is_cyclic(&self, key: &str, witness: &[RawTxn], assume: Assumptions) -> bool {
         let mut before: Vec<(Option<&str>, Option<&str>)> = Vec::new();
         let touches = witness.iter().filter(|raw| !raw.is_failed);
@@ -93,7 +93,7 @@ impl Claim<'_, '_> {
         })
     }
 
-    /// Returns whether a committed append follows a failed one.
+    /// Returns whether a list shows a committed append after a failed append.
     fn is_dirty_update(&self) -> bool {
         let is_failed = |element: &&str| {
             self.any(|by| by.is_failed && by.wrote(self.key, element)) && self.writers.only_failed(self.key, element)
@@ -106,8 +106,8 @@ impl Claim<'_, '_> {
         })
     }
 
-    /// Returns whether two reads of a list disagree on its order, or a read contradicts the order in which one
-    /// transaction appended its elements.
+    /// Returns whether two reads disagree on the order of a list. Also returns true if a read shows one transaction's
+    /// appends out of order.
     fn is_incompatible_order(&self) -> bool {
         let is_fork = |seen: &[&str], other: &[&str]| !seen.starts_with(other) && !other.starts_with(seen);
         self.any_ok(|one| {
@@ -118,7 +118,7 @@ impl Claim<'_, '_> {
         })
     }
 
-    /// Returns whether two transactions read the same version and both wrote to its key.
+    /// Returns whether two transactions read the same version of a key, and both then wrote that key.
     fn is_lost_update(&self) -> bool {
         let updated = |raw: &RawTxn| raw.updated(self.key, self.value);
         self.any_ok(|one| self.any_ok(|other| one.txn != other.txn && updated(one) && updated(other)))

@@ -20,7 +20,7 @@ pub struct Anomaly {
     pub name: &'static str,
     pub key: Option<String>,
     pub message: String,
-    /// The rows of the invocations of all transactions that prove it.
+    /// The invocation rows of the transactions that prove the anomaly.
     pub rows: Vec<u32>,
     /// The edges of the cycle, or empty if the anomaly is not a cycle.
     pub steps: Vec<Step>,
@@ -45,7 +45,7 @@ pub enum Evidence<'a> {
         order: Vec<Precedes>,
         assume: Assumptions,
     },
-    /// No evidence is needed besides the text of the events.
+    /// The text of the events is the only evidence needed.
     Events,
 }
 
@@ -70,7 +70,7 @@ pub struct Raw<'a> {
 pub struct Reason {
     pub key: Option<String>,
     pub why: String,
-    /// Other transactions needed to prove the ordering.
+    /// The other transactions that are needed to prove this dependency.
     pub witnesses: Vec<u32>,
 }
 
@@ -190,7 +190,6 @@ impl<'a, E: Events> Explainer<'a, E> {
         Some(Anomaly { name: cycle.name, key: None, message, rows, steps })
     }
 
-    /// Explains an anomaly that is not a cycle.
     pub fn finding(&self, finding: &Finding) -> Anomaly {
         let key = plain(self.txns.keys[finding.key as usize]);
         let value = if finding.value == NONE { "null" } else { self.texts[finding.value as usize] };
@@ -245,7 +244,6 @@ impl<'a, E: Events> Explainer<'a, E> {
     }
 }
 
-/// Returns the name of an edge kind in reports.
 pub fn kind_name(kind: u8) -> &'static str {
     match kind {
         WW => "ww",
@@ -260,7 +258,6 @@ pub fn list(text: &str) -> Vec<&str> {
     elements(text).unwrap_or_default()
 }
 
-/// Strips the quotes from a key.
 pub fn plain(text: &str) -> String {
     text.strip_prefix('"').and_then(|text| text.strip_suffix('"')).unwrap_or(text).to_owned()
 }

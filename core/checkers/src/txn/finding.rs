@@ -10,11 +10,11 @@ pub struct Finding {
     /// The transaction that observed or caused the anomaly, followed by the others that prove it.
     pub txns: Vec<u32>,
     pub key: u32,
-    /// The value involved, or `NONE`.
+    /// The interned value that the anomaly concerns, or `NONE`.
     pub value: u32,
 }
 
-/// Collects the transactions that are not `NONE`.
+/// Collects `txns` into a vector, skipping `NONE`.
 pub fn some(txns: impl IntoIterator<Item = u32>) -> Vec<u32> {
     txns.into_iter().filter(|&txn| txn != NONE).collect()
 }

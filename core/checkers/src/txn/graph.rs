@@ -31,11 +31,12 @@ pub struct Graph {
     first: Vec<u32>,
     to: Vec<u32>,
     kind: Vec<u8>,
-    /// The next transaction of the same process, or `NONE`.
+    /// For each transaction, the next transaction of the same process, or `NONE`.
     pub process: Vec<u32>,
-    /// The first transaction invoked after this one had completed, or `NONE`.
+    /// For each transaction T, the first transaction invoked after T completed, or `NONE`.
     pub start: Vec<u32>,
-    /// The region of each transaction. A region is a range of consecutively numbered transactions that no edge leaves.
+    /// The region of each transaction. A region is a range of consecutive transaction numbers. No edge leads out of a
+    /// region.
     pub region: Vec<u32>,
 }
 
@@ -57,8 +58,8 @@ impl Graph {
         Self { txns, nodes, first, to, kind, process, start, region }
     }
 
-    /// Returns the target and kind of each stored edge that leaves `node`. The edges given by `process` and `start` are
-    /// not included.
+    /// Returns the (target, kind) of each data dependency that leaves `node`. Excludes the order edges in `process` and
+    /// `start`.
     pub fn data(&self, node: u32) -> impl Iterator<Item = (u32, u8)> + '_ {
         let span = self.first[node as usize] as usize..self.first[node as usize + 1] as usize;
         self.to[span.clone()].iter().copied().zip(self.kind[span].iter().copied())
@@ -68,7 +69,7 @@ impl Graph {
         self.first[node as usize + 1] - self.first[node as usize]
     }
 
-    /// Returns whether the transaction with the next number is in the same region of the graph.
+    /// Returns whether the transactions `txn` and `txn + 1` are in the same region of the graph.
     pub fn follows(&self, txn: u32) -> bool {
         txn + 1 < self.txns && self.region[txn as usize] == self.region[txn as usize + 1]
     }
@@ -81,7 +82,7 @@ pub trait Digraph {
     fn next(&self, node: u32, cursor: &mut u32) -> Option<u32>;
 }
 
-/// The subgraph that contains only the edge kinds in `mask`. The virtual nodes that represent real-time order are
+/// A view of a graph that shows only the edge kinds in `mask`. Virtual nodes represent real-time order, and are
 /// numbered after all other nodes.
 pub struct Masked<'a> {
     pub graph: &'a Graph,
@@ -121,7 +122,8 @@ fn time_edge(graph: &Graph, txn: u32, cursor: &mut u32, base: u32) -> Option<u32
     }
 }
 
-/// Returns the target of a node's process edge or real-time edge. These come after the node's `degree` data edges.
+/// Returns the target of a node's process edge or real-time edge. The cursor reaches these edges after the node's data
+/// edges, whose count is `degree`.
 #[inline]
 fn order_edge(graph: &Graph, node: u32, cursor: &mut u32, degree: u32, mask: u8, base: u32) -> Option<u32> {
     if node >= graph.txns {

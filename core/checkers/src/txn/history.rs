@@ -13,9 +13,9 @@ pub const NONE: u32 = u32::MAX;
 /// The kind of micro-operations that a history contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dialect {
-    /// `append` and `r` of lists.
+    /// Appends (`append`) to lists, and reads (`r`) of lists.
     Append,
-    /// `w` and `r` of registers.
+    /// Writes (`w`) and reads (`r`) of registers.
     Register,
 }
 
@@ -27,7 +27,6 @@ pub enum Status {
     Fail,
 }
 
-/// One micro-operation.
 #[derive(Clone, Copy, Debug)]
 pub struct Mop<'a> {
     pub key: u32,
@@ -46,7 +45,6 @@ pub struct Txns<'a> {
     pub status: Vec<Status>,
     pub first: Vec<u32>,
     pub mops: Vec<Mop<'a>>,
-    /// Key texts, by number.
     pub keys: Vec<&'a str>,
 }
 
@@ -117,7 +115,7 @@ impl<'a> Txns<'a> {
     }
 }
 
-/// A range of transactions with its own numbering of keys and values.
+/// A range of parsed transactions. Its keys and values are interned separately from those of other ranges.
 struct Chunk<'a> {
     ends: Vec<u32>,
     mops: Vec<Mop<'a>>,

@@ -7,12 +7,14 @@ use crate::events::{Events, Kind, Malformed};
 use crate::initial::Initial;
 use crate::intern::FastMap;
 
-/// A placeholder that is never written. If a register with a non-null initial value is read as null, the read is
-/// changed to this value, so that it is not mistaken for a read of the initial value.
+/// A placeholder value that no transaction writes.
+///
+/// If a register starts at 5 but a read returns null, the read is changed to this placeholder. Otherwise the read would
+/// look like a read of the initial value.
 const NOTHING: &str = "\"(null)\"";
 
-/// Returns the value of a read with the key's initial value removed. For a list, the initial elements are stripped from
-/// the front. Returns `None` if the read saw exactly the initial value.
+/// Removes a key's initial value from the result of a read. For a list, strips the initial elements from the front.
+/// Returns `None` if the read saw exactly the initial value.
 fn without<'v>(initial: &str, value: &'v str, is_list: bool) -> Option<&'v str> {
     if initial == value && value != "null" {
         return None;

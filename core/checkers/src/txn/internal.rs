@@ -45,12 +45,12 @@ pub fn lists(txns: &Txns, writes: &Writes, texts: &[&str], lists: &Lists, findin
     lost_updates(txns, writes, findings);
 }
 
-/// Returns the values that the transaction wrote to the same key before the micro-operation `at`, latest first.
+/// Returns the transaction's earlier writes to the key of the micro-operation `at`, latest first.
 fn own_writes<'t>(txns: &'t Txns, writes: &'t Writes, at: usize) -> impl Iterator<Item = u32> + 't {
     writes.earlier(at).map(|earlier| &txns.mops[earlier]).filter(|mop| mop.is_write).map(|mop| mop.value)
 }
 
-/// Returns whether a list read ends with all of its transaction's earlier appends.
+/// Returns whether the list read at `at` ends with the elements that its own transaction appended earlier.
 fn ends_with_own_appends(txns: &Txns, writes: &Writes, texts: &[&str], at: usize) -> bool {
     let without = |list, value: u32| match str::strip_suffix(list, texts[value as usize])? {
         "" => Some(""),
@@ -59,7 +59,7 @@ fn ends_with_own_appends(txns: &Txns, writes: &Writes, texts: &[&str], at: usize
     own_writes(txns, writes, at).try_fold(txns.mops[at].list, without).is_some()
 }
 
-/// Returns whether a list read matches the result of its transaction's earlier micro-operations.
+/// Returns whether the list read at `at` agrees with its own transaction's earlier reads and appends.
 fn continues(txns: &Txns, writes: &Writes, texts: &[&str], at: usize) -> bool {
     let mut appended: Vec<&str> = Vec::new();
     let mut known = None;
@@ -140,7 +140,8 @@ fn lost_updates(txns: &Txns, writes: &Writes, findings: &mut Vec<Finding>) {
     }
 }
 
-/// Returns the value that a transaction first read from a key, if `at` is its first write to that key.
+/// Returns the value that a transaction first read from a key before writing it at `at`. Returns `None` unless `at` is
+/// the transaction's first write to that key.
 fn read_before(txns: &Txns, writes: &Writes, at: usize) -> Option<u32> {
     let mut earlier = writes.before[at];
     let mut read = None;

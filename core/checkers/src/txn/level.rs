@@ -16,7 +16,8 @@ pub enum Family {
 }
 
 impl Level {
-    /// Returns the isolation and order if deciding this level requires a search for an order.
+    /// Returns the isolation and order of a serializable or snapshot level. Returns `None` for a weak level, which
+    /// needs no search.
     pub fn strong(self) -> Option<(Isolation, Order)> {
         match self.family {
             Family::Strong(isolation) => Some((isolation, self.order)),
@@ -24,8 +25,10 @@ impl Level {
         }
     }
 
-    /// Returns whether an anomaly named `name` violates this level, which must be a form of serializability or snapshot
-    /// isolation. Returns false for `internal`, because that anomaly does not constrain the order of transactions.
+    /// Returns whether the anomaly `name` violates this level.
+    ///
+    /// The level must be a form of serializability or snapshot isolation. Returns false for `internal`, because that
+    /// anomaly does not constrain the order of transactions.
     pub fn is_broken_by(&self, name: &str) -> bool {
         let (plain, needs) = match name {
             _ if name.ends_with("-process") => (name.trim_end_matches("-process"), Order::Sessions),

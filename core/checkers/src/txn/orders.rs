@@ -12,7 +12,8 @@ use crate::intern::FastMap;
 pub struct Orders {
     pub process: Vec<u32>,
     pub start: Vec<u32>,
-    /// Process edges to indeterminate transactions, which `process` cannot represent.
+    /// The process-order edges that lead to indeterminate transactions. The `process` field cannot represent these
+    /// edges.
     pub extra: Vec<Edge>,
 }
 

@@ -10,7 +10,6 @@ pub struct RawTxn<'a> {
     pub operations: Vec<RawOperation<'a>>,
 }
 
-/// One micro-operation of a `RawTxn`.
 pub struct RawOperation<'a> {
     pub is_write: bool,
     pub key: &'a str,
@@ -63,8 +62,8 @@ impl RawTxn<'_> {
         self.writes(key).split_last().is_some_and(|(_, earlier)| earlier.contains(&value))
     }
 
-    /// Returns whether the list `seen` contradicts the order of this transaction's appends to `key`. It does so if it
-    /// contains one of the appends, and the previous append is missing or comes later.
+    /// Returns whether the list `seen` shows this transaction's appends to `key` out of order. If the transaction
+    /// appended 1 and then 2, both `[2, 1]` and `[2]` are out of order.
     pub fn is_reversed_in(&self, key: &str, seen: &[&str]) -> bool {
         let place = |value: &str| seen.iter().position(|&element| element == value).unwrap_or(usize::MAX);
         let places: Vec<usize> = self.writes(key).into_iter().map(place).collect();
@@ -102,7 +101,7 @@ impl RawTxn<'_> {
         all.windows(2).any(|pair| !pair[1].is_write && pair[0].values != pair[1].values)
     }
 
-    /// Returns whether one of the transaction's reads of the list `key` contradicts its own earlier reads and appends.
+    /// Returns whether a read of the list at `key` contradicts this transaction's earlier reads and appends.
     pub fn contradicts_its_list(&self, key: &str) -> bool {
         let (mut expected, mut is_whole): (Vec<&str>, bool) = (Vec::new(), false);
         for op in self.on(key) {
@@ -119,8 +118,8 @@ impl RawTxn<'_> {
         false
     }
 
-    /// Returns the first and last versions of a register that the transaction accessed, with `None` for the initial
-    /// version.
+    /// Returns the first and the last version of a register that the transaction read or wrote. `None` stands for the
+    /// initial version.
     pub fn versions<'s>(&'s self, key: &'s str) -> Option<(Option<&'s str>, Option<&'s str>)> {
         let written = self.writes(key).last().copied();
         let first = self.on(key).next()?;

@@ -6,8 +6,9 @@ use super::versions::Precedes;
 use crate::events::{moment, Events, Kind};
 
 impl<'a, E: Events> Explainer<'a, E> {
-    /// Explains why one writer of `key`, the first transaction of `path`, precedes another writer, `to`. The last
-    /// transaction of `path` depends on the first writer, but read the value that `to` wrote.
+    /// Explains why the transaction `path[0]` precedes the transaction `to`. Both wrote `key`.
+    ///
+    /// A reader at the end of `path` depends on `path[0]`, but read the value that `to` wrote.
     pub fn aware_reason(&self, path: &[u32], key: u32, to: u32, (a, b): (&str, &str)) -> Option<Reason> {
         let (&from, &reader) = (path.first()?, path.last()?);
         let key = self.txns.keys[key as usize];
@@ -52,8 +53,8 @@ impl<'a, E: Events> Explainer<'a, E> {
         self.completion(txn).filter(|&row| self.events.kind(row) == Kind::Ok)
     }
 
-    /// Returns whether one process invoked `to` after `from`. A process runs one transaction at a time, so `from` had
-    /// ended.
+    /// Returns whether the same process invoked the transaction `from` and later the transaction `to`. A process runs
+    /// one transaction at a time, so the two did not overlap.
     fn follows(&self, from: u32, to: u32) -> bool {
         let (first, second) = (self.row(from), self.row(to));
         first < second && self.events.process(first) == self.events.process(second)
@@ -92,7 +93,7 @@ impl<'a, E: Events> Explainer<'a, E> {
         None
     }
 
-    /// Returns the reader and the elements of a key's longest read.
+    /// Returns the longest read of a key, as the reading transaction and the list's elements.
     fn longest(&self, key: &str) -> Option<(u32, Vec<&'a str>)> {
         let Evidence::Lists { longest } = self.evidence else { return None };
         let number = self.txns.keys.iter().position(|&text| text == key)?;

@@ -19,7 +19,8 @@ pub struct Registers {
     pub keys: usize,
     /// Whether each transaction is a graph node: it committed, or it is indeterminate and one of its writes was read.
     pub is_node: Vec<bool>,
-    /// Whether each write is externally visible: it is its transaction's last write to the key, or it was observed.
+    /// Whether each write is visible to other transactions. A write is visible if it was observed, or if it is its
+    /// transaction's last write to the key.
     pub is_version: Vec<bool>,
     /// The version that each micro-operation wrote or read, or `NONE` if the value was never written.
     pub version: Vec<u32>,
@@ -90,8 +91,8 @@ impl Registers {
         }
     }
 
-    /// Calls `touched` for each key that the transaction accessed, with the first and last versions that it accessed.
-    /// Skips a key if either version is unknown.
+    /// Calls `touched` once for each key that the transaction accessed. Passes the first and last versions accessed,
+    /// and skips the key if either is unknown.
     pub fn touches(&self, txns: &Txns, txn: u32, mut touched: impl FnMut(Touch)) {
         let is_version =
             |version: u32| version != NONE && (self.is_initial(version) || self.is_version[version as usize]);

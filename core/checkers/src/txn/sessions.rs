@@ -8,7 +8,7 @@ use super::orders::Orders;
 use super::write_index::Writes;
 use crate::parallel;
 
-/// A constraint that transaction `from` precedes transaction `to`. It follows from the read of `key` by `reader`.
+/// A constraint that transaction `from` precedes transaction `to`. The constraint arises because `reader` read `key`.
 #[derive(Clone, Copy)]
 pub struct Forced {
     pub from: u32,
@@ -22,7 +22,8 @@ pub struct Sessions<'a> {
     pub txns: &'a Txns<'a>,
     /// Whether each transaction is a graph node: it committed, or it is indeterminate and one of its writes was read.
     pub is_node: &'a [bool],
-    /// The session and write-read edges. The last node is the writer of the initial state, which precedes all others.
+    /// The session-order and write-read edges. The graph's last node writes the initial state and precedes all other
+    /// nodes.
     pub edges: Vec<Edge>,
     pub initial: u32,
     /// The predecessor of each transaction in its session.

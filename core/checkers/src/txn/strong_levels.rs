@@ -9,7 +9,7 @@ use crate::events::Events;
 
 pub enum Strong {
     Holds,
-    /// No valid order exists. Holds the proof, or `None` if the independent check disagrees.
+    /// No valid order exists. Holds the proof, or `None` if the independent check could not confirm the violation.
     Broken(Option<Anomaly>),
     Open(String),
 }
@@ -66,8 +66,9 @@ fn without_sessions<E: Events>(
     Strong::Broken(explainer.no_order(&members, Order::Nothing, isolation))
 }
 
-/// Builds the input of the search for an order. Completion rows are used as timing estimates only if some transaction
-/// began after another ended.
+/// Builds the input of the search for a transaction order.
+///
+/// Completion rows serve as timing estimates, unless no transaction began after another ended.
 pub fn facts(events: &impl Events, txns: &Txns, registers: &Registers, orders: &Orders) -> Facts {
     let has_order = orders.start.iter().any(|&start| start != NONE);
     let ended = |&row: &u32| events.partner(row as usize).map_or(NONE, |row| row as u32);

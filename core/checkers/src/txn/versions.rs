@@ -5,10 +5,10 @@
 //! transaction, that each key is sequential, or that each key is linearizable. An assumption that contradicts the
 //! others on a key is reported as an anomaly and dropped for that key.
 //!
-//! If keys are linearizable, version X precedes version Y when some transaction finished with X before another
-//! transaction started with Y. It is enough to compare the earliest such finish for X with the latest such start for Y.
-//! The number of ordered pairs is quadratic, so only their transitive reduction is stored. The reduction is found by
-//! sorting, and has at most as many edges per version as there are concurrent transactions.
+//! If keys are linearizable, real time orders versions. Suppose that one transaction ended with version X before
+//! another began with version Y. Then X precedes Y. It is enough to compare the earliest such end for X with the latest
+//! such begin for Y. The number of ordered pairs is quadratic, so only their transitive reduction is stored. Sorting
+//! finds the reduction. Its edges per version are bounded by the number of concurrent transactions.
 use super::components::components;
 use super::finding::{some, Finding};
 use super::graph::{Edge, Graph, Masked, WW};
@@ -32,7 +32,7 @@ pub struct Precedes {
     pub by: [u32; 2],
 }
 
-/// Infers the order of versions. Initial versions, which precede all others, are omitted.
+/// Infers the order of each key's versions. The result omits the initial versions, which precede all others.
 pub fn infer(
     registers: &Registers,
     txns: &Txns,
@@ -55,7 +55,7 @@ pub fn infer(
     known
 }
 
-/// Adds the orderings from one assumption, except on keys where they close a cycle.
+/// Adds the version orderings in `more` to `known`. Skips a key if its new orderings would close a cycle.
 fn add(registers: &Registers, known: &mut Vec<Precedes>, more: Vec<Precedes>, findings: &mut Vec<Finding>) {
     let initial = (0..registers.writes.len() as u32).filter(|&version| registers.is_version[version as usize]);
     let initial = initial.map(|version| Edge { from: registers.initial_of(version), to: version, kind: WW });
@@ -73,8 +73,8 @@ fn add(registers: &Registers, known: &mut Vec<Precedes>, more: Vec<Precedes>, fi
     known.extend(more.into_iter().filter(|edge| !bad[registers.key_of(edge.from) as usize]));
 }
 
-/// Builds a `cyclic-versions` finding from a shortest cycle through the first version in `members`. The finding lists
-/// the transactions that imply the cycle's edges.
+/// Builds a `cyclic-versions` finding. The finding lists the transactions that imply a shortest cycle through the
+/// version `members[0]`.
 fn cyclic_versions(
     registers: &Registers,
     graph: &Graph,
@@ -142,7 +142,7 @@ fn writes_follow_reads(registers: &Registers, txns: &Txns) -> Vec<Precedes> {
     order
 }
 
-/// Orders the versions of each key as each process saw them.
+/// Orders the versions of each key by the sequence in which each process accessed them.
 fn sequential(registers: &Registers, txns: &Txns, processes: &[i64]) -> Vec<Precedes> {
     let mut last: crate::intern::FastMap<(u64, u32), (u32, u32)> = crate::intern::FastMap::default();
     let mut order = Vec::new();
@@ -219,8 +219,9 @@ fn linearizable(registers: &Registers, txns: &Txns, orders: &Orders, findings: &
     order
 }
 
-/// Orders the versions of one key by real time, and appends the transitive reduction of that order to `order`. If two
-/// versions must each precede the other, returns their zones instead. `zones` must be sorted by `begin`.
+/// Orders the versions of one key by real time, and appends the transitive reduction to `order`.
+///
+/// If two versions each have to precede the other, returns their zones instead. `zones` must be sorted by `begin`.
 fn reduction(zones: &[Zone], order: &mut Vec<Precedes>) -> Option<(Zone, Zone)> {
     let first = zones.partition_point(|zone| !zone.begun);
     // The three earliest ends in each suffix.

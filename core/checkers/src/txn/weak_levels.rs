@@ -23,7 +23,6 @@ use super::sessions::{Forced, Sessions};
 use crate::intern::FastMap;
 use crate::sorting::sort_by_integer;
 
-/// The weak isolation levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Weak {
     MonotonicAtomicView,
@@ -31,8 +30,8 @@ pub enum Weak {
     Causal,
 }
 
-/// A cycle among the orderings that a weak level requires. Each step holds a transaction and the reason why it precedes
-/// the next.
+/// A cycle that violates a weak isolation level. Each step holds a transaction and the reason why it precedes the next
+/// transaction.
 pub struct WeakCycle {
     pub name: &'static str,
     pub steps: Vec<(u32, Link)>,
@@ -41,10 +40,10 @@ pub struct WeakCycle {
 pub enum Link {
     Session,
     Read,
-    /// Both transactions wrote a key, in a known order.
+    /// Both transactions wrote the same key, and the order of their writes is known.
     Write,
-    /// A reader depends on this transaction, which wrote `key`, but read `key` from the next transaction of the cycle.
-    /// `path` is the sequence of dependencies from this transaction to the reader.
+    /// This transaction and the next one in the cycle both wrote `key`. A reader that depends on this transaction saw
+    /// the next transaction's value. `path` lists the dependencies that lead to the reader.
     Aware {
         path: Vec<u32>,
         key: u32,
@@ -57,7 +56,7 @@ pub struct WeakAnswer {
     pub counts: Vec<(&'static str, usize)>,
 }
 
-/// Checks one level. `known` holds the known orderings of writers. Returns `None` if the deadline passes.
+/// Checks one weak isolation level. `known` holds the known write-write edges. Returns `None` if the deadline passes.
 pub fn check(
     level: Weak,
     order: Order,
@@ -171,9 +170,10 @@ pub fn shortest(graph: &Graph, members: &[u32]) -> Option<Vec<(u32, u8)>> {
 }
 
 impl Sessions<'_> {
-    /// Adds the orderings of monotonic atomic view. Suppose that a transaction reads from writer W and later reads
-    /// another key that W wrote. Then W precedes the writer that the later read saw. Only the first such read from a
-    /// writer other than W needs an edge, because the rest follow by transitivity.
+    /// Adds the orderings that monotonic atomic view requires.
+    ///
+    /// Suppose that `txn` reads x from writer W, and later reads y from writer V. If W also wrote y, then W precedes V.
+    /// Only the first such read needs an edge, because the rest follow by transitivity.
     fn monotonic_view(&self, txn: u32, forced: &mut Vec<Forced>) {
         let reads = self.reads_of(txn);
         if reads.len() < 2 {
@@ -197,9 +197,10 @@ impl Sessions<'_> {
         }
     }
 
-    /// Returns the orderings that read atomic requires. If a transaction T reads a key from writer W, certain other
-    /// writers of that key must precede W. These are the writers that T also reads from, and the key's last writer
-    /// before T in T's session.
+    /// Returns the orderings that the read atomic level requires.
+    ///
+    /// Suppose that transaction T reads x from writer W. Another writer of x must precede W if T also reads from it. So
+    /// must the last writer of x before T in T's session.
     fn read_atomic(&self, deadline: Instant) -> Option<Vec<Forced>> {
         let mut forced = self.each(deadline, |txn, forced| {
             let reads = self.reads_of(txn);

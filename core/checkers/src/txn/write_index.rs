@@ -7,7 +7,7 @@ use crate::events::Malformed;
 /// Each key has its own hash table, and all tables share one array. A history uses few keys at a time, so the tables in
 /// use stay in the CPU cache.
 pub struct Writes {
-    /// The transaction of each write, or `NONE` for a value that was read but never written.
+    /// For each write, its transaction. The entry is `NONE` for a value that was read but never written.
     pub txn: Vec<u32>,
     pub key: Vec<u32>,
     pub value: Vec<u32>,
@@ -15,9 +15,9 @@ pub struct Writes {
     pub is_final: Vec<bool>,
     /// The write number of each micro-operation, or `NONE` if the micro-operation is a read.
     pub of_mop: Vec<u32>,
-    /// For each micro-operation, the previous one in its transaction on the same key.
+    /// For each micro-operation, the previous micro-operation on the same key in the same transaction.
     pub before: Vec<u32>,
-    /// Transactions that use some key more than once.
+    /// The transactions that access the same key more than once.
     pub repeating: Vec<u32>,
     regions: Vec<Region>,
     slots: Vec<u32>,
@@ -127,7 +127,7 @@ impl Writes {
         Ok(number)
     }
 
-    /// Returns the write of this value to this key, or `NONE`.
+    /// Returns the number of the write that stored `value` in `key`, or `NONE`.
     #[inline]
     pub fn find(&self, key: u32, value: u32) -> u32 {
         let region = self.regions[key as usize];
@@ -141,7 +141,7 @@ impl Writes {
         }
     }
 
-    /// Returns the earlier micro-operations of the same transaction on the same key, latest first.
+    /// Returns the micro-operations before `at` that have the same transaction and key, latest first.
     pub fn earlier(&self, at: usize) -> impl Iterator<Item = usize> + '_ {
         let before =
             |at: usize| Some(self.before[at]).filter(|&earlier| earlier != NONE).map(|earlier| earlier as usize);

@@ -1,4 +1,4 @@
-//! Finds the transactions that wrote a value, from the text of the whole history.
+//! Finds the transactions that wrote a value, by scanning the text of the whole history.
 //!
 //! Two facts cannot be established from a few transactions: that a value was never written, and that only failed
 //! transactions wrote it. For these, the text of all transactions is scanned once for all findings.
@@ -24,7 +24,7 @@ impl Writers<'_> {
 }
 
 impl<'a, E: Events> Explainer<'a, E> {
-    /// Finds the writers of the values that these findings refer to, from the text of all transactions.
+    /// Scans the text of all transactions for the writers of the values in `findings`.
     pub fn writers<'f>(&self, findings: impl IntoIterator<Item = &'f Finding>) -> Writers<'a> {
         let mut wanted: HashSet<(&'a str, &'a str)> = HashSet::new();
         for finding in findings {
@@ -55,7 +55,8 @@ impl<'a, E: Events> Explainer<'a, E> {
     }
 }
 
-/// Returns the writes of one transaction that are in `wanted`, and whether the transaction failed.
+/// Returns one transaction's writes that appear in `wanted`. Each write comes with a flag that is true if the
+/// transaction failed.
 fn writes<'a, E: Events>(
     events: &'a E,
     row: u32,

@@ -17,7 +17,6 @@ pub struct Builder {
 #[derive(Clone, Copy)]
 pub struct Offset(usize);
 
-/// The value of a table's field.
 #[derive(Clone, Copy)]
 pub enum Value {
     Byte(u8),
@@ -54,7 +53,6 @@ impl Builder {
         self.push((text.len() as u32).to_le_bytes())
     }
 
-    /// Writes a vector of tables.
     pub fn tables(&mut self, tables: &[Offset]) -> Offset {
         self.align(tables.len() * 4, 4);
         for &table in tables.iter().rev() {
@@ -112,7 +110,6 @@ impl Builder {
         self.reversed.len()
     }
 
-    /// Returns the bytes of the message whose root table is `root`.
     pub fn finish(mut self, root: Offset) -> Vec<u8> {
         self.align(4, self.alignment);
         self.push_offset(root);
@@ -136,7 +133,6 @@ pub struct Table<'a> {
 }
 
 impl<'a> Table<'a> {
-    /// Returns the root table of a message.
     pub fn root(bytes: &'a [u8]) -> Result<Table<'a>> {
         Table::pointed_to(bytes, 0)
     }
@@ -182,7 +178,6 @@ impl<'a> Table<'a> {
         std::str::from_utf8(&self.bytes[self.items(field, 1)?]).map_err(|_| Broken)
     }
 
-    /// Reads a vector of tables.
     pub fn tables(&self, field: usize) -> Result<impl Iterator<Item = Result<Table<'a>>>> {
         let bytes = self.bytes;
         Ok(self.items(field, 4)?.step_by(4).map(move |place| Table::pointed_to(bytes, place)))

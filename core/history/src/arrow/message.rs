@@ -81,8 +81,10 @@ fn push_int(builder: &mut Builder, fields: &[(usize, Value)]) -> (u8, Offset, Of
     (INT, builder.table(fields), children)
 }
 
-/// Encodes a record batch message. `columns` holds a (row count, null count) pair for each column. `buffers` holds an
-/// (offset, length) pair for each buffer in the message's body, in bytes.
+/// Encodes a record batch message.
+///
+/// `columns` holds each column's (row count, null count). `buffers` holds each buffer's (offset, length) in the
+/// message's body, in bytes.
 pub fn batch(rows: usize, columns: &[(i64, i64)], buffers: &[(i64, i64)], body_bytes: usize) -> Vec<u8> {
     let mut builder = Builder::default();
     let buffers = builder.pairs(buffers);
@@ -101,12 +103,10 @@ fn finish(mut builder: Builder, kind: u8, header: Offset, body_bytes: usize) -> 
     builder.finish(message)
 }
 
-/// Returns the length of the body that follows a message's metadata.
 pub fn body_bytes(metadata: &[u8]) -> Result<i64> {
     Ok(i64::from_le_bytes(Table::root(metadata)?.number(3)?))
 }
 
-/// A decoded message.
 pub enum Message<'a> {
     Schema(Schema<'a>),
     Batch(Batch),
@@ -125,7 +125,7 @@ pub struct Column<'a> {
     pub type_name: &'static str,
     /// The column's type, or `None` for a type that histories do not use.
     pub data_type: Option<DataType>,
-    /// The number of buffers, or `None` for nested and view types, whose layout is more complex.
+    /// The number of Arrow buffers in the column. `None` for nested and view types, whose layout is more complex.
     pub buffers: Option<usize>,
 }
 

@@ -45,7 +45,6 @@ pub fn write_batch(columns: &[Column<'_>], rows: Range<usize>, out: &mut impl Wr
     Ok(())
 }
 
-/// Writes the end-of-stream marker.
 pub fn write_end(out: &mut impl Write) -> Result<()> {
     out.write_all(&CONTINUATION)?;
     out.write_all(&[0; 4])

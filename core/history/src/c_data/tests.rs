@@ -15,7 +15,7 @@ fn events() -> Arc<History> {
     history(text, Format::Edn)
 }
 
-/// Calls a callback that fills uninitialized memory, and returns the value.
+/// Passes uninitialized memory to `fill`, and returns the value that `fill` wrote there.
 fn filled<T>(fill: impl FnOnce(*mut T) -> c_int) -> T {
     let mut out = MaybeUninit::uninit();
     assert_eq!(fill(out.as_mut_ptr()), 0);

@@ -44,8 +44,7 @@ pub fn read<R: Read>(mut source: Source<R>) -> Result<History> {
 }
 
 enum Frame {
-    /// A complete message is buffered. `metadata` is the size of the message's metadata. `end` is the offset of the end
-    /// of the message's body.
+    /// A complete message is buffered. Its metadata is `metadata` bytes long, and its body ends at offset `end`.
     Message { metadata: usize, end: usize },
     /// The end-of-stream marker. The recorder writes this marker on closing the file.
     End,

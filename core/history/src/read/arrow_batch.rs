@@ -13,8 +13,8 @@ use crate::limits::{exceeded, CELL_BYTES_MAX};
 
 /// The columns of a stream, in schema order.
 pub struct Layout {
-    /// One entry for each column of the stream: the event field stored in the column, and the column's buffer count.
-    /// The field is `None` if the column is ignored.
+    /// For each column of the stream, the event field that it stores and its number of buffers. An ignored column has
+    /// no field.
     columns: Vec<(Option<Field>, usize)>,
     /// True if the stream has no real timestamps. See `History::has_times`.
     pub timeless: bool,
@@ -205,7 +205,6 @@ impl<'a> Part<'a> {
         }
     }
 
-    /// Returns the bytes of the next buffer.
     fn next_buffer(&mut self) -> Result<&'a [u8]> {
         let found = self.batch.buffers.get(self.buffer).and_then(|&(start, length)| {
             let start = usize::try_from(start).ok()?;

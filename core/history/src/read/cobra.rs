@@ -17,7 +17,7 @@ use crate::error::{Error, Result};
 use crate::history::History;
 use crate::kind::Kind;
 
-/// The reserved write ids that a read of the initial state returns.
+/// The write ids that Cobra reserves for the initial state.
 const NO_WRITES: [i64; 2] = [0xbebe_ebee, 0xdead_beef];
 
 /// The ids of writes made by Cobra's garbage collection rather than by a client.

@@ -5,7 +5,6 @@ use crate::json::{push_char_escape, push_unit_escape};
 use crate::limits::{exceeded, EVENT_BYTES_MAX};
 use crate::note::{Correction, Corrections};
 
-/// The reason why a parser stopped.
 #[derive(Debug)]
 pub enum Stop {
     /// The input ended unexpectedly. Either more of the file must be read, or the file is truncated.
@@ -27,11 +26,9 @@ impl Stop {
 
 pub type Step<T> = Result<T, Stop>;
 
-/// A position in a byte slice.
 pub struct Cursor<'a> {
     pub text: &'a [u8],
     pub at: usize,
-    /// The corrections applied while parsing.
     pub corrections: Corrections,
     /// The number of bytes by which the canonical output exceeds the input.
     pub growth: usize,

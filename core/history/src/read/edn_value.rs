@@ -106,7 +106,6 @@ pub fn skip_tag(cursor: &mut Cursor<'_>) -> Step<()> {
     skip_blank(cursor)
 }
 
-/// Writes the value at the cursor as canonical JSON.
 pub fn push_value(cursor: &mut Cursor<'_>, out: &mut Vec<u8>, depth_left: usize) -> Step<()> {
     match cursor.peek()? {
         b'0'..=b'9' => push_number(cursor, out),
@@ -390,7 +389,6 @@ fn push_character(cursor: &mut Cursor<'_>, out: &mut Vec<u8>) -> Step<()> {
     Ok(())
 }
 
-/// Decodes the escape sequence after a backslash in a string.
 fn escape(cursor: &mut Cursor<'_>) -> Step<u16> {
     let byte = cursor.peek()?;
     if (b'0'..=b'7').contains(&byte) {

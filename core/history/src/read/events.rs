@@ -79,8 +79,8 @@ impl Draft {
         new
     }
 
-    /// Returns whether the draft already has a value for `field`. Always returns false for fields other than the time,
-    /// the process and the type.
+    /// Returns whether the event being read already has a value for `field`. Only the time, process and type are
+    /// tracked, so other fields yield false.
     pub fn has_value(&self, field: Field) -> bool {
         match field {
             Field::Time => self.time.is_some(),
@@ -104,8 +104,7 @@ pub struct Events {
     untimed: usize,
     /// The process names, numbered in order of appearance.
     names: HashMap<String, usize>,
-    /// The rows that still need a process number. Each row is paired with the index of its process name, or with `None`
-    /// if the event has no process.
+    /// The rows that still need a process number. Each comes with the index of its process name, if it has one.
     unnumbered: Vec<(u32, Option<usize>)>,
     /// The rows that have a phase flag, with the name of the phase.
     pub flagged: Vec<(usize, &'static str)>,
@@ -137,8 +136,10 @@ impl Events {
         }
     }
 
-    /// Stores one field of the current event. The caller must have put the field's canonical JSON in `scratch`. `at` is
-    /// the field's position in the input. For the value and error fields, use `push_json` instead.
+    /// Stores one field of the event being read.
+    ///
+    /// The caller must have put the field's canonical JSON in `scratch`. `at` is the field's position in the input. For
+    /// the value and error fields, use `push_json` instead.
     pub fn push_field(&mut self, cursor: &mut Cursor<'_>, at: usize, draft: &mut Draft, field: Field) -> Step<()> {
         let json = self.scratch.as_slice();
         // Fast path for the usual form of each field.

@@ -19,7 +19,6 @@ pub fn file_in(folder: &Path) -> Option<PathBuf> {
     paths.into_iter().find(|path| path.metadata().is_ok_and(|found| found.is_file() && found.len() > 0))
 }
 
-/// Reads the history in a file or directory.
 pub fn open(path: &Path, format: Option<Format>) -> Result<History> {
     if format.is_none_or(|format| format == Format::EtcdReport) {
         let files = etcd::files(path)?;
@@ -46,7 +45,6 @@ pub fn open(path: &Path, format: Option<Format>) -> Result<History> {
     cobra::read(&logs)
 }
 
-/// Adds the name of the offending file to an error.
 pub fn in_file(name: &str, error: Error) -> Error {
     match error {
         Error::Malformed { line, message } => {

@@ -3,7 +3,7 @@
 use super::cursor::{Cursor, Step, Stop};
 use crate::note::Correction;
 
-/// The state of the brackets that enclose the events.
+/// The parser's progress through the optional brackets around a file's list of events.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Frame {
     Unknown,

@@ -28,8 +28,8 @@ pub struct Reader<'a> {
     repeated: Vec<Box<[u8]>>,
     /// The cached tags with their field counts, indexed by reference number.
     tags: Vec<(Rc<str>, i64)>,
-    /// The number of bytes that may still be copied from the cache. Cached values can nest, so without this limit a
-    /// small block could expand without bound.
+    /// The remaining number of bytes that the decoder may copy from its cache. Cached values can nest, so a small block
+    /// could otherwise expand without bound.
     copies_left: usize,
 }
 
@@ -45,7 +45,6 @@ impl<'a> Reader<'a> {
         self.at >= self.bytes.len()
     }
 
-    /// Decodes the next value and writes it to `out` as JSON.
     pub fn push(&mut self, out: &mut Vec<u8>) -> Done {
         self.value(out, DEPTH_MAX)
     }

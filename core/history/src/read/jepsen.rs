@@ -51,7 +51,7 @@ pub fn settings<R: Read>(mut source: Source<R>) -> Option<String> {
 
 struct File<'a> {
     bytes: &'a [u8],
-    /// The number of the root block, followed by the number and offset of each block.
+    /// The file's index. It holds the root block's number, and then a (number, offset) pair for each block.
     index: &'a [u8],
 }
 
@@ -101,7 +101,6 @@ impl<'a> File<'a> {
         self.block_at(offset.ok_or_else(|| damaged("its index lacks a block"))?)
     }
 
-    /// Returns the test map as JSON.
     fn test(&self) -> Result<String> {
         let (_, data) = self.block(integer(self.index, 0, 4).unwrap_or_default())?;
         let mut test = Vec::new();
@@ -151,7 +150,6 @@ fn wrong(Wrong(at, message): Wrong) -> Error {
     damaged(&format!("{message}, at byte {at} of a block"))
 }
 
-/// Returns the CRC-32 of the concatenated `parts`.
 fn checksum(parts: &[&[u8]]) -> u32 {
     static TABLE: [u32; 256] = {
         let mut table = [0; 256];

@@ -73,7 +73,6 @@ fn push_no_number(cursor: &mut Cursor<'_>, out: &mut Vec<u8>, word: &[u8], text:
     Ok(())
 }
 
-/// Writes the string at the cursor.
 pub fn push_string(cursor: &mut Cursor<'_>, out: &mut Vec<u8>) -> Step<()> {
     if cursor.peek()? != b'"' {
         return cursor.expected("a string");
@@ -157,7 +156,6 @@ pub fn another(cursor: &mut Cursor<'_>, first: bool, bracket: u8) -> Step<bool> 
     Ok(byte != bracket)
 }
 
-/// Skips the colon between a name and its value.
 pub fn skip_colon(cursor: &mut Cursor<'_>) -> Step<()> {
     let end = cursor.at;
     skip_blank(cursor);
@@ -169,8 +167,10 @@ pub fn skip_colon(cursor: &mut Cursor<'_>) -> Step<()> {
     Ok(())
 }
 
-/// Returns an error stating that `what` was expected. `end` is the position after the previous token. The error points
-/// to `end` if that position is on an earlier line, and to the cursor otherwise.
+/// Returns a parse error saying that `what` was expected.
+///
+/// The error normally points to the cursor. If the previous token ended on an earlier line, at `end`, the error points
+/// there instead.
 #[cold]
 fn expected_behind<T>(cursor: &mut Cursor<'_>, end: usize, what: &str) -> Step<T> {
     if cursor.text[end..cursor.at].contains(&b'\n') {

@@ -86,9 +86,10 @@ pub fn read_history<R: Read>(source: Source<R>) -> Result<History> {
     })
 }
 
-/// Reads a history line by line. The `event` callback receives each line, and a flag that is true if the previous event
-/// had an error. The callback returns the event's text, or `None` to skip the line. For an invalid line, the callback
-/// returns an error that describes the expected input.
+/// Reads a history line by line, calling `event` for each line.
+///
+/// The callback also receives a flag that is true if the previous event had an error. It returns the event's text, or
+/// `None` to skip the line. For an invalid line, it returns an error that describes the expected input.
 fn read<R: Read>(
     mut source: Source<R>,
     event: impl Fn(&[u8], bool) -> std::result::Result<Option<&[u8]>, &'static str>,
@@ -125,7 +126,6 @@ fn read<R: Read>(
     events.into_history()
 }
 
-/// Parses the text of an event that begins at `start`.
 fn push_text(events: &mut Events, cursor: &mut Cursor<'_>, start: usize, text: &[u8]) -> Step<()> {
     // The parser requires a delimiter after each part of an event, so append a space.
     let mut text = text.trim_ascii_end().to_vec();
@@ -139,9 +139,10 @@ fn push_text(events: &mut Events, cursor: &mut Cursor<'_>, start: usize, text: &
     })
 }
 
-/// Returns whether the text of an event is known to be complete even though no newline follows. This is the case for an
-/// `:invoke` or `:ok` event whose value is `nil` or ends with a closing bracket or quote. Other event types may have
-/// lost an error field after the value.
+/// Returns whether an event is certainly complete, although its line has no final newline.
+///
+/// The event must be `:invoke` or `:ok`, because other types may have lost a trailing error field. Its value must be
+/// `nil` or end with a closing bracket or quote.
 fn is_whole(event: &[u8]) -> bool {
     let event = event.trim_ascii_end();
     let mut words = event.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());

@@ -37,7 +37,6 @@ use source::Source;
 pub(crate) use events::unquoted;
 pub use folder::{describe, open};
 
-/// The file format of a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     /// An Arrow IPC stream, the format used in run directories.
@@ -85,7 +84,6 @@ pub fn read(reader: impl Read, format: Option<Format>) -> Result<History> {
     }
 }
 
-/// Detects the format from the beginning of a file.
 pub fn sniff(beginning: &[u8]) -> Result<Format> {
     const OTHERS: [(&[u8], &str); 8] = [
         (b"ARROW1", "an Arrow (Feather) file"),

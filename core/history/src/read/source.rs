@@ -57,7 +57,6 @@ impl<R: Read> Source<R> {
         self.start += bytes;
     }
 
-    /// Returns true if the end of the file has been reached.
     pub fn ended(&self) -> bool {
         self.ended
     }

@@ -50,7 +50,6 @@ impl Word for &str {
     }
 }
 
-/// Canonical JSON.
 #[derive(Clone, Copy)]
 pub struct Json<'a>(pub &'a str);
 

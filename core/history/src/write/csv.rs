@@ -22,9 +22,11 @@ pub fn push_row(history: &History, row: usize, out: &mut Vec<u8>) {
     out.push(b'\n');
 }
 
-/// Writes a CSV field. An absent value becomes an empty field, and an empty string becomes `""`. Text that a
-/// spreadsheet would evaluate is prefixed with an apostrophe. Control characters are escaped as in JSON. A line feed is
-/// escaped only before `::`, because a CI runner would interpret the next line as a command.
+/// Writes a CSV field, escaped for spreadsheets and CI logs.
+///
+/// An absent value becomes an empty field, and an empty string becomes `""`. A formula is prefixed with an apostrophe.
+/// Control characters are escaped as in JSON. A line feed is escaped only before `::`, because a CI runner would
+/// interpret the next line as a command.
 fn push_field(out: &mut Vec<u8>, field: Option<&str>) {
     let Some(text) = field else { return };
     let is_quoted = text.is_empty() || text.contains([',', '"', '\n']);

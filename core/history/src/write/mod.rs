@@ -24,7 +24,7 @@ pub enum TextFormat {
     Csv,
 }
 
-/// The number of rows rendered for each write.
+/// The number of rows formatted before each write to the output.
 const PIECE_ROWS: usize = 4096;
 
 /// Returns the header with which a file in `format` begins.
@@ -49,7 +49,6 @@ pub fn render(history: &History, format: TextFormat, rows: Range<usize>, out: &m
     }
 }
 
-/// Writes a whole text file.
 pub fn write_text(history: &History, format: TextFormat, mut out: impl Write) -> Result<()> {
     let mut piece = header(format).to_vec();
     for rows in chunks(history.len(), PIECE_ROWS) {

@@ -53,7 +53,6 @@ impl<'a> Operation<'a> {
     }
 }
 
-/// A finding to be confirmed.
 pub struct Claim<'c, 'a> {
     pub kind: &'static str,
     pub about: &'c str,
@@ -65,13 +64,14 @@ pub struct Claim<'c, 'a> {
 }
 
 impl<'c, 'a> Claim<'c, 'a> {
-    /// Returns all operations that mention `value`. Only `about` and the arguments of the witness operations are
-    /// indexed, so the result is empty for any other value.
+    /// Returns all operations that mention `value`.
+    ///
+    /// The result is empty unless `value` is `about` or the argument of a witness operation. Other values are not
+    /// indexed.
     pub fn of(&self, value: &str) -> &'c [Operation<'a>] {
         self.mentions.get(value).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns all operations on the object.
     pub fn all(&self) -> impl DoubleEndedIterator<Item = Operation<'a>> + 'c {
         let events = self.events;
         let rows: &'a [u32] = self.rows;
@@ -96,11 +96,10 @@ impl<'c, 'a> Claim<'c, 'a> {
 /// The rows of the operations that prove an anomaly, or `None` if the anomaly's definition is not met.
 pub type Roles = Option<Vec<u32>>;
 
-/// Checks every finding of an object against the definition of its anomaly. `mentioned_values` returns the values that
-/// an operation mentions.
+/// Checks every finding of an object against the definition of its anomaly.
 ///
-/// A finding that does not meet the definition is removed and listed in `unconfirmed`, because either the checker or
-/// the definition is wrong.
+/// A finding that fails this check is moved to `unconfirmed`, because either the checker or the definition is wrong.
+/// `mentioned_values` returns the values that an operation mentions.
 pub fn confirm<E: Events>(
     object: &Object<'_, E>,
     report: &mut Report,
@@ -146,17 +145,16 @@ pub fn confirm<E: Events>(
     }
 }
 
-/// Returns an empty list. Serves as `mentioned_values` for definitions that need only the witness operations.
+/// Returns an empty list. Pass this as `mentioned_values` if the witness operations alone prove the anomaly.
 pub fn nothing<'a>(_: &Operation<'a>) -> Vec<&'a str> {
     Vec::new()
 }
 
-/// Counts the occurrences of a value in a list.
 pub fn times(list: &[&str], value: &str) -> usize {
     list.iter().filter(|item| **item == value).count()
 }
 
-/// Finds an operation that looks like the source of the finding's value but cannot explain it, such as a failed write.
+/// Finds an operation that tried to write the finding's value but cannot explain it, such as a failed write.
 /// `is_source` selects the candidates.
 ///
 /// Returns the row of a candidate from the witness, or an empty list if the history has no candidates. Returns `None`

@@ -14,8 +14,10 @@ struct Entry<'a> {
     value: &'a str,
 }
 
-/// Confirms the findings of the `log` checker. `Claim::about` holds a key if the finding concerns the position of a
-/// consumer or producer, and a message otherwise. `caught_up` means that the final polls read every message.
+/// Confirms the findings of the `log` checker.
+///
+/// `Claim::about` normally holds a message. It holds a key if the finding concerns the position of a consumer or
+/// producer. `caught_up` means that the final polls read every message.
 pub fn log<E: Events>(object: &Object<'_, E>, report: &mut Report, caught_up: bool) {
     confirm(object, report, mentioned_values, |claim| match claim.kind {
         "thin-air" | "aborted-read" | "precommitted-read" => unsent(claim),
@@ -36,8 +38,8 @@ fn bare(key: &str) -> &str {
     key.strip_prefix('"').and_then(|key| key.strip_suffix('"')).unwrap_or(key)
 }
 
-/// Returns the messages that an operation sent or polled, in order. For an operation that did not succeed, these are
-/// the sends that it requested and any polled messages that it reported.
+/// Returns the messages that an operation sent or polled, in order. An unsuccessful operation yields its requested
+/// sends, and any polled messages that it reported.
 fn entries<'a>(op: &Operation<'a>) -> Vec<Entry<'a>> {
     let mut found = Vec::new();
     let text = if op.is_ok { op.answer } else { op.asked };
@@ -95,7 +97,7 @@ fn sends_message(op: &Operation<'_>, key: &str, value: &str) -> bool {
     sends(op).iter().any(|entry| entry.key == key && entry.value == value)
 }
 
-/// Confirms that a polled message cannot have come from any send.
+/// Confirms that no send can explain a polled message.
 fn unsent(claim: &Claim<'_, '_>) -> Roles {
     for poll in claim.witness {
         for entry in polled(poll).into_iter().filter(|entry| entry.value == claim.about) {
@@ -157,7 +159,7 @@ fn misplaced(claim: &Claim<'_, '_>) -> Roles {
     Some(vec![one.0, other.0])
 }
 
-/// Confirms that two messages are reordered: A precedes B in the log, although A was sent after B was acknowledged.
+/// Confirms that two messages are reordered. A was acknowledged before B was sent, yet B precedes A in the log.
 fn reordered(claim: &Claim<'_, '_>) -> Roles {
     let places = places(claim);
     let place = |key: &str, value: &str| places.iter().find(|(_, entry)| entry.key == key && entry.value == value);
@@ -181,15 +183,15 @@ fn reordered(claim: &Claim<'_, '_>) -> Roles {
     None
 }
 
-/// Returns the row of a witness operation that shows a message in the finding's key at an offset strictly between
-/// `from` and `to`.
+/// Returns the row of a witness operation that saw a message strictly between the offsets `from` and `to`. Only the log
+/// that the finding concerns is considered.
 fn known_between(claim: &Claim<'_, '_>, from: Option<i64>, to: Option<i64>) -> Option<u32> {
     let is_between = |entry: &Entry<'_>| entry.key == claim.about && from < entry.offset && entry.offset < to;
     places(claim).iter().find(|(_, entry)| is_between(entry)).map(|(row, _)| *row)
 }
 
-/// Confirms that the offsets within a single operation are wrong: consecutive sends or polled messages fail to increase
-/// in offset, or a poll skips a message.
+/// Confirms that one operation has wrong offsets. Either its sends or polled messages do not have increasing offsets,
+/// or its poll skips a message.
 fn within_one(claim: &Claim<'_, '_>) -> Roles {
     let is_send = claim.kind == "int-nonmonotonic-send";
     for op in claim.witness.iter().filter(|op| op.is_ok) {
@@ -226,8 +228,8 @@ fn between_two(claim: &Claim<'_, '_>) -> Roles {
     None
 }
 
-/// Returns whether the poll `second` must resume where `first` ended. This holds if, between the two polls, the process
-/// kept its position and did not poll the key.
+/// Returns whether the poll `second` must resume where the poll `first` ended. This requires that nothing in between
+/// reset the consumer's position or polled the same key.
 fn is_continuation(
     claim: &Claim<'_, '_>,
     first: &Operation<'_>,

@@ -5,9 +5,9 @@
 //! looks among them for the operations that the anomaly's definition requires, such as an add and a later read that
 //! missed it. Other witnesses are dropped, so the reported proof is minimal.
 //!
-//! Some definitions depend on the whole history, for example on an element never having been added. They use
-//! `Claim::of`, which returns all operations that mention the element. An operation such as a failed add may mention
-//! the element without explaining the finding. The proof includes one such operation, because a user would look for it.
+//! Some definitions depend on the whole history, for example "the element was never added". These use `Claim::of`,
+//! which returns all operations that mention the element. If the element has a failed add, the proof includes one such
+//! add, because a user would look for it.
 mod claim;
 mod logs;
 mod numbers;

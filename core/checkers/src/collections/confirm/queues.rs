@@ -35,7 +35,7 @@ fn puts<'c, 'a>(claim: &Claim<'c, 'a>, value: &'c str) -> impl Iterator<Item = &
     claim.of(value).iter().filter(move |op| op.f == "enqueue" && op.asked == Some(value) && !op.is_failed)
 }
 
-/// Confirms that, at some point in the history, a value had been dequeued more often than it can have been enqueued.
+/// Confirms that a value was dequeued too often. At some moment, its dequeues outnumbered its possible enqueues.
 fn excess_dequeues(claim: &Claim<'_, '_>) -> Roles {
     let got = |op: &Operation<'_>| times(&taken(op), claim.about);
     let mut gets: Vec<_> = claim.witness.iter().filter(|op| got(op) > 0).collect();
@@ -67,8 +67,8 @@ fn found_empty(op: &Operation<'_>) -> bool {
     }
 }
 
-/// Confirms that values were lost. When the queue was found empty, more values were missing than the indeterminate
-/// operations can have removed.
+/// Confirms that the queue lost values. For example, three values were missing from the empty queue, but only two
+/// dequeues were indeterminate.
 fn lost(claim: &Claim<'_, '_>, drained: bool) -> Roles {
     let is_before = |empty: &Operation<'_>| {
         let mut acknowledged = puts(claim, claim.about).filter(|put| put.is_ok);
@@ -81,8 +81,10 @@ fn lost(claim: &Claim<'_, '_>, drained: bool) -> Roles {
         .find_map(|proof| missing_by(claim, proof.map_or(NEVER, |empty| empty.ret), proof))
 }
 
-/// Confirms that more values are missing than indeterminate dequeues can explain. The values are counted when the
-/// operation `proof` found the queue empty, or at the end of the history if `proof` is `None`.
+/// Confirms that the missing values outnumber the indeterminate dequeues.
+///
+/// The values are counted when the operation `proof` found the queue empty. If `proof` is `None`, they are counted at
+/// the end of the history.
 fn missing_by<'a>(claim: &Claim<'_, 'a>, until: i64, proof: Option<&Operation<'a>>) -> Roles {
     let sure = |put: &Operation<'_>| put.f == "enqueue" && put.is_ok;
     let (mut empties, mut takers) = (Vec::new(), Vec::new());

@@ -69,7 +69,7 @@ fn judged(
 
 type Case<'c> = (&'static str, &'static str, &'c [u32], Option<&'c [u32]>);
 
-/// Asserts that each claim is reduced to the expected operations, or to `None` if it is false.
+/// Asserts that confirming each case leaves the expected operations. A false claim must yield `None`.
 fn assert_confirmations(rows: &Rows, judge: impl Fn(&Object<'_, Rows>, &mut Report), cases: &[Case<'_>]) {
     for &(kind, about, ops, needed) in cases {
         assert_eq!(judged(rows, &judge, (kind, about, ops)).as_deref(), needed, "{kind} of {about} by {ops:?}");

@@ -53,7 +53,7 @@ pub fn causal_reverse<E: Events>(object: &Object<'_, E>, report: &mut Report) {
     });
 }
 
-/// Returns the keys and values of a transaction's micro-operations with function `f`.
+/// Returns the (key, value) pairs of a transaction's micro-operations whose function is `f`.
 fn steps<'a>(text: Option<&'a str>, f: &str) -> Vec<(&'a str, &'a str)> {
     let step = |text: &'a str| match elements(text)?.as_slice() {
         &[name, key, value] if name.trim_matches('"') == f => Some((key, value)),
@@ -85,7 +85,7 @@ fn keys_written<'a>(op: &Operation<'a>) -> Vec<&'a str> {
     steps(op.asked, "w").into_iter().map(|step| step.0).collect()
 }
 
-/// Returns whether each of two reads saw a write that the other missed.
+/// Returns whether two reads form a long fork. Each must have seen a write that the other missed.
 fn are_forked(one: &Operation<'_>, other: &Operation<'_>) -> bool {
     let (one, other) = (reads(one), reads(other));
     let saw_more = |a: &[(&str, &str)], b: &[(&str, &str)]| {

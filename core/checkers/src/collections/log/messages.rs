@@ -32,7 +32,7 @@ pub struct Place {
     pub by: u32,
 }
 
-/// The greatest offset that a poll returned, and that poll.
+/// The highest offset that any poll returned, and the row of that poll.
 #[derive(Clone, Copy)]
 struct Last {
     offset: i64,

@@ -27,7 +27,8 @@ use super::report::Report;
 use crate::events::{Events, Malformed};
 use messages::Messages;
 
-/// Checks the logs of a history. `caught_up` means that the final polls read everything, so unpolled messages are lost.
+/// Checks the append-only logs of a history. Set `caught_up` if the final polls read to the end of every log. A message
+/// that was never polled is then lost.
 pub fn check_log(events: &impl Events, caught_up: bool) -> Result<Report, Malformed> {
     whole(events, |object| {
         let mut report = Report::default();

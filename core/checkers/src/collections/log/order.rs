@@ -4,10 +4,9 @@ use crate::collections::object::{short, Outcome};
 use crate::collections::report::Report;
 use crate::events::Events;
 
-/// Finds reordered messages: A precedes B in the log, although A was sent after B was acknowledged.
+/// Finds reordered messages. Message A was acknowledged before message B was sent, yet B precedes A in the log.
 ///
-/// For each message A, it is enough to check one B: the message with the greatest offset among those acknowledged
-/// before A was sent.
+/// For each B, it is enough to check the eligible A with the greatest offset.
 pub fn find_reordered<E: Events>(messages: &Messages<'_, '_, E>, report: &mut Report) {
     let placed = |message: &&Message<'_>| message.offset.is_some() && message.outcome != Some(Outcome::Failed);
     let mut sent: Vec<&Message<'_>> = messages.all.iter().filter(|m| m.outcome.is_some()).filter(placed).collect();

@@ -17,8 +17,8 @@ use crate::intern::FastMap;
 struct Position {
     offset: i64,
     poll: u32,
-    /// The consumer's `era` when this position was recorded. The era increases whenever the consumer's positions become
-    /// unknown, so positions from earlier eras are ignored.
+    /// The consumer's `era` when this position was recorded. A new era begins whenever the consumer's positions become
+    /// unknown. Positions from earlier eras are ignored.
     era: u32,
 }
 

@@ -86,8 +86,9 @@ impl<E: Events> Queue<'_, '_, E> {
         (explanation, ops)
     }
 
-    /// Returns the rows of all enqueues and dequeues of a value that was enqueued more than once. A proof of loss needs
-    /// all these rows, because any copy may be the missing copy. Returns nothing if the value was enqueued once.
+    /// Returns the rows of all enqueues and dequeues of `value`, or nothing if it was enqueued only once.
+    ///
+    /// When a value was enqueued several times, any copy may be the lost one, so the proof needs every row.
     fn copies(&self, value: u32) -> impl Iterator<Item = u32> + '_ {
         let put = of_value(&self.enqueues, value);
         let got = of_value(&self.dequeues, value);

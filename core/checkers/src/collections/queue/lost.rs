@@ -6,8 +6,8 @@ use crate::events::Events;
 use crate::model::NEVER;
 use crate::sorting::sort_by_integer;
 
-/// Selects `count` acknowledged enqueues of a value to treat as missing. Prefers the enqueues acknowledged last,
-/// because their loss is the hardest to prove.
+/// Chooses which `count` acknowledged enqueues of a value to treat as missing. Chooses the latest, because their loss
+/// is the hardest to prove.
 pub fn left_over(put: &[ValueOp], count: usize) -> Vec<ValueOp> {
     let mut sure: Vec<ValueOp> = put.iter().copied().filter(|(_, op)| op.outcome == Outcome::Ok).collect();
     sort_by_integer(&mut sure, |(_, op)| !op.ret);
@@ -15,7 +15,7 @@ pub fn left_over(put: &[ValueOp], count: usize) -> Vec<ValueOp> {
     sure
 }
 
-/// Reports the lost values among `left`, the acknowledged enqueues of values that were never dequeued.
+/// Reports lost values. `left` holds the acknowledged enqueues whose values were never dequeued.
 pub fn find_lost<E: Events>(queue: &Queue<'_, '_, E>, report: &mut Report, left: Vec<ValueOp>, drained: bool) {
     let proofs = Proofs::of(&queue.empties);
     let mut late = 0;
@@ -63,8 +63,8 @@ pub fn find_lost<E: Events>(queue: &Queue<'_, '_, E>, report: &mut Report, left:
 
 /// An index of the operations that found the queue empty.
 struct Proofs {
-    /// One entry for each operation that found the queue empty, sorted by call time. An entry holds that call time, and
-    /// the first of these operations to return among those called at that time or later.
+    /// The call time of each operation that found the queue empty, in ascending order. Each time is paired with the
+    /// first such operation to return, counting only those called at that time or later.
     by_call: Vec<(i64, Op)>,
 }
 
@@ -80,7 +80,7 @@ impl Proofs {
         Self { by_call }
     }
 
-    /// Among the operations that were called after `time` and found the queue empty, returns the first to complete.
+    /// Returns the first operation to complete that found the queue empty. Only operations called after `time` count.
     fn after(&self, time: i64) -> Option<Op> {
         self.by_call.get(self.by_call.partition_point(|(call, _)| *call <= time)).map(|(_, op)| *op)
     }

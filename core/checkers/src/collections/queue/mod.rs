@@ -11,8 +11,8 @@
 //! unmatched values as lost. Values are matched in the order in which they were proved missing. This order is optimal,
 //! because an operation that can account for one value can also account for any value proved missing later.
 //!
-//! A value is *duplicated* if it was dequeued more often than it may have been enqueued. It is *unexpected* if it was
-//! never enqueued, or was dequeued before it can have been enqueued.
+//! A value is *duplicated* if its dequeues outnumber its possible enqueues. It is *unexpected* if it was never
+//! enqueued, or was dequeued before its enqueue began.
 mod explain;
 mod lost;
 
@@ -38,9 +38,9 @@ struct Queue<'o, 'a, E> {
     dequeues: Vec<ValueOp>,
     /// The operations that found the queue empty.
     empties: Vec<Op>,
-    /// The indeterminate dequeues, each of which may have removed one value. `drains` holds the indeterminate drains,
-    /// which may have removed any number of values.
+    /// The indeterminate dequeues. Each may have removed one value.
     takers: Vec<Op>,
+    /// The indeterminate drains. Each may have removed any number of values.
     drains: Vec<Op>,
 }
 
@@ -133,14 +133,13 @@ impl<'o, 'a, E: Events> Queue<'o, 'a, E> {
     }
 }
 
-/// Splits off and returns the leading operations on `value`.
+/// Removes the leading operations on `value` from `ops`, and returns them.
 fn take_while<'d>(ops: &mut &'d [ValueOp], value: u32) -> &'d [ValueOp] {
     let (of_value, rest) = ops.split_at(ops.partition_point(|op| op.0 <= value));
     *ops = rest;
     of_value
 }
 
-/// Returns whether an error message indicates an empty queue.
 fn is_empty_error(error: Option<&str>) -> bool {
     error.is_some_and(|error| ["empty", "exhausted"].iter().any(|word| error.to_ascii_lowercase().contains(word)))
 }

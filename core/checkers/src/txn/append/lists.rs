@@ -4,27 +4,27 @@ use super::super::parser::elements;
 use super::super::write_index::Writes;
 use crate::intern::{FastMap, Interner};
 
-/// The value of `Lists::position` for an element that appears in some read but not in the longest read of its key. The
-/// real position of such an element is unknown.
+/// The placeholder in `Lists::position` for an element whose position is unknown. Some read contains the element, but
+/// the longest read of its key does not.
 pub const ELSEWHERE: u32 = NONE - 1;
 
 /// The order of the appends to each key.
 pub struct Lists<'t, 'a> {
     pub txns: &'t Txns<'a>,
     pub writes: Writes,
-    /// The micro-operation with the longest read of each key, or `NONE`.
+    /// For each key, the micro-operation that read the longest list, or `NONE`.
     pub longest: Vec<u32>,
     /// The appends to all keys, concatenated key by key. Each key's appends are in the order of its longest read.
     order: Vec<u32>,
     ends: Vec<u32>,
-    /// The position of each write in its key's order, or `NONE` if it was never seen.
+    /// For each append, its position in the longest read of its key, or `NONE` if no read saw it.
     pub position: Vec<u32>,
     pub flaws: Vec<Flaws>,
 }
 
-/// The positions of invalid elements in the longest read of a key. `failed` is the first element whose append failed,
-/// `thin_air` the first that was never appended, and `duplicate` the first repeated element. A field is `NONE` if there
-/// is no such element.
+/// The position of the first invalid element of each kind in a key's longest read, or `NONE`.
+///
+/// The append of a `failed` element failed. A `thin_air` element was never appended. A `duplicate` element is a repeat.
 #[derive(Clone, Copy)]
 pub struct Flaws {
     pub failed: u32,
@@ -82,7 +82,7 @@ impl<'t, 'a> Lists<'t, 'a> {
         }
     }
 
-    /// Returns the writes of a key in the order of its longest read.
+    /// Returns the appends to a key, in the order in which the key's longest read lists them.
     pub fn order_of(&self, key: u32) -> &[u32] {
         let start = if key == 0 { 0 } else { self.ends[key as usize - 1] };
         &self.order[start as usize..self.ends[key as usize] as usize]
@@ -98,12 +98,11 @@ impl<'t, 'a> Lists<'t, 'a> {
         long.starts_with(list) && (long.len() == list.len() || long[list.len()] == b',')
     }
 
-    /// Returns the transaction of a micro-operation.
     pub fn txn_of(&self, mop: u32) -> u32 {
         self.txns.first.partition_point(|&first| first <= mop) as u32 - 1
     }
 
-    /// Returns the transaction of a write, if it is a node of the graph.
+    /// Returns the transaction that made a write, or `None` if that transaction is not in the graph.
     pub fn node_of(&self, write: u32, is_node: &[bool]) -> Option<u32> {
         let txn = self.writes.txn[write as usize];
         (txn != NONE && is_node[txn as usize]).then_some(txn)

@@ -6,8 +6,10 @@ use super::super::history::{Mop, Status, NONE};
 use super::lists::{Lists, ELSEWHERE};
 
 impl Lists<'_, '_> {
-    /// Adds a write-write edge from each append to the next append of its key. Reports `incompatible-order` if a
-    /// transaction's own appends are out of order, and `dirty-update` if a committed append follows a failed append.
+    /// Adds a write-write edge from each append to the next append of its key.
+    ///
+    /// Reports `incompatible-order` if a transaction's own appends are out of order. Reports `dirty-update` if a
+    /// committed append follows a failed append.
     pub fn write_edges(&self, found: &mut Dependencies) {
         for key in 0..self.txns.keys.len() as u32 {
             let mut previous: Option<u32> = None;
@@ -41,7 +43,7 @@ impl Lists<'_, '_> {
         }
     }
 
-    /// Reports lists that contain an append but not the preceding append of the same transaction.
+    /// Reports reads that contain a transaction's append but lack that transaction's previous append.
     pub fn skipped_appends(&self, found: &mut Dependencies) {
         let position = |at: usize| self.position[self.writes.of_mop[at] as usize];
         let is_write = |&at: &usize| self.txns.mops[at].is_write;
@@ -68,8 +70,10 @@ impl Lists<'_, '_> {
         unseen
     }
 
-    /// Adds edges to the transactions whose appends appear in no read. Such an append must follow the last observed
-    /// append to its key, and also the reads in `tails`, which saw all observed appends.
+    /// Adds edges to the transactions whose appends no read saw.
+    ///
+    /// Such an append must follow the last observed append to its key. It must also follow the reads in `tails`, which
+    /// saw all observed appends.
     pub fn tail_edges(&self, mut tails: Vec<(u32, u32)>, found: &mut Dependencies) {
         let unseen = self.unread(&found.is_node);
         tails.sort_unstable();

@@ -13,7 +13,8 @@ use crate::intern::Interner;
 pub struct Part {
     pub edges: Vec<Edge>,
     pub findings: Vec<Finding>,
-    /// The (key, reader) pairs of the reads that saw every observed append to their key.
+    /// The (key, reader) pairs of the complete reads. A read is complete if it saw every append that any read of its
+    /// key saw.
     pub tails: Vec<(u32, u32)>,
 }
 
@@ -122,8 +123,9 @@ impl<'a> Lists<'_, 'a> {
         }
     }
 
-    /// Reports a read that contains an element whose append failed or never happened. The read must be a prefix of its
-    /// key's longest read, and `place` is the position of its last element.
+    /// Reports a read that contains an element from a failed or nonexistent append.
+    ///
+    /// The read must be a prefix of its key's longest read. `place` is the position of the read's last element.
     fn flawed(&self, txn: u32, key: u32, place: u32, part: &mut Part) {
         let flaws = self.flaws[key as usize];
         let order = self.order_of(key);

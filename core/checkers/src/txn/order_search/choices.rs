@@ -14,7 +14,8 @@ pub type Choice = (u32, u32);
 pub struct Choices {
     solver: BasicSolver,
     variables: FastMap<Choice, Var>,
-    /// For each SAT variable, the two transactions whose order it decides. The lower transaction number comes first.
+    /// For each SAT variable, the pair of transactions that the variable orders. The lower transaction number comes
+    /// first.
     pairs: Vec<Choice>,
     /// The literals of all clauses, concatenated. `ends` holds the index at which each clause ends.
     ///
@@ -25,7 +26,7 @@ pub struct Choices {
 }
 
 impl Choices {
-    /// Records that these choices cannot all hold. Returns false if no solution remains.
+    /// Forbids this combination of choices. Returns false if that leaves no solution.
     pub fn forbid(&mut self, choices: &[Choice]) -> bool {
         let mut clause: Vec<Lit> = Vec::with_capacity(choices.len());
         for &(first, second) in choices {
@@ -43,13 +44,13 @@ impl Choices {
         self.solver.add_clause_reuse(&mut clause)
     }
 
-    /// Finds choices that avoid every forbidden set. Returns false if there are none.
+    /// Solves for choices that avoid every forbidden combination. Returns false if there is no solution.
     pub fn solve(&mut self) -> bool {
         self.solver.solve_limited(&[]) == lbool::TRUE
     }
 
-    /// Returns the two transactions in the order that the last solution gives them. If no forbidden set mentions the
-    /// pair, the lower-numbered transaction comes first.
+    /// Returns the two transactions in the order that the SAT solver last chose. If no clause mentions the pair, the
+    /// lower number comes first.
     pub fn chosen(&self, one: u32, other: u32) -> Choice {
         let (low, high) = (one.min(other), one.max(other));
         match self.variables.get(&(low, high)) {
@@ -58,11 +59,11 @@ impl Choices {
         }
     }
 
-    /// Selects the choices that the schedule must follow from now on: one from each clause, taken from the last
-    /// solution. Prefers choices that undo as little of the current schedule as possible.
+    /// Selects the writer orders that the schedule must follow from now on.
     ///
-    /// Returns a map from each transaction to the transactions chosen to precede it, and the length of the schedule's
-    /// prefix that remains valid.
+    /// Takes one choice per clause from the solver's last solution, and prefers choices that undo little of the
+    /// schedule. Returns the chosen predecessors of each transaction, and the length of the schedule's prefix that
+    /// stays valid.
     pub fn keep(&self, problem: &Problem, place: &[u32]) -> (FastMap<u32, Vec<u32>>, u32) {
         // For each variable: the literal that holds, whether it is enforced, and the position of its second transaction
         // if the first is not placed before it.

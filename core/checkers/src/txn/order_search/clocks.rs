@@ -1,8 +1,10 @@
 //! Vector clocks that record which transaction begins and commits are known to precede each other.
 use super::problem::Problem;
 
-/// A table of vector clocks (Fidge, Mattern), with one row per point and one column per chain. Each entry is the
-/// position of the chain's last point that is known to precede the row's point. [`Problem`] defines points and chains.
+/// A vector clock (Fidge, Mattern) for each begin and commit of a transaction.
+///
+/// The table has one row per point and one column per chain (see [`Problem`]). An entry is the position of the chain's
+/// last point that is known to precede the row's point.
 pub struct Clocks {
     width: usize,
     places: Vec<u32>,
@@ -39,7 +41,7 @@ impl Clocks {
         &self.places[point as usize * self.width..(point as usize + 1) * self.width]
     }
 
-    /// Adds the predecessors of `from` to those of `to`. Returns whether the clock changed.
+    /// Makes every predecessor of `from` a predecessor of `to`. Returns whether the clock of `to` changed.
     #[inline]
     pub fn join(&mut self, to: u32, from: u32) -> bool {
         if to == from {
@@ -59,7 +61,7 @@ impl Clocks {
         grown != 0
     }
 
-    /// Returns the number of points known to precede `point`.
+    /// Returns how many begins and commits are known to precede `point`.
     pub fn sum(&self, point: u32) -> u64 {
         self.row(point).iter().map(|&place| u64::from(place)).sum()
     }

@@ -1,11 +1,13 @@
-//! The priorities that guide a schedule. Each point has a *deadline*, and points with earlier deadlines are placed
-//! first.
+//! Priorities for ordering the begins and commits of transactions. Each begin or commit has a *deadline*, and earlier
+//! deadlines are placed first.
 use super::problem::Problem;
 use super::saturation::Saturation;
 
-/// Returns the deadline of each point: an estimate of when the point took effect, used only to sort points. The
-/// estimate comes from the history's timing. Without timing, it is the number of the point's known predecessors minus
-/// the number of its known successors.
+/// Returns a deadline for each begin and commit. A deadline estimates when the step took effect, and serves only as a
+/// sort key.
+///
+/// The estimate comes from the history's timing. Without timing, it is the number of known predecessors minus the
+/// number of known successors.
 pub fn due(saturation: &Saturation) -> Vec<u64> {
     let problem = saturation.problem;
     match &problem.hint {

@@ -1,19 +1,23 @@
-//! Deadlock detection for a partial order of transactions that cannot be extended. Each chain (a sequence of
-//! transactions in a fixed order) waits for other chains, and a cycle of such waits is a deadlock.
+//! Finds out why the search cannot extend its order of transactions.
+//!
+//! A chain is a sequence of transactions in a fixed order. Each blocked chain waits for other chains, and a cycle of
+//! such waits is a deadlock.
 use std::collections::VecDeque;
 
 use super::choices::Choice;
 
-/// One reason why a chain cannot advance: another chain, `chain`, must advance first. If the wait exists only because
-/// the search chose an order for two writers, `choice` holds that order.
+/// A reason why a chain of transactions is blocked: it waits for `chain` to advance.
+///
+/// If the search caused the wait by choosing an order for two writers, `choice` holds that order.
 #[derive(Clone, Copy)]
 pub struct Wait {
     pub chain: u32,
     pub choice: Option<Choice>,
 }
 
-/// Finds a cycle of waits through each blocked chain, using as few choices as possible. Returns the sorted choices of
-/// each cycle. Duplicate results and results much longer than the shortest are omitted.
+/// Finds a deadlock through each blocked chain, and returns the sorted choices that cause each deadlock.
+///
+/// Prefers deadlocks with few choices. Omits duplicates, and results much longer than the shortest.
 pub fn wait_cycles(waits: &[Vec<Wait>]) -> Vec<Vec<Choice>> {
     let mut found: Vec<Vec<Choice>> = Vec::new();
     for start in (0..waits.len() as u32).filter(|&chain| !waits[chain as usize].is_empty()) {
@@ -31,12 +35,11 @@ pub fn wait_cycles(waits: &[Vec<Wait>]) -> Vec<Vec<Choice>> {
     found
 }
 
-/// The maximum number of extra choices in a cycle of waits, relative to the cycle with the fewest. Longer cycles are
-/// discarded.
+/// A deadlock is discarded if it needs more than this many choices beyond the shortest deadlock.
 const LONGER_MAX: usize = 1;
 
-/// Returns the choices on a cycle of waits through the chain `start`. A breadth-first search finds the cycle with the
-/// fewest choices.
+/// Returns the choices that cause a deadlock through the chain `start`. A breadth-first search finds the deadlock with
+/// the fewest choices.
 fn wait_cycle(waits: &[Vec<Wait>], start: u32) -> Option<Vec<Choice>> {
     let mut distance = vec![u32::MAX; waits.len()];
     let mut from: Vec<Option<(u32, Option<Choice>)>> = vec![None; waits.len()];

@@ -14,14 +14,16 @@ pub const INITIAL: u32 = NONE - 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Order {
     Nothing,
-    /// A process's committed transactions precede its later transactions.
+    /// Session order: a committed transaction precedes the later transactions of its process.
     Sessions,
-    /// A committed transaction precedes all transactions that begin later.
+    /// Real-time order: if transaction A commits before B begins, A precedes B.
     RealTime,
 }
 
-/// The reads, writes, session and timing of each transaction. Transactions are numbered in invocation order. `members`
-/// lists the transactions to be ordered: those that committed or whose writes were read.
+/// The reads, writes, session and timing of each transaction.
+///
+/// Transactions are numbered in invocation order. `members` lists the transactions to order. A transaction is a member
+/// if it committed or if one of its writes was read.
 pub struct Facts {
     pub keys: u32,
     pub members: Vec<u32>,
@@ -31,7 +33,7 @@ pub struct Facts {
     invoked: Vec<u32>,
     session: Vec<i64>,
     has_ended: Vec<bool>,
-    /// For each transaction, the first transaction invoked after it ended, or `NONE`.
+    /// For each transaction T, the first transaction invoked after T ended, or `NONE`.
     start: Vec<u32>,
     first_read: Vec<u32>,
     read_key: Vec<u32>,
@@ -45,7 +47,8 @@ pub struct Facts {
 pub type Chains = (Vec<Vec<u32>>, Vec<(u32, u32)>);
 
 impl Facts {
-    /// Extracts the facts of a register history. `ended` holds each transaction's completion row, if rows are ordered.
+    /// Extracts the reads, writes and timing from a register history. `ended` holds each transaction's completion row,
+    /// or is `None` if the rows are not in time order.
     pub fn of_registers(
         txns: &Txns,
         registers: &Registers,
@@ -104,8 +107,8 @@ impl Facts {
         }
     }
 
-    /// Estimates when each transaction took effect: just before it ended or, if it never ended, just before its writes
-    /// were first seen.
+    /// Estimates when each transaction took effect. The estimate is just before its completion. For a transaction that
+    /// never completed, it is just before the first read of its writes.
     fn hints(&self, mut ended: Vec<u32>) -> Vec<u32> {
         for &reader in &self.members {
             for (_, &from) in self.reads(reader).filter(|&(_, &from)| from != INITIAL) {
@@ -135,8 +138,8 @@ impl Facts {
         &self.write_key[self.span(&self.first_write, txn)]
     }
 
-    /// Returns the range of a transaction's reads or writes, given the start offsets `first`. The range is empty if
-    /// `txn` is the number of an instant (see `real_time`).
+    /// Returns the index range of a transaction's reads or writes. `first` holds each transaction's start offset. An
+    /// instant (see `real_time`) has an empty range.
     fn span(&self, first: &[u32], txn: u32) -> std::ops::Range<usize> {
         match first.get(txn as usize + 1) {
             Some(&end) => first[txn as usize] as usize..end as usize,
@@ -153,7 +156,8 @@ impl Facts {
         }
     }
 
-    /// Builds one chain per session. An indeterminate transaction is not known to precede the rest of its session.
+    /// Builds one chain of transactions per session. An indeterminate transaction is not ordered before the rest of its
+    /// session, since it may take effect later.
     fn sessions(&self, members: &[u32]) -> Chains {
         let mut last: FastMap<u64, u32> = FastMap::default();
         for &txn in members {
@@ -180,7 +184,8 @@ impl Facts {
         (chains, known)
     }
 
-    /// Builds chains that express real-time order. Transactions share a chain only if they did not overlap in time.
+    /// Groups transactions into chains that follow real-time order. Transactions that overlapped in time go in
+    /// different chains.
     ///
     /// The first chain consists of *instants*, which are placeholder transactions without reads or writes. An instant
     /// follows all transactions that ended before it and precedes all transactions that begin after it.
@@ -240,8 +245,8 @@ impl Facts {
         (chains, known)
     }
 
-    /// Returns the history row at which a transaction or an instant (see `real_time`) probably took effect. Returns
-    /// `None` if the rows are not in time order.
+    /// Estimates the history row at which a transaction took effect. Returns `None` if the rows are not in time order.
+    /// `name` may also be an instant (see `real_time`).
     pub fn hint(&self, name: u32) -> Option<u32> {
         let hint = self.hint.as_ref()?;
         Some(match name as usize {

@@ -1,4 +1,4 @@
-//! A greedy first attempt, in which transactions take effect in completion order.
+//! A greedy first attempt at a serial order, which takes transactions in the order in which they completed.
 //!
 //! A transaction is moved earlier when another transaction needs its write, or is about to overwrite a value that it
 //! read. With these adjustments, the attempt succeeds for most histories of correct databases.
@@ -10,7 +10,8 @@ use crate::txn::history::{Status, Txns, NONE};
 use crate::txn::orders::Orders;
 use crate::txn::register::Registers;
 
-/// Returns whether a strict serial order was found. `completions` lists the completed transactions in completion order.
+/// Returns whether the greedy attempt proves strict serializability. `completions` lists the completed transactions,
+/// earliest first.
 pub fn is_strict(txns: &Txns, registers: &Registers, orders: &Orders, completions: &[u32]) -> bool {
     // If no transaction ended before another began, completion order carries no information.
     if txns.len() > 1 && orders.start.iter().all(|&start| start == NONE) {
@@ -35,7 +36,7 @@ struct Attempt<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
     Waiting,
-    /// The transaction is waiting for another to take effect first.
+    /// The transaction is waiting for another transaction to take effect first.
     Begun,
     Done,
 }
@@ -88,8 +89,10 @@ impl<'a> Attempt<'a> {
         Some(self.order)
     }
 
-    /// Returns a transaction that must take effect before `txn`, or `Some(NONE)` if `txn` can take effect now. Returns
-    /// `None` if `txn` read a version that has already been overwritten.
+    /// Returns a transaction that must take effect before `txn`.
+    ///
+    /// Returns `Some(NONE)` if `txn` can take effect now. Returns `None` if `txn` read a version that is already
+    /// overwritten.
     fn needs(&self, txn: u32) -> Option<u32> {
         for version in external(self.txns, self.registers, txn) {
             if self.current[self.registers.key_of(version) as usize] == version {
@@ -123,8 +126,8 @@ impl<'a> Attempt<'a> {
     }
 }
 
-/// Returns the versions that a transaction read, counting only reads that were its first access to their key. Reads of
-/// values that were never written are omitted.
+/// Returns the versions that a transaction read before any other access to the same key. Omits values that were never
+/// written.
 fn external<'a>(txns: &'a Txns, registers: &'a Registers, txn: u32) -> impl Iterator<Item = u32> + 'a {
     let span = if txns.status[txn as usize] == Status::Ok { txns.span(txn as usize) } else { 0..0 };
     span.filter(|&at| !txns.mops[at].is_write && registers.writes.before[at] == NONE)

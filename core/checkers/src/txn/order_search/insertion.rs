@@ -7,7 +7,8 @@ use super::problem::Problem;
 use crate::sorting::sort_by_integer;
 use crate::txn::compressed_rows::Rows;
 
-/// Returns an order of all points, or `None` if completion times are unavailable or the heuristic fails.
+/// Orders all begins and commits by insertion. Returns `None` if the heuristic fails or completion times are
+/// unavailable.
 pub fn order(problem: &Problem) -> Option<Vec<u32>> {
     let hint = problem.hint.as_ref()?;
     let mut queue: Vec<u32> = (1..problem.len()).collect();
@@ -21,8 +22,7 @@ pub fn order(problem: &Problem) -> Option<Vec<u32>> {
     Some(order.into_iter().flat_map(|txn| problem.begin(txn)..=problem.commit(txn)).collect())
 }
 
-/// The distance between the positions of transactions added at the end of the order. It leaves room to insert other
-/// transactions between them.
+/// The gap between the position numbers of transactions appended to the order. It leaves room for later insertions.
 const GAP: u64 = 1 << 32;
 
 const NOWHERE: u64 = u64::MAX;
@@ -33,9 +33,9 @@ struct Insertion<'a> {
     known: Rows,
     place: Vec<u64>,
     end: u64,
-    /// The versions of each key, sorted by the position of their writers in the order. `read` holds the position of
-    /// each version's last reader.
+    /// The versions of each key, sorted by their writers' positions in the order.
     versions: Vec<Vec<u32>>,
+    /// The position of each version's last reader.
     read: Vec<u64>,
     is_begun: Vec<bool>,
 }

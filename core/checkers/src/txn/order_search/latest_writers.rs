@@ -1,4 +1,4 @@
-//! An index that finds the latest writers of a key that are known to precede a given begin or commit.
+//! An index of each key's writers. Given a begin or commit, it finds the latest writers known to precede that step.
 //!
 //! Saturation adds each writer to the index when it visits that writer. A lookup starts at the newest writers and
 //! follows links to the writers directly before them, so it usually examines only a few. If many writers are
@@ -8,16 +8,15 @@ use super::problem::Problem;
 use crate::txn::compressed_rows::Rows;
 
 pub struct Latest {
-    /// For each key, the starting points of a lookup: the versions visited so far that are not known to precede another
-    /// visited version.
+    /// For each key, the newest versions visited so far. Lookups start at these versions.
     front: Vec<Vec<u32>>,
-    /// For each version, the range of `pool` that lists the versions of the same key directly before it.
+    /// For each version, the range of `pool` that lists the version's direct predecessors.
     before: Vec<(u32, u32)>,
     pool: Vec<u32>,
-    /// For each version, the chain of its writer and the position of the writer's begin in that chain.
+    /// For each version, the (chain, position) at which its writer begins.
     begin: Vec<(u32, u32)>,
-    /// The versions of each key, sorted by the chain of their writer. Each (chain, from, to) entry of `groups` gives
-    /// the range of a key's versions that one chain wrote.
+    /// The versions of each key, grouped by their writers' chains. `groups` holds each group's range as (chain, from,
+    /// to).
     versions: Rows,
     groups: Vec<Vec<(u32, u32, u32)>>,
     seen: Vec<u32>,
@@ -62,9 +61,10 @@ impl Latest {
         self.front.iter_mut().for_each(Vec::clear);
     }
 
-    /// Fills `found` with the latest versions of `key` whose writers are known to precede `point`. The version `own` is
-    /// excluded. If `by_commit` is set, a writer must have committed before `point`. Otherwise it only needs to have
-    /// begun.
+    /// Fills `found` with the latest versions of `key` whose writers are known to precede `point`.
+    ///
+    /// The version `own` is excluded. If `by_commit` is set, a writer must have committed before `point`. Otherwise it
+    /// only needs to have begun.
     pub fn find(
         &mut self,
         (problem, clocks): (&Problem, &Clocks),
@@ -125,7 +125,7 @@ impl Latest {
         }
     }
 
-    /// Removes each version in `found` that is known to precede another version in `found`.
+    /// Keeps only the latest versions in `found`. Drops a version if it is known to precede another.
     fn keep_latest(&self, (problem, clocks): (&Problem, &Clocks), found: &mut Vec<u32>) {
         let later = u32::from(problem.is_snapshot());
         let mut at = 0;
@@ -143,7 +143,7 @@ impl Latest {
         }
     }
 
-    /// Marks a version as visited, and stores `latest` as the versions directly before it.
+    /// Marks a version as visited, and stores `latest` as its direct predecessors.
     pub fn insert(&mut self, (problem, clocks): (&Problem, &Clocks), version: u32, point: u32, latest: &[u32]) {
         let from = self.pool.len() as u32;
         self.pool.extend_from_slice(latest);

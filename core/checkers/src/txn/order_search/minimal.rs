@@ -5,8 +5,8 @@ use super::facts::{Facts, Order};
 use super::problem::{Isolation, Problem};
 use super::{solve, Answer, Effort};
 
-/// Returns a subset of `members` that still has no valid order. Tries to drop transactions from the end, then from the
-/// start, and then in smaller and smaller chunks.
+/// Shrinks `members` to a subset that still has no valid order. Drops transactions from the end first, then from the
+/// start, and then in ever smaller chunks.
 ///
 /// When a transaction is dropped, the reads of its writes are ignored, so dropping never introduces a violation. If the
 /// deadline passes, the result may not be minimal.
@@ -18,7 +18,7 @@ pub fn minimal(facts: &Facts, members: &[u32], order: Order, isolation: Isolatio
     reduced(members.to_vec(), has_none)
 }
 
-/// Returns a minimal subset of `members` for which `has_none` holds.
+/// Shrinks `members` to a minimal subset that still satisfies the predicate `has_none`.
 pub fn reduced(mut members: Vec<u32>, has_none: impl Fn(&[u32]) -> bool) -> Vec<u32> {
     let end = least(members.len(), |end| has_none(&members[..end]));
     members.truncate(end);
@@ -42,7 +42,7 @@ pub fn reduced(mut members: Vec<u32>, has_none: impl Fn(&[u32]) -> bool) -> Vec<
     members
 }
 
-/// Returns the smallest number for which `holds` is true. The predicate must be monotone and true for `most`.
+/// Returns the smallest number that satisfies `holds`, by binary search. `holds` must be monotone, and true for `most`.
 fn least(most: usize, holds: impl Fn(usize) -> bool) -> usize {
     let (mut low, mut high) = (0, most);
     while low + 1 < high {

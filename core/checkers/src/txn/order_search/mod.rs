@@ -33,7 +33,6 @@ pub use problem::{Isolation, Problem};
 use saturation::{Contradiction, Saturated, Saturation};
 use schedule::{Schedule, Search};
 
-/// The result of a search for an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
     Order,
@@ -42,18 +41,17 @@ pub enum Answer {
     Open(String),
 }
 
-/// The time and memory limits of a search.
 #[derive(Clone, Copy, Debug)]
 pub struct Effort {
     pub deadline: Instant,
     pub memory_bytes: usize,
 }
 
-/// The threshold for pausing saturation. If one pass over the transactions adds fewer than this many edges per
-/// transaction, the search stops deriving edges and tries to build an order.
+/// The threshold at which the search stops deriving edges and tries to build an order. It is compared with the number
+/// of new edges per transaction in the last pass.
 const MUCH: f64 = 0.3;
 
-/// The number of times that the first attempt to build an order may get stuck and backtrack before saturation resumes.
+/// The number of dead ends allowed in the first attempt to build an order. After that, the search derives more edges.
 const DEAD_ENDS: usize = 1_000;
 
 /// Searches until it finds an order, proves that none exists, or exhausts the budget.

@@ -23,15 +23,16 @@ pub enum Isolation {
 /// chain by chain, and points are numbered in the order of their transactions.
 pub struct Problem {
     pub isolation: Isolation,
-    /// The first transaction of each chain, followed by the total number of transactions.
+    /// The number of each chain's first transaction. An extra last entry holds the total number of transactions.
     pub first: Vec<u32>,
     pub chain: Vec<u32>,
-    /// For each transaction, the versions that it read from other transactions. `writes` holds the versions that it
-    /// wrote.
+    /// For each transaction, the versions that it read from other transactions.
     pub reads: Rows,
+    /// For each transaction, the versions that it wrote.
     pub writes: Rows,
-    /// The readers of each version. `writer` and `key` are also indexed by version. The initial versions come first, in
-    /// key order.
+    /// For each version, the transactions that read it.
+    ///
+    /// `writer` and `key` are also indexed by version. The initial versions come first, in key order.
     pub readers: Rows,
     pub writer: Vec<u32>,
     pub key: Vec<u32>,
@@ -41,13 +42,15 @@ pub struct Problem {
     pub known: Vec<(u32, u32)>,
     /// The estimated time at which each transaction took effect, if timing is available.
     pub hint: Option<Vec<u32>>,
-    /// The number that each transaction has in `Facts`, or `NONE` if it does not appear there.
+    /// For each transaction, its number in `Facts`, or `NONE` if `Facts` does not list it.
     pub names: Vec<u32>,
 }
 
 impl Problem {
-    /// Builds the problem for `members`, which must be in ascending order. A read is omitted if its writer is not in
-    /// `members`. Therefore, if the whole history has a valid order, so does every subset.
+    /// Builds the ordering problem for the transactions in `members`, which must be ascending.
+    ///
+    /// A read is omitted if its writer is not a member. If the whole history has a valid order, every subset therefore
+    /// has one too.
     pub fn new(facts: &Facts, members: &[u32], order: Order, isolation: Isolation) -> Self {
         let (chains, known) = facts.chains(members, order);
         let mut first = vec![0u32, 1];

@@ -2,8 +2,10 @@
 use super::problem::Problem;
 use crate::txn::history::NONE;
 
-/// Returns whether an order is valid. Every read must see the last write, and the order must respect each chain and the
-/// pairs in `Problem::known`. Under snapshot isolation, no two writers of a key may overlap.
+/// Returns whether an order of transactions is valid.
+///
+/// Every read must see the last write. The order must respect each chain and the pairs in `Problem::known`. Under
+/// snapshot isolation, writers of the same key must not overlap.
 pub fn is_order(problem: &Problem, order: &[u32]) -> bool {
     let mut place = vec![NONE; problem.points()];
     for (at, &point) in (0u32..).zip(order) {

@@ -1,4 +1,5 @@
-//! Derives the orderings that every valid order must contain, repeating until no new ordering appears.
+//! Derives the orderings between transactions that every valid order must contain. Repeats until no new ordering
+//! appears.
 //!
 //! Two transactions V and W that write a key x must be ordered, and usually only one order is possible. Rule (a): V
 //! precedes W if V committed before some transaction read W's version of x. Rule (b): V precedes W if V began before W
@@ -19,11 +20,10 @@ use crate::txn::history::NONE;
 /// No order satisfies all known constraints.
 pub struct Contradiction;
 
-/// The reason why a saturation ended.
 pub enum Saturated {
     /// No further ordering can be derived.
     Fully,
-    /// Saturation paused because its last pass added too few edges.
+    /// The last pass added only a few edges, so the derivation paused.
     Mostly,
     Late,
 }
@@ -32,15 +32,17 @@ pub struct Saturation<'a> {
     pub problem: &'a Problem,
     pub clocks: Clocks,
     latest: Latest,
-    /// The head of each point's linked list of incoming edges. For each edge, `older` holds the next edge in the list
-    /// and `source` holds the point that the edge leaves.
+    /// The first entry in each point's linked list of incoming edges.
     newest: Vec<u32>,
+    /// For each edge, the next edge in its linked list.
     older: Vec<u32>,
+    /// For each edge, the point that it leaves.
     source: Vec<u32>,
-    /// The points, in the order in which the next sweep visits them. For each point, `seen` holds the last sweep that
-    /// visited it, and `is_due` holds whether it must be visited again.
+    /// The begins and commits, in the order in which the next sweep visits them.
     order: Vec<u32>,
+    /// For each point, the last sweep that visited it.
     seen: Vec<u32>,
+    /// For each point, whether a sweep must visit it again.
     is_due: Vec<bool>,
     sweep: u32,
 }
@@ -73,8 +75,9 @@ impl<'a> Saturation<'a> {
         self.source.push(from);
     }
 
-    /// Adds the predecessors of `from` to those of `to`, and returns whether `to` gained any. If the current sweep has
-    /// not visited `from` yet, `to` is marked to be processed again in the next sweep.
+    /// Makes every predecessor of `from` a predecessor of `to`. Returns whether `to` gained any.
+    ///
+    /// If this sweep has not visited `from` yet, the next sweep must process `to` again.
     fn follow(&mut self, from: u32, to: u32) -> bool {
         if self.seen[from as usize] != self.sweep {
             self.is_due[to as usize] = true;
@@ -82,7 +85,8 @@ impl<'a> Saturation<'a> {
         self.clocks.join(to, from)
     }
 
-    /// Repeats sweeps until a sweep adds no edges, or adds fewer than `enough` edges per transaction.
+    /// Repeatedly sweeps over the transactions to derive edges. Stops when a sweep adds none, or fewer than `enough`
+    /// per transaction.
     pub fn run(&mut self, enough: f64, deadline: Instant) -> Result<Saturated, Contradiction> {
         loop {
             self.sweep += 1;
@@ -127,7 +131,7 @@ impl<'a> Saturation<'a> {
         }
     }
 
-    /// Processes one point. Returns whether it gained any predecessors.
+    /// Derives the predecessors of one begin or commit. Returns whether any of them are new.
     fn point(&mut self, point: u32) -> Result<bool, Contradiction> {
         let problem = self.problem;
         let (chain, place) = problem.place(point);
@@ -169,9 +173,10 @@ impl<'a> Saturation<'a> {
         Ok(())
     }
 
-    /// Finds the transactions that write one of the same keys as the committing transaction and began before `commit`.
-    /// Orders these writers, and the readers of their versions, before `commit`. This is rule (b) of the module
-    /// documentation.
+    /// Applies rule (b) of the module documentation to the transaction T that commits at `commit`.
+    ///
+    /// Finds the other writers of T's keys that began before `commit`. Orders those writers, and the readers of their
+    /// versions, before `commit`.
     fn overwritten(&mut self, commit: u32) -> Result<(), Contradiction> {
         let problem = self.problem;
         let (chain, place) = problem.place(commit);
@@ -218,8 +223,9 @@ impl<'a> Saturation<'a> {
         }
     }
 
-    /// Applies rule (a) of the module documentation to each read of the transaction that begins at `begin`. Any other
-    /// writer of the key that committed before the read is ordered before the writer that the read saw.
+    /// Applies rule (a) of the module documentation to each read of the transaction that starts at `begin`.
+    ///
+    /// If a read saw writer W, any other writer of the key that committed before the read must precede W.
     fn order_earlier_writers(&mut self, begin: u32) -> Result<(), Contradiction> {
         let problem = self.problem;
         let mut found = Vec::new();
@@ -245,7 +251,7 @@ impl<'a> Saturation<'a> {
         Ok(())
     }
 
-    /// Adds the versions that a transaction wrote to the `latest` index, so that the rest of the sweep can find them.
+    /// Adds a transaction's writes to the `latest` index, so that the rest of the sweep can find them.
     fn meet(&mut self, point: u32, is_new: bool) {
         let problem = self.problem;
         let mut found = Vec::new();

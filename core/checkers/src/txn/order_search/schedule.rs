@@ -17,11 +17,10 @@ use super::problem::Problem;
 use crate::intern::FastMap;
 use crate::txn::history::NONE;
 
-/// The result of building a schedule.
 pub enum Search {
-    /// A valid order of all points.
+    /// A valid order of all begins and commits.
     Order(Vec<u32>),
-    /// No order exists.
+    /// The transactions have no valid order.
     Impossible,
     /// The search ran out of time or backtracked too often. Holds the number of transactions in the longest partial
     /// order that it built.
@@ -31,34 +30,35 @@ pub enum Search {
 pub struct Schedule<'a> {
     problem: &'a Problem,
     clocks: &'a Clocks,
-    /// The priority of each point. Points with lower values are placed first.
+    /// The priority of each begin and commit. Lower values are placed first.
     due: &'a [u64],
-    /// The next point of each chain. `end` holds the exclusive end of each chain's points.
+    /// For each chain, the next begin or commit to place.
     head: Vec<u32>,
+    /// For each chain, the exclusive end of its points.
     end: Vec<u32>,
-    /// The number of placed points in each chain.
+    /// For each chain, the number of its begins and commits placed so far.
     done: Vec<u32>,
-    /// The current version of each key. Under snapshot isolation, `writing` holds the key's writer that has begun but
-    /// not yet committed.
+    /// The current version of each key.
     current: Vec<u32>,
+    /// For each key, the writer that has begun but not yet committed. Used under snapshot isolation.
     writing: Vec<u32>,
-    /// The number of unplaced readers of each version.
+    /// For each version, the number of its readers that are not yet in the order.
     readers_left: Vec<u32>,
-    /// The points placed so far, in order. `place` holds each point's index in this list. `overwritten` is a stack of
-    /// the versions that the placed commits replaced, used for backtracking.
+    /// The begins and commits placed so far, in order.
     trail: Vec<u32>,
+    /// The index of each point in `trail`.
     place: Vec<u32>,
+    /// A stack of the versions that the placed commits replaced, for backtracking.
     overwritten: Vec<u32>,
-    /// For each transaction, the transactions chosen to precede it.
+    /// For each transaction, the transactions that the search chose to order before it.
     chosen: FastMap<u32, Vec<u32>>,
-    /// The chains, sorted by the `due` value of their next point.
+    /// The chains, sorted by the priority (`due`) of their next begin or commit.
     queue: Vec<u32>,
-    /// For each chain, a (chain, position) pair that identifies a point in another chain. That point must be placed
-    /// before this chain can advance.
+    /// For each chain, the (chain, position) of the begin or commit that it is waiting for.
     blocked: Vec<(u32, u32)>,
 }
 
-/// The `blocked` entry of a chain with no known blocker.
+/// The value in `blocked` for a chain that is not known to be waiting.
 const FREE: (u32, u32) = (0, 0);
 
 impl<'a> Schedule<'a> {
@@ -149,8 +149,9 @@ impl<'a> Schedule<'a> {
         self.queue = queue;
     }
 
-    /// Returns the next point to place: among the chains' next points that are not blocked, the point with the lowest
-    /// `due` value. A begin whose commit is still blocked is returned only if no other point can be placed.
+    /// Returns the next begin or commit to place. This is the unblocked chain head with the lowest `due` value.
+    ///
+    /// A begin whose commit is still blocked is chosen only as a last resort.
     fn candidate(&mut self) -> Option<u32> {
         let mut second = None;
         for at in 0..self.queue.len() {
@@ -179,8 +180,9 @@ impl<'a> Schedule<'a> {
         second
     }
 
-    /// Returns the chain and position of an unplaced predecessor of a point. The point's own chain is ignored: it
-    /// always appears to lag, because the point itself is unplaced.
+    /// Returns the (chain, position) of a predecessor of `point` that is not placed yet.
+    ///
+    /// Ignores the point's own chain. That chain always appears to lag, because `point` itself is not placed yet.
     fn late(&self, point: u32) -> Option<(u32, u32)> {
         let row = self.clocks.row(point);
         let late: u32 = row.iter().zip(&self.done).map(|(&known, &done)| u32::from(known > done)).sum();
@@ -192,8 +194,8 @@ impl<'a> Schedule<'a> {
         others.filter(|(_, (known, done))| known > done).map(|(chain, (&known, _))| (chain, known)).next()
     }
 
-    /// If `point` is a commit, looks for an unplaced transaction that reads a version which the commit would overwrite.
-    /// Returns the chain and position of that reader's begin.
+    /// Finds a reader that must begin before the commit `point`, because the commit would overwrite a version that it
+    /// reads. Returns the (chain, position) of the reader's begin.
     fn unread(&self, point: u32) -> Option<(u32, u32)> {
         let problem = self.problem;
         if !problem.is_commit(point) {
@@ -279,7 +281,7 @@ impl<'a> Schedule<'a> {
         }
     }
 
-    /// Returns, for each chain, the reasons why its next point cannot be placed.
+    /// Returns, for each chain of transactions, the reasons why the chain cannot advance.
     fn waits(&self) -> Vec<Vec<Wait>> {
         let chains = 0..self.problem.chains() as u32;
         chains.map(|chain| if self.is_over(chain) { Vec::new() } else { self.waits_of(chain) }).collect()

@@ -62,7 +62,6 @@ impl<'a, E: Events> Search<'_, 'a, E> {
         Anomaly { name, key, message, rows, steps }
     }
 
-    /// Explains why one of two writers comes first.
     fn choice(&self, refuted: &Refuted<'a>, names: &[String]) -> String {
         let shown = refuted.cycle.iter().filter(|edge| !(refuted.is_direct() && edge.is_assumed));
         let why: Vec<String> = shown.map(|edge| self.step(edge, names).why).collect();

@@ -14,7 +14,7 @@ use super::graph::{PROCESS, REALTIME, RW, WR, WW};
 use super::order_search::{Isolation, Order};
 use crate::events::Events;
 
-/// The maximum nesting depth of assumptions.
+/// The maximum number of nested assumptions in a proof.
 const DEPTH_MAX: usize = 3;
 
 /// A dependency between two transactions, given by index.
@@ -23,17 +23,18 @@ struct Edge<'a> {
     from: usize,
     to: usize,
     kind: u8,
-    /// The key, the value that the first transaction read or wrote, and the value that the second wrote.
+    /// The key, and two of its values. The edge's source read or wrote the first value, and its target wrote the
+    /// second.
     about: Option<(&'a str, &'a str, &'a str)>,
-    /// If this edge holds because the opposite order is impossible, the index of that argument in `Proof::refuted`.
+    /// The index in `Proof::refuted` of the argument that rules out the opposite order, if this edge relies on one.
     because: Option<usize>,
     is_assumed: bool,
 }
 
-/// An argument that writer `first` cannot precede writer `second`, because that order would close `cycle`.
+/// A proof that writer `first` cannot precede writer `second`. That order would close `cycle`.
 #[derive(Clone)]
 struct Refuted<'a> {
-    /// The orders of other pairs of writers that this argument assumes.
+    /// The (earlier, later) pairs of other writers whose order this proof assumes.
     given: Vec<(usize, usize)>,
     first: usize,
     second: usize,
@@ -41,8 +42,7 @@ struct Refuted<'a> {
 }
 
 impl Refuted<'_> {
-    /// Returns whether all assumed edges in the cycle connect two writers. The result is false if the cycle uses an
-    /// assumed anti-dependency from a reader.
+    /// Returns whether every assumed edge in the cycle is a write-write edge, rather than an anti-dependency.
     fn is_direct(&self) -> bool {
         self.cycle.iter().filter(|edge| edge.is_assumed).all(|edge| edge.kind == WW)
     }
@@ -56,8 +56,9 @@ impl Refuted<'_> {
 struct Proof<'a> {
     edges: Vec<Edge<'a>>,
     refuted: Vec<Refuted<'a>>,
-    /// The pairs of writers of a key whose order is unknown. `given` holds the pairs whose order is assumed.
+    /// The pairs of transactions that write the same key in an unknown order.
     open: Vec<(usize, usize)>,
+    /// The pairs of writers whose order is assumed.
     given: Vec<(usize, usize)>,
 }
 
@@ -146,7 +147,7 @@ impl<'a, E: Events> Search<'_, 'a, E> {
         proof
     }
 
-    /// Returns the edges implied by writer `first` preceding writer `second`.
+    /// Returns the edges that follow if writer `first` precedes writer `second`.
     fn follows(&self, first: usize, second: usize, because: Option<usize>) -> Vec<Edge<'a>> {
         let mut edges = Vec::new();
         let is_assumed = because.is_none();
@@ -174,7 +175,7 @@ impl<'a, E: Events> Search<'_, 'a, E> {
         edges
     }
 
-    /// Derives forced edges until they form a cycle.
+    /// Repeatedly adds the edges that must hold, and returns a cycle as soon as one forms.
     fn contradiction(&self, proof: &mut Proof<'a>, depth: usize) -> Option<Vec<Edge<'a>>> {
         loop {
             if let Some(cycle) = self.cycle(&proof.edges) {
@@ -186,7 +187,7 @@ impl<'a, E: Events> Search<'_, 'a, E> {
         }
     }
 
-    /// Finds a pair of writers for which one order is impossible, and adds the other order. Prefers the pair with the
+    /// Finds two writers that can be ordered only one way, and adds that order to the proof. Prefers the pair with the
     /// simplest explanation.
     fn decide(&self, proof: &mut Proof<'a>, depth: usize) -> bool {
         let mut best: Option<(usize, Proof<'a>, Refuted<'a>)> = None;
@@ -218,8 +219,10 @@ impl<'a, E: Events> Search<'_, 'a, E> {
         true
     }
 
-    /// Returns the shortest cycle. Under snapshot isolation, two consecutive anti-dependencies are not a contradiction,
-    /// because a transaction that reads before another commits may still commit after it.
+    /// Returns the shortest cycle in `edges`.
+    ///
+    /// Under snapshot isolation, a cycle with two consecutive anti-dependencies does not count. A transaction can read
+    /// before another commits, and still commit later.
     fn cycle(&self, edges: &[Edge<'a>]) -> Option<Vec<Edge<'a>>> {
         let fits = |one: &Edge, other: &Edge| {
             one.to == other.from && !(self.isolation == Isolation::Snapshot && one.kind == RW && other.kind == RW)

@@ -9,8 +9,9 @@ use crate::txn::explain::{kind_name, plain, Anomaly, Explainer, Reason, Step};
 use crate::txn::graph::WW;
 
 impl<E: Events> Explainer<'_, E> {
-    /// Builds an anomaly which states that at least one of `cycles` must exist. The anomaly's steps are the edges of
-    /// the first cycle. Returns `None` if an edge cannot be justified.
+    /// Builds an anomaly from alternative `cycles`, at least one of which must exist.
+    ///
+    /// The anomaly's steps are the edges of the first cycle. Returns `None` if an edge cannot be justified.
     pub(super) fn unordered_appends(&self, cycles: &[Steps]) -> Option<Anomaly> {
         let mut txns: Vec<u32> = cycles.iter().flatten().map(|step| step.0).collect();
         txns.sort_unstable();

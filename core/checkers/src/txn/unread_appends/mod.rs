@@ -1,4 +1,5 @@
-//! Checks snapshot isolation of list-append transactions when the reads do not determine the order of some appends.
+//! Checks snapshot isolation for list-append transactions when some appends were never read, so that their order is
+//! unknown.
 //!
 //! If two transactions append to the same key, one must commit before the other begins, even if no read shows which is
 //! first. Either order may close a cycle. This matters only for writers in the same strongly connected component of the
@@ -59,8 +60,10 @@ pub fn decide<E: Events>(
     }
 }
 
-/// Returns the groups of transactions whose order must be chosen. A group has at least two transactions, all in the
-/// same component, that made unread appends to the same key. Transactions are numbered as in `local`.
+/// Returns the groups of transactions that the search must order.
+///
+/// A group has two or more transactions from one component that made unread appends to the same key. Transactions are
+/// numbered as in `local`.
 fn competing_appenders(local: &Graph, names: &[u32], unread: &[(u32, u32)]) -> Vec<Vec<u32>> {
     let mut numbers: Vec<(u32, u32)> = names.iter().copied().zip(0..local.txns).collect();
     numbers.sort_unstable();
@@ -73,7 +76,7 @@ fn competing_appenders(local: &Graph, names: &[u32], unread: &[(u32, u32)]) -> V
 
 enum Outcome {
     Ordered,
-    /// Every order of the writers closes one of these cycles.
+    /// No order of the writers is valid, because each order closes one of these cycles.
     Impossible(Vec<Steps>),
     OutOfTime,
 }
@@ -106,7 +109,8 @@ fn search(points: &Points, groups: &[Vec<u32>], deadline: Instant) -> Outcome {
     Outcome::OutOfTime
 }
 
-/// Returns the overlapping pairs of transactions within each group, with the lower number first.
+/// Returns the pairs of transactions that overlap in `schedule` and belong to the same group. The lower number comes
+/// first.
 fn overlaps(schedule: &[(u32, bool)], groups_of: &Rows, groups: usize) -> Vec<(u32, u32)> {
     let mut latest = vec![NONE; groups];
     let mut found = Vec::new();
@@ -124,7 +128,7 @@ fn overlaps(schedule: &[(u32, bool)], groups_of: &Rows, groups: usize) -> Vec<(u
     found
 }
 
-/// Returns the choices that a cycle depends on.
+/// Returns the chosen writer orders that a cycle depends on.
 fn choices_of(cycle: &Steps) -> Vec<Choice> {
     let chosen = (0..cycle.len()).filter(|&at| cycle[at].1 == CHOSEN);
     chosen.map(|at| (cycle[at].0, cycle[(at + 1) % cycle.len()].0)).collect()
@@ -135,7 +139,7 @@ fn is_avoidable<'c>(choices: &mut Choices, cycles: impl IntoIterator<Item = &'c 
     cycles.into_iter().all(|cycle| choices.forbid(&choices_of(cycle))) && choices.solve()
 }
 
-/// Returns a minimal subset of `cycles` such that every order of the writers still closes a cycle in the subset.
+/// Returns a minimal subset of `cycles` that still rules out every order of the writers.
 fn needed(cycles: &[Steps], deadline: Instant) -> Vec<Steps> {
     let excludes_all = |some: &[u32]| {
         Instant::now() < deadline && !is_avoidable(&mut Choices::default(), some.iter().map(|&at| &cycles[at as usize]))

@@ -12,7 +12,7 @@ use crate::txn::history::NONE;
 use crate::txn::order_search::Choice;
 use crate::txn::weak_levels::shortest;
 
-/// The kind of an edge between two writers whose order the search chose.
+/// The edge kind for an order of two writers that the search chose.
 pub const CHOSEN: u8 = 64;
 
 /// A graph in which each transaction has a begin node and a commit node, called its *points*.
@@ -62,7 +62,8 @@ impl Points {
         self.txns
     }
 
-    /// Returns the graph in which the first transaction of each pair commits before the second begins.
+    /// Returns the graph with an extra edge for each pair in `chosen`. The edge leads from the first transaction's
+    /// commit to the second transaction's begin.
     pub fn with(&self, chosen: &[Choice]) -> Graph {
         let chosen = chosen.iter().map(|&(from, to)| Edge { from, to: self.first_begin + to, kind: CHOSEN });
         let edges: Vec<Edge> = self.edges.iter().copied().chain(chosen).collect();
@@ -77,8 +78,7 @@ impl Points {
         }
     }
 
-    /// Sorts the points topologically, placing a begin only when no commit can be placed. Returns `None` if `graph` has
-    /// a cycle.
+    /// Sorts the begins and commits topologically, preferring commits. Returns `None` if `graph` has a cycle.
     pub fn schedule(&self, graph: &Graph) -> Option<Vec<(u32, bool)>> {
         let mut waits = vec![0u32; graph.nodes as usize];
         (0..graph.nodes).flat_map(|node| graph.data(node)).for_each(|(to, _)| waits[to as usize] += 1);

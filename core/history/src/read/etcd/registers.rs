@@ -125,8 +125,10 @@ impl<'a> Converter<'a> {
         self.push(request, key, action);
     }
 
-    /// Returns the value that `request` deleted from `key`, or `None` if the value is unknown. If the key was already
-    /// absent, returns a placeholder value. No request writes the placeholder, so the checker rejects the deletion.
+    /// Returns the value that `request` deleted from `key`, or `None` if the value is unknown.
+    ///
+    /// If the key was already absent, returns a placeholder that no request writes. The checker then rejects the
+    /// deletion.
     fn deleted(&mut self, request: &Request, key: &str) -> Option<String> {
         match self.versions.last_modified(key, request.revision() - 1) {
             Some(0) => Some("{\"exists\":true}".to_owned()),
@@ -138,8 +140,8 @@ impl<'a> Converter<'a> {
         }
     }
 
-    /// Converts a transaction whose conditions failed. A transaction with exactly one condition becomes a read of the
-    /// tested key. Other failed conditions are only counted in a note.
+    /// Converts an etcd transaction whose conditions failed. If it has exactly one condition, it becomes a read of the
+    /// tested key. Otherwise it is only counted in a note.
     fn refusal(&mut self, request: &'a Request) {
         let before = request.revision() - i64::from(request.has_written());
         if let [condition] = &request.conditions[..] {

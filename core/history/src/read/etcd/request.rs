@@ -65,7 +65,7 @@ pub struct Response {
 
 pub struct Outcome {
     pub found: Vec<Found>,
-    /// True if a limit truncated the list of keys.
+    /// True if etcd returned only some of the keys, because of the request's limit.
     pub has_more: bool,
     pub has_deleted: bool,
 }
@@ -143,7 +143,8 @@ impl Request {
             .flat_map(|response| self.branches[usize::from(response.is_failure)].iter().zip(&response.results))
     }
 
-    /// Returns the steps of both branches if the request is indeterminate. Returns no steps otherwise.
+    /// Returns the steps that an indeterminate request may have executed, from both branches. Returns nothing for a
+    /// request with a response.
     pub fn pending(&self) -> impl Iterator<Item = &Step> {
         self.branches.iter().flatten().filter(|_| self.response.is_none())
     }

@@ -12,7 +12,7 @@ pub const ABSENT: &str = "null";
 
 #[derive(Default)]
 pub struct Key<'a> {
-    /// The value that each revision wrote.
+    /// The value written at each revision.
     written: BTreeMap<i64, &'a str>,
     /// For each value, the number of puts that wrote the value, and whether any of those puts has an unknown revision.
     puts: HashMap<&'a str, (usize, bool)>,
@@ -23,9 +23,9 @@ pub struct Key<'a> {
 
 pub struct Versions<'a> {
     pub keys: BTreeMap<&'a str, Key<'a>>,
-    /// The key, value and revision of each put, by lease.
+    /// For each lease, the (key, value, revision) of every put that used it.
     pub leased: HashMap<i64, Vec<(&'a str, &'a str, i64)>>,
-    /// The revisions that acknowledged requests created, ascending.
+    /// The revisions created by acknowledged requests, in ascending order.
     acknowledged: Vec<i64>,
     /// The number of indeterminate requests that may have created a revision.
     pending: i64,
@@ -97,10 +97,10 @@ impl<'a> Versions<'a> {
         }
     }
 
-    /// Returns the register value of `key`, given that the key was last modified at `revision`.
+    /// Returns the value that `key` got when it was modified at `revision`.
     ///
-    /// Returns `None` if the value is unknown. This happens when the revision may belong to an indeterminate put that
-    /// no client read. If no put can have created the revision, returns a placeholder value that no request writes.
+    /// Returns `None` if the revision may belong to an indeterminate put that no client read. If no put can have
+    /// created the revision, returns a placeholder value that no request writes.
     pub fn modified_at(&self, key: &str, revision: i64) -> Option<String> {
         let known = self.keys.get(key);
         match known.and_then(|key| key.written.get(&revision)) {
@@ -111,8 +111,10 @@ impl<'a> Versions<'a> {
         }
     }
 
-    /// Returns the key's modification revision as of store revision `at`, or 0 if the key was absent then. Returns
-    /// `None` if an unacknowledged write may have modified the key between its last known write and `at`.
+    /// Returns the revision that last modified the key, as of store revision `at`. Returns 0 if the key was absent
+    /// then.
+    ///
+    /// Returns `None` if an unacknowledged write may have modified the key since its last known write.
     pub fn last_modified(&self, key: &str, at: i64) -> Option<i64> {
         let last = self.keys.get(key).and_then(|key| key.written.range(1..=at.max(1)).next_back());
         let (since, value) = last.map_or((1, ABSENT), |(&revision, &value)| (revision, value));
