@@ -24,7 +24,7 @@ corrupted."""
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """A byte range of a file. If the corruption flips a bit, `bit` is the position of that bit in the range."""
+    """A byte range of a file to corrupt. For a bit flip, `bit` selects the bit."""
 
     file: str
     offset: int

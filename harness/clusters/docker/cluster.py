@@ -189,9 +189,11 @@ class DockerCluster(AgentCluster):
         return self._faults.agents
 
     def _provision(self, service: Service | None, *, with_volumes: bool) -> None:
-        """Creates the image, network, packet filter, containers and volumes. Blocks for about a second, or for a minute
-        if the base image is missing. If `service` is None, the nodes run no programs and are used only to detect
-        capabilities."""
+        """Creates the image, network, packet filter, containers and volumes.
+
+        Blocks for about a second, or for a minute if the base image is missing. If `service` is None, the nodes run no
+        programs and serve only to detect capabilities.
+        """
         with self._working:
             client = self._open.enter_context(engine.connected())
             if isinstance(self._faults, RootFaults):

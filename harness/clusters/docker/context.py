@@ -18,7 +18,6 @@ MAX_BYTES = 64 * 1024 * 1024
 
 
 def dockerfile(name: str = "Dockerfile") -> str:
-    """Returns the text of a bundled Dockerfile."""
     return resources.files("splitbrain.harness.clusters.docker").joinpath(name).read_text(encoding="utf-8")
 
 

@@ -54,8 +54,7 @@ KEPT = 8
 image."""
 
 UNUSED_S = 3600
-"""The time for which an image must be unused before it is removed. The delay protects images that another run is about
-to use."""
+"""The time that an unused image is kept, because another run may be about to use it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,8 +85,7 @@ def of_service(service: Service) -> Recipe:
 
 
 def _with_files(recipe: Recipe, files: Sequence[str]) -> Recipe:
-    """Returns a recipe that also copies these host files into the image, under the same paths. Raises
-    `ClusterError`."""
+    """Returns a recipe that also copies `files` from the host to the same paths. Raises `ClusterError`."""
     if not files:
         return recipe
     try:
@@ -168,7 +166,7 @@ def _has_shell(client: APIClient, image: str) -> bool:
 
 
 def _with_shell(client: APIClient, own: str, base: str) -> str:
-    """Builds an image by adding the files and environment variables of the image `own` to `base`. Returns its name."""
+    """Adds the files and environment of the user's image `own` to the image `base`. Returns the new image's name."""
     details: Any = client.inspect_image(own)  # type: ignore[no-untyped-call]  # untyped in the stubs
     variables = dict(one.split("=", 1) for one in details["Config"].get("Env") or ())
     variables["PATH"] = f"{variables.get('PATH', '')}:{PATH}".lstrip(":")

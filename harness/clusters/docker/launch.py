@@ -63,7 +63,7 @@ def command_line(daemon: Daemon) -> list[str]:
 
 
 def environment(daemon: Daemon, start: int) -> dict[str, str]:
-    """Returns the environment variables that one start of a program adds to the container's environment."""
+    """Returns the environment variables that a program gets in addition to the container's."""
     return {"HOME": DATA, **daemon.env, **sdk_output.variables(SDK_OUTPUT, daemon.name, start)}
 
 

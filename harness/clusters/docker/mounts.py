@@ -30,7 +30,6 @@ _BINDS = "/.splitbrain/binds"
 
 
 def bind(source: Path | PurePosixPath, target: str, *, read_only: bool = False) -> dict[str, Any]:
-    """Returns a bind mount in the format of the Docker API."""
     return {"Type": "bind", "Source": str(source), "Target": target, "ReadOnly": read_only}
 
 
@@ -90,7 +89,7 @@ def _pause(directory: Path) -> Path:
 
 
 class _Volumes:
-    """The Docker volumes of a run. `image` may be any local image; it is used only to copy files into a volume."""
+    """The Docker volumes of a run. `image` is used only to copy files into a volume, so any local image works."""
 
     def __init__(
         self, client: APIClient, record: ledger.Record, containers: Mapping[str, Container], image: str

@@ -26,5 +26,4 @@ def volume(run: str, name: str) -> str:
 
 
 def labels(kind: str, run: str, controller: Identity) -> dict[str, str]:
-    """Returns the labels for an object that belongs to a run."""
     return {LABEL: kind, RUN_LABEL: run, CONTROLLER_LABEL: str(controller)}

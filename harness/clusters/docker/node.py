@@ -81,7 +81,7 @@ class DockerNode(TrackedNode):
     namespace: int = 0
     """The inode of the container's pid namespace, or 0 until `settle` has been called."""
     keepers: frozenset[int] = field(default_factory=frozenset)
-    """The processes that keep the container alive: the init and its sleeping child. They are never signalled."""
+    """The pids of the container's init and its sleeping child. They keep the container alive and get no signals."""
     described: SystemNode = field(default=SystemNode(""), kw_only=True)
     logs: Path = field(default=Path(LOGS), kw_only=True)
     settings: Mapping[str, Any] = field(default_factory=dict, kw_only=True)

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 CLUSTER = "docker"
 
 QUIET_S = 0.25
-"""The delay before a second search for the containers and networks of a run whose controller has died.
+"""The time that cleanup waits before it searches again for a dead run's containers and networks.
 
 The engine may still be executing the last request of that run's controller.
 """
@@ -111,8 +111,7 @@ def dead_run(record: ledger.Record) -> list[str]:
 
 
 def _kill_reaper(record: ledger.Record) -> None:
-    """Kills the `reaper` process of a dead run. The reaper is no longer needed, because the caller is about to remove
-    the run."""
+    """Kills the background cleanup process (`reaper`) of a dead run. The caller is about to remove the run itself."""
     if record.agent:
         reaper = Identity.parse(record.agent)
         if reaper.alive():
@@ -150,8 +149,8 @@ def _volumes(client: APIClient, filters: dict[str, str]) -> list[dict[str, Any]]
 
 
 def _orphaned_tables() -> list[str]:
-    """Removes orphaned nftables tables. One of splitbrain's tables is orphaned if no ledger record lists it and the
-    controller named in the table's rule comments has died."""
+    """Removes splitbrain's nftables tables that have no ledger record and whose controller has died. A table's rule
+    comments identify its controller."""
     if not nft.installed():
         return []
     known = {table for record in ledger.records() for table in record.tables}

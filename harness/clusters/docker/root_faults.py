@@ -24,8 +24,10 @@ if TYPE_CHECKING:
 
 
 class RootFaults:
-    """The fault capabilities of a controller that is root. `members` maps node names to containers and may be filled in
-    later. `closing` is a function that returns whether the cluster is being removed."""
+    """The capabilities with which a root controller injects faults into containers.
+
+    `members` maps node names to containers and may be filled in later. `closing()` is true during cluster removal.
+    """
 
     def __init__(
         self, members: Mapping[str, DockerNode], nodes: Sequence[str], table: nft.Table, closing: Callable[[], bool]
@@ -45,8 +47,8 @@ class RootFaults:
         """
 
     def give_volumes(self, images: Path) -> None:
-        """Requests a dedicated file system for each container. `take` creates the file systems later. The image files
-        are stored in the directory `images`."""
+        """Requests a dedicated file system for each container, backed by a file in the directory `images`. The method
+        `take` creates the file systems later."""
         self._images = images
 
     def prepare(self, client: APIClient, placement: Placement, stop: threading.Event) -> None:
@@ -66,7 +68,7 @@ class RootFaults:
             made.make()
 
     async def begin(self, orders: Mapping[str, Mapping[str, Any]]) -> None:
-        """Does nothing. Called once all containers are running."""
+        """Does nothing. The cluster calls this hook once all containers are running."""
 
     def close(self) -> None:
         """Releases all resources. Idempotent."""

@@ -154,7 +154,7 @@ class NeighbourNode(TrackedNode):
         return len(self._children) - 1
 
     def _without_privileges(self) -> list[str]:
-        """Returns a command prefix that drops the sidecar's extra Linux capabilities for a node's program."""
+        """Returns a command prefix that runs a node's program without the sidecar's extra Linux capabilities."""
         own = self.container
         added = {name.upper().removeprefix("CAP_") for name in own.capabilities} if own else set()
         if own and (own.privileged or "ALL" in added):
@@ -179,7 +179,6 @@ def _root_of(process: str) -> tuple[int, int] | None:
 
 
 def _environment() -> dict[str, str]:
-    """Returns the environment of the container's first process."""
     words = Path("/proc/1/environ").read_bytes().decode("utf-8", "replace").split("\0")
     return {name: value for name, _, value in (word.partition("=") for word in words if word)}
 

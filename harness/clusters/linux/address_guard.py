@@ -28,7 +28,7 @@ _log = logging.getLogger(__name__)
 
 _PREFIX = str(addresses.ENCLOSED.network_address).removesuffix("0")
 _ADDRESS = re.compile(rf"(?<![\d.]){re.escape(_PREFIX)}[1-9]\d*(?![\d.]*\d)")
-"""A pattern that matches the address of a node, but not the address of the network itself."""
+"""Matches the IP address of a node, but not the subnet's own address."""
 
 _INSTEAD = (
     "build the client on the socket that `await cluster.dial(node, port)` returns (on a client's own thread: "
@@ -65,8 +65,8 @@ def watch(*, programs: bool) -> None:
 
 @contextmanager
 def configuring() -> Iterator[None]:
-    """Allows programs to take node addresses as arguments inside this block. A target may need to run such a program
-    while configuring a node, for example to create a certificate."""
+    """Allows node addresses in command lines inside the `with` block. A target may need them to configure a node, for
+    example to create a certificate."""
     token = _configuring.set(True)
     try:
         yield
@@ -107,7 +107,7 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
 
 
 def _refuse(why: str, *, only_warn: bool = False) -> None:
-    """Raises `Unsupported` unless `only_warn` is set. The first call also logs a warning, because a library may swallow
+    """Raises `Unsupported` unless `only_warn` is set. Logs a warning once per process, because a library may swallow
     the exception."""
     if not _Watch.warned:
         _Watch.warned = True

@@ -18,8 +18,8 @@ from splitbrain.harness.clusters.linux import addresses, commands, ledger
 from splitbrain.harness.contracts.errors import ClusterError
 
 NUMBER = 91
-"""The rule's priority, which is also used as the rule's protocol number (see rt_protos). The priority places the rule
-right after the rule for local addresses. The protocol number identifies the rule as splitbrain's."""
+"""The routing rule's priority and protocol number (see rt_protos). As a priority, it puts the rule right after the rule
+for local addresses. As a protocol number, it marks the rule as splitbrain's."""
 
 _RULE = ("priority", str(NUMBER), "to", str(addresses.ENCLOSED), "protocol", str(NUMBER), "unreachable")
 
@@ -35,8 +35,8 @@ def put() -> bool:
 
 
 def drop(cluster: str) -> list[str]:
-    """Removes the routing rule, unless the ledger lists a live run on a cluster of the type `cluster`. Returns
-    descriptions of what was removed. Raises `ClusterError`."""
+    """Removes the shared routing rule, and returns descriptions of what was removed. Keeps the rule while a live run
+    uses a cluster of the type `cluster`. Raises `ClusterError`."""
     if os.geteuid() != 0 or commands.found("ip") is None:
         return []
     with ledger.locked("barrier"):

@@ -28,8 +28,8 @@ PERIOD_US = 100_000
 """The period of the CPU quota, which is the kernel's default. A quota must be at least 1 ms per period."""
 
 SLACK_BYTES = 256 << 10
-"""Memory usage within this many bytes of a limit counts as having reached the limit. The margin is needed because each
-CPU charges memory in batches of pages."""
+"""The margin within which memory usage counts as having reached a limit. Usage is imprecise because each CPU charges
+memory in batches of pages."""
 
 UNLIMITED_BYTES = 1 << 62
 """The threshold above which a memory limit means unlimited. Version 1 reports no limit as a very large number."""
@@ -208,7 +208,7 @@ class Group:
         return counts.get("oom_kill", 0)
 
     def memory_hits(self) -> int:
-        """Returns how often an allocation hit the memory limit, whether or not memory could then be reclaimed.
+        """Returns the number of allocations that hit the memory limit, including those that succeeded after reclaim.
 
         With cgroups version 1, not every kernel keeps this count. The result is then 1 if usage has reached the limit
         since the limit was set, and 0 otherwise.

@@ -18,8 +18,8 @@ FOLDER = "clients"
 
 
 def ending_with_this_process(argv: Sequence[str]) -> list[str]:
-    """Wraps a command line so that the kernel kills the program when this process exits for any reason. If this process
-    exits before the parent-death signal has been set, the wrapper does not start the program."""
+    """Wraps a command line so that the kernel kills the program when the calling process exits. If the caller exits
+    before this is set up, the program never starts."""
     started_in_time = '[ "$PPID" = "$1" ] && shift && exec "$@"'
     return ["setpriv", "--pdeathsig", "KILL", "sh", "-c", started_in_time, "sh", str(os.getpid()), *argv]
 
@@ -61,6 +61,5 @@ class ClientPrograms:
             process.wait()
 
     def end_all(self) -> None:
-        """Kills all running clients."""
         for name in list(self._running):
             self.end(name)

@@ -16,17 +16,21 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Evidence, Status
 
 RESCAN_S = 0.05
-"""The minimum interval between scans for newly forked processes. A scan costs a millisecond, while setting the offset
-of a known process costs microseconds. While the offset is changing rapidly, a newly forked process keeps its inherited
-offset for at most this long."""
+"""The minimum interval between scans for newly forked processes.
+
+A scan costs a millisecond, but setting a known process's offset costs microseconds. During rapid offset changes, a new
+process keeps its inherited offset for at most this long.
+"""
 
 STEP_S = 0.005
-"""The interval at which the offset of a drifting clock is updated. Drift is applied in steps because the patched code
-supports an offset but not a rate. A slow clock therefore jumps back at each step. For example, a clock that is 10 %
-slow jumps back by 0.5 ms."""
+"""The interval at which the offset of a drifting clock is updated.
+
+The clock patch supports an offset but not a rate, so a slow clock jumps back at each update. A clock that is 10 % slow
+jumps back by 0.5 ms.
+"""
 
 PROVING_S = 0.05
-"""The time for which a drift is measured before it counts as applied."""
+"""The time spent measuring a clock's drift, to confirm that the fault took effect."""
 
 NS_PER_MS = 1_000_000
 
@@ -43,8 +47,8 @@ class _State:
 
 
 class PatchedClocks:
-    """The wall-clock offsets of nodes. A node keeps its offset across restarts, because `apply` sets the offset in each
-    newly started service."""
+    """The capability to shift the nodes' wall clocks. A node keeps its offset across restarts, because `apply` sets the
+    offset again."""
 
     def __init__(self, nodes: Mapping[str, ServiceNode], locks: Mapping[str, asyncio.Lock]) -> None:
         self._nodes = nodes
@@ -58,7 +62,7 @@ class PatchedClocks:
         return await self._offset(node, state, round(offset_ms * NS_PER_MS))
 
     async def drift(self, node: str, ppm: int) -> Evidence:
-        """Makes a node's clock drift in steps of `STEP_S`. The evidence is the drift measured over the first steps."""
+        """Makes a node's clock drift by adjusting it every `STEP_S`. Returns the drift measured at the start."""
         state = self._state(node)
         _end_drift(state)
         before = await self._offset(node, state, state.wanted_ns)
@@ -94,9 +98,10 @@ class PatchedClocks:
             return await to_its_end(partial(self.apply, node))
 
     async def offsets(self) -> Mapping[str, float]:
-        """Returns the clock offset of each running node. The offset is checked against the time that the node's service
-        reports. If the service cannot report the time, for example because the service is paused, the offset stored in
-        the clock patch is returned unchecked."""
+        """Returns the clock offset of each running node, checked against the time that its service reports.
+
+        If a service cannot report the time, for example while paused, returns the offset stored in its clock patch.
+        """
         found = await asyncio.gather(*(to_its_end(partial(self._read_ms, name)) for name in self._nodes))
         return {name: offset_ms for name, offset_ms in zip(self._nodes, found, strict=True) if offset_ms is not None}
 

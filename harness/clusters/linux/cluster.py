@@ -23,7 +23,7 @@ T = TypeVar("T")
 
 
 class RealCluster(ABC):
-    """The part of `harness.contracts.cluster.Cluster` that does not depend on where the nodes are."""
+    """The base class that implements the `Cluster` methods common to all real clusters."""
 
     name: ClassVar[str]
     threads_per_node: ClassVar[int] = 1

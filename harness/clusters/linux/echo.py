@@ -17,8 +17,7 @@ PORT = 9
 """The `discard` port, which normally has no listener."""
 
 ATTEMPTS = 3
-"""The number of concurrent probes per peer. Only the fastest probe is used. Several probes are sent because a lossy
-link may drop packets."""
+"""The number of concurrent probes per peer. A lossy link may drop some, and only the fastest reply is used."""
 
 _PROGRAM = f"""
 import json, select, socket, sys, time

@@ -59,8 +59,8 @@ class Egress:
         """The total packet counts of earlier qdiscs and delay daemons, which have since been replaced."""
 
     def reshape(self, shape: Shape, peers: Sequence[str]) -> dict[str, int]:
-        """Applies `shape` to the packets sent to `peers`, and returns the packet counters accumulated since shaping
-        began. `peers` must stay the same for as long as traffic is being shaped. Raises `ClusterError`."""
+        """Applies `shape` to the packets sent to `peers`. Returns the packet counts since shaping began. `peers` must
+        not change while shaping is active. Raises `ClusterError`."""
         netem = self._netem(shape)
         delaying = Shape() if netem else replace(shape, loss=0.0, rate_kbit=0.0)
         delayed = self._delay(delaying, peers)

@@ -36,8 +36,8 @@ class SpreadNetwork:
         return await ask({node: self._at[node].reject(fault, {node: list(drops[node])}) for node in drops})
 
     async def shape(self, fault: str, nodes: Sequence[str], shape: Shape) -> Mapping[str, Evidence]:
-        """Applies `shape` to the packets that `nodes` send. Packet loss is injected at the receivers, so a shape with
-        loss is sent to every node."""
+        """Applies `shape` to the packets that `nodes` send. Receivers inject packet loss, so every node takes part if
+        `shape` includes loss."""
         check(self._at, nodes)
         asked = self._at if shape.loss else dict.fromkeys(nodes)
         self._begin(fault, asked)
@@ -55,8 +55,8 @@ class SpreadNetwork:
 
 
 class Asked:
-    """A record of the nodes on which each fault may still be active. A node is added when it is asked to inject the
-    fault, and removed when it confirms that the fault is healed."""
+    """The nodes on which each fault may still be active. A node stays listed from the request to inject the fault until
+    the node confirms the heal."""
 
     def __init__(self) -> None:
         self._nodes: dict[str, dict[str, None]] = {}
@@ -127,9 +127,11 @@ def _by_name(answers: Mapping[str, Mapping[str, Evidence]]) -> dict[str, Evidenc
 
 
 def merge(parts: Sequence[Evidence]) -> Evidence:
-    """Merges several pieces of evidence about one node. The merged status is indeterminate if any piece is
-    indeterminate, otherwise applied if any piece is applied, and otherwise skipped. Packet counts are summed, lists are
-    merged, and every other field keeps its first value."""
+    """Merges several pieces of evidence about one node.
+
+    For the status, indeterminate overrides applied, and applied overrides skipped. Packet counts are summed, lists are
+    merged, and every other field keeps its first value.
+    """
     statuses = {one.status for one in parts}
     worst = next(one for one in (Status.INDETERMINATE, Status.APPLIED, Status.SKIPPED) if one in statuses)
     measured: dict[str, Any] = {}

@@ -22,8 +22,8 @@ class Filter:
         """The names of the nftables sets that exist in the kernel, including the sets of healed faults."""
 
     def change(self, rules: inbound.Rules) -> inbound.Reading:
-        """Applies rules, and returns the table's state as read back from the kernel. The result still includes the
-        counters of any faults that this change heals. Raises `ClusterError`, after which the call can be retried."""
+        """Applies rules, and returns the table's state as read back from the kernel. The state includes the final
+        counters of healed faults. Raises `ClusterError`; retrying is safe."""
         if not self._made and not rules:
             return inbound.Reading()
         enter = self._node.enter

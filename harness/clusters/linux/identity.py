@@ -40,7 +40,6 @@ class Identity:
 
     @classmethod
     def own(cls) -> Identity:
-        """Returns the identity of the current process."""
         return cls.of(os.getpid())
 
     @classmethod
@@ -66,7 +65,6 @@ class Identity:
 
 @cache
 def boot_id() -> str:
-    """Returns the kernel's id of the current boot."""
     return Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
 
 

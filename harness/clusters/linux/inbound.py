@@ -97,8 +97,8 @@ def create(table: Table) -> str:
 
 
 def change(table: Table, rules: Rules) -> str:
-    """Returns the transaction that replaces all rules with `rules`. Unused sets and counters are kept so that their
-    final packet counts can be read. `forget` deletes the unused sets."""
+    """Returns an nftables transaction that replaces all rules with `rules`. It keeps unused sets and counters, so their
+    final packet counts stay readable. `forget` deletes the sets later."""
     lines = []
     for name, addresses in rules.sets.items():
         lines.append(f"add set {table.path} {name} {{ type ipv4_addr; counter; }}")
@@ -129,7 +129,6 @@ def forget(table: Table, names: Collection[str]) -> str:
 
 
 def parse(listing: str) -> Reading:
-    """Parses the JSON listing of a table."""
     objects: list[dict[str, Any]] = json.loads(listing)["nftables"]
     decided = {"cut": False, "refused": False}
     unions: dict[str, frozenset[str]] = {}

@@ -38,17 +38,18 @@ def _places() -> tuple[Path, Path]:
 
 
 ROOT, SCRATCH = _places()
-"""The per-user directories for records (`ROOT`) and for large files (`SCRATCH`). Large files are kept apart because
-/run is usually in memory. Most systems clear `ROOT` on reboot. On other systems, stale records are recognised by their
-boot id."""
+"""The per-user directories for records (`ROOT`) and for large files (`SCRATCH`).
+
+They are separate because /run is usually in memory. Most systems clear `ROOT` on reboot. Elsewhere, the boot id
+identifies stale records.
+"""
 
 
 RESIST_S = 2.0
 
 _RECORD, _DRAFT = "record.json", "record.json.new"
 _RUN = re.compile(r"[0-9a-f]{10}|sim-[0-9]{4}")
-"""The pattern of run names. Cleanup removes a directory that has no record only if the directory's name matches this
-pattern."""
+"""Matches a run name. When a directory has no record, cleanup removes it only if its name matches."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,7 +74,6 @@ class Record:
 
     @property
     def directory(self) -> Path:
-        """Returns the directory that holds this record."""
         return ROOT / self.run
 
     @property
@@ -151,8 +151,8 @@ def strike(record: Record) -> None:
 
 
 def _remove_entry(entry: Path) -> None:
-    """Removes the files that `write` creates, and then the directory if it is empty. The removal is not recursive,
-    because `ROOT` comes from an environment variable and may coincide with a directory of the user's."""
+    """Removes a ledger entry's files, and then its directory if empty. The removal is not recursive: an environment
+    variable sets `ROOT`, so the directory may hold the user's files."""
     if not _ours(ROOT) or entry.is_symlink():
         return
     for name in (_DRAFT, _RECORD):
@@ -189,8 +189,8 @@ def scratch_names(pattern: str) -> list[str]:
 
 
 def drop_unused() -> None:
-    """Removes the run directories that contain no record. Such a directory was left by a run that died while writing
-    its record. The directory cannot belong to a live run, because a run holds the ledger's lock while writing."""
+    """Removes the run directories that contain no record. They belong to runs that died while writing the record. A
+    live run cannot be affected, because it holds the ledger's lock while writing."""
     if not _ours(ROOT):
         return
     with suppress(OSError), _exclusive():
@@ -215,8 +215,8 @@ def locked(name: str) -> Iterator[None]:
 
 @contextmanager
 def _exclusive() -> Iterator[None]:
-    """Holds an exclusive lock on the ledger directory itself, so that no lock file is left behind. The lock stops one
-    process from removing `SCRATCH` while another process is creating a directory in it. Raises OSError."""
+    """Locks the ledger, so that no process removes `SCRATCH` while another creates a directory in it. Locking the
+    directory itself leaves no lock file behind. Raises OSError."""
     _claim(ROOT)
     descriptor = os.open(ROOT, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:

@@ -21,8 +21,7 @@ from splitbrain.harness.contracts.faults import Evidence, Status
 
 @dataclass(frozen=True, slots=True)
 class _Fault:
-    """The memory and CPU limits that one fault sets on one node. The counter fields hold the values that the node's
-    control group reported when the fault was injected."""
+    """The memory and CPU limits that a fault sets on a node, and the node's cgroup counters when the fault began."""
 
     memory_bytes: int | None
     cpus: float | None
@@ -138,8 +137,8 @@ class CgroupLimits:
 
 
 def _set(state: _State, faults: Sequence[_Fault], changed: _Fault) -> dict[str, Any]:
-    """Updates the limit on each resource (memory, CPU) that the fault `changed` restricts. The new limit is the lowest
-    of the node's original limit and the limits in `faults`. Returns the new limits as read back from the kernel."""
+    """Recomputes the memory or CPU limits that the fault `changed` affects, and returns the kernel's new values. The
+    lowest limit wins, among `faults` and the node's original limit."""
     measured: dict[str, Any] = {}
     group = state.group
     if changed.memory_bytes is not None:

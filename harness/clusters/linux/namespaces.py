@@ -52,8 +52,8 @@ def die_with_parent() -> None:
 
 
 def receive_mounts_only() -> None:
-    """Makes mount propagation one-way. Mounts made in this namespace are invisible outside. A file system that is
-    unmounted outside is also unmounted in this namespace, so the namespace does not keep the file system busy."""
+    """Makes mount changes propagate into this namespace but not out of it. The namespace therefore never keeps a file
+    system busy after an unmount outside."""
     mount("none", "/", None, MS_REC | MS_SLAVE)
 
 
@@ -63,8 +63,8 @@ def mount_proc() -> None:
 
 
 def become_root_of_user_namespace() -> None:
-    """Enters a user namespace in which this user is root and no other user exists. Raises OSError; the caller must be
-    single-threaded."""
+    """Enters a new user namespace whose only user is the caller, mapped to root. The caller must be single-threaded.
+    Raises OSError."""
     user, group = os.geteuid(), os.getegid()
     unshare(NEWUSER)
     Path("/proc/self/setgroups").write_text("deny", encoding="ascii")

@@ -13,8 +13,10 @@ _NODE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 
 
 def new_run() -> str:
-    """Returns a new short name for a run: ten random hexadecimal digits. The run id cannot serve as this name, because
-    a run id is longer and is unique only within one directory."""
+    """Returns a new short name for a run: ten random hexadecimal digits.
+
+    The run id is unsuitable as a name, because it is longer and is unique only within one directory.
+    """
     return secrets.token_hex(5)
 
 

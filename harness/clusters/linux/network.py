@@ -14,12 +14,12 @@ from splitbrain.harness.contracts.faults import Evidence, Status
 
 
 class BridgeNetwork:
-    """Network faults at a bridge. One nftables table (see `nft`) cuts links by IPv4 address, atomically for the whole
-    cluster. Faults that a bridge cannot inject are delegated to `inside`, the `HostNetwork` that injects faults inside
-    the nodes.
+    """The capability to inject network faults at a bridge.
 
-    `open` creates the table, which is removed together with the run. Changes are serialised and cannot be interrupted,
-    so cancelling a nemesis leaves the table consistent with this object.
+    One nftables table (see `nft`) cuts links by IPv4 address, atomically for the whole cluster. Faults that a bridge
+    cannot inject are injected in the nodes, by the `HostNetwork` passed as `inside`. `open` creates the table, which is
+    removed together with the run. Changes are serialised and cannot be interrupted, so cancelling a nemesis leaves the
+    table consistent with this object.
     """
 
     def __init__(self, table: nft.Table, inside: HostNetwork) -> None:

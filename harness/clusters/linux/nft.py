@@ -90,8 +90,8 @@ def create(table: Table) -> str:
 
 
 def swap(table: Table, before: Cuts, after: Cuts) -> str:
-    """Returns the transaction that changes the cuts from `before` to `after`. The sets of healed faults are kept so
-    that their final packet counts can be read. `forget` deletes those sets."""
+    """Returns an nftables transaction that changes the cut links from `before` to `after`. It keeps the sets of healed
+    faults, so their final packet counts stay readable. `forget` deletes those sets later."""
     lines = [
         f"add set {table.path} {name} {{ type ipv4_addr . ipv4_addr; counter; }}"
         for name in after
@@ -150,8 +150,8 @@ def tables(listing: str) -> list[tuple[str, str]]:
 
 
 def run(text: str, *, check_only: bool = False, enter: commands.Enter = commands.run) -> None:
-    """Applies a transaction atomically, in the network namespace that `enter` selects (`ServiceNode.enter`). Raises
-    `ClusterError` with nft's error message."""
+    """Applies an nftables transaction atomically. To apply it inside a node, pass `ServiceNode.enter` as `enter`.
+    Raises `ClusterError` with nft's error message."""
     _nft(["-c", "-f", "-"] if check_only else ["-f", "-"], text, enter)
 
 
@@ -166,8 +166,7 @@ def installed() -> bool:
 
 
 def problem(family: str) -> str | None:
-    """Returns the reason why tables of this family cannot cut links, or None if they can. The check is a dry run that
-    changes nothing."""
+    """Returns why nftables tables of `family` cannot cut links, or None if they can. The check changes nothing."""
     if not installed():
         return _ABSENT
     table = Table(f"{PREFIX}probe", "probe", family)

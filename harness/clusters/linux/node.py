@@ -72,7 +72,10 @@ class ServiceNode(Protocol):
 
 @runtime_checkable
 class TracksPrograms(Protocol):
-    """A node that distinguishes service programs from one-off commands, and crashes from kills. Methods block."""
+    """A node that tracks which processes belong to its service, and whether they crashed or were killed.
+
+    Methods block.
+    """
 
     start_timeout_s: float | None
 
@@ -81,5 +84,5 @@ class TracksPrograms(Protocol):
         ...
 
     def before_kill(self) -> None:
-        """Records the exits that have already happened. Later exits are attributed to the kill that follows."""
+        """Records past process exits before a kill, so that they are not attributed to the kill."""
         ...

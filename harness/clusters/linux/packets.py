@@ -51,8 +51,8 @@ def has_netem() -> bool:
 
 
 def netem_does(shape: Shape) -> bool:
-    """Returns whether netem can apply `shape` (delay, jitter, duplication and reordering) to every link of a node. Some
-    kernels, such as 6.12.50, refuse to put two netem qdiscs on a device if either qdisc duplicates packets."""
+    """Returns whether netem can apply `shape` to every link of a node. Some kernels, such as 6.12.50, allow packet
+    duplication only if the device has a single netem qdisc."""
     return has_netem() and (not shape.duplicate or _copies_on_links())
 
 

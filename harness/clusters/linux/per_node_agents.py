@@ -30,8 +30,7 @@ async def _answered(calls: Iterable[Awaitable[Mapping[str, T]]]) -> dict[str, T]
 
 
 class SpreadProcesses:
-    """A `harness.contracts.cluster.Processes` with one agent per node. `wanted` holds the nodes that have been started
-    and not killed since."""
+    """The process capability for clusters with one agent per node. `wanted` holds the nodes that should be running."""
 
     def __init__(self, at: Mapping[str, Processes]) -> None:
         self._at = at

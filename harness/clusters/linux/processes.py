@@ -113,8 +113,8 @@ def in_namespace(inode: int) -> list[int]:
 
 
 def number_of(inner: int, inode: int) -> int:
-    """Returns the pid, as the caller sees it, of the process that has the pid `inner` in the nested pid namespace
-    `inode`. Raises ProcessLookupError."""
+    """Translates the pid `inner` from a nested pid namespace to the caller's namespace. `inode` identifies the nested
+    namespace. Raises ProcessLookupError."""
     for pid in in_namespace(inode):
         try:
             text = Path(f"/proc/{pid}/status").read_text(encoding="utf-8", errors="replace")

@@ -34,7 +34,7 @@ def programs(service: Service, node: str, addresses: Mapping[str, str], *, data:
 
 
 def as_program(command: Command, first: Daemon) -> Daemon:
-    """Wraps `command` as a program for a node. The node's first program, `first`, supplies the defaults."""
+    """Converts `command` to a program. Unset fields come from `first`, the node's first program."""
     return replace(
         first,
         name=command.log or "command",

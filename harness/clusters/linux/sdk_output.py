@@ -32,7 +32,7 @@ DETAILS_CHARS_MAX = 8000
 
 RECENT_STARTS = 16
 THOROUGH_EVERY = 50
-"""Limits on the files that a poll reads, because a test command may start thousands of times.
+"""Limits on how many SDK output files a poll reads. A test command may start thousands of times.
 
 Most polls read only the files of each program's last `RECENT_STARTS` starts. One poll in `THOROUGH_EVERY` reads all
 files.

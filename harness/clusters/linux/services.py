@@ -69,7 +69,7 @@ class Services:
         self._attendant: Attendant | None = None
 
     def attend(self, attendant: Attendant) -> None:
-        """Registers the observer of service starts, which also decides whether a fault explains a failure."""
+        """Registers the observer of service starts. The observer also decides whether a fault caused a failure."""
         self._attendant = attendant
 
     async def kill(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
@@ -96,8 +96,8 @@ class Services:
         return await self._on_each(nodes, self._resume)
 
     async def alive(self) -> Mapping[str, bool]:
-        """Returns whether each service is running. One process of each service is remembered, and /proc is scanned
-        again only after that process has exited."""
+        """Returns whether each service is running. Checks one known process per service, and rescans /proc only after
+        that process exits."""
         return await to_its_end(self._alive)
 
     def _alive(self) -> dict[str, bool]:
@@ -253,7 +253,7 @@ def _process(pid: int) -> processes.Process | None:
 
 
 def _still_alive(seen: processes.Process) -> bool:
-    """Returns whether the process `seen` is still alive. A new process that has reused the pid does not count."""
+    """Returns whether a process is still alive. A new process that has reused the pid does not count."""
     now = _process(seen.pid)
     return now is not None and now.start_ticks == seen.start_ticks and now.state not in processes.DEAD_STATES
 

@@ -26,7 +26,7 @@ NETEM_PACKETS_MAX = 20_000
 """The maximum number of packets that netem queues on a delayed link."""
 
 REORDER_MS = 10.0
-"""The delay of a reordered packet on a link that has no other delay."""
+"""The delay given to reordered packets if the link has no configured delay."""
 
 _UNLIMITED = "100gbit"
 

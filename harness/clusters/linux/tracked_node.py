@@ -24,7 +24,7 @@ class CannotExecute(ClusterError):
 
 @dataclass(slots=True, kw_only=True)
 class TrackedNode(ABC):
-    """A `harness.clusters.linux.node.TracksPrograms` that can also run commands. Methods block.
+    """The base class for nodes that run commands and track process exits (`TracksPrograms`). Methods block.
 
     A subclass provides `name`, `daemons` and `logs`, and starts each process in a new session. It identifies the
     process by a handle, such as its pid inside the node.

@@ -68,8 +68,11 @@ def no_table(family: str, name: str) -> Step:
 
 
 def no_qdisc(device: str, major: int, netns: str = "") -> Step:
-    """Returns a step that restores a device's default qdisc. The step acts only if the device's root qdisc has the
-    major number `major`. `netns` is the path of the device's network namespace, or empty for the current namespace."""
+    """Returns an undo step that restores a device's default qdisc.
+
+    The step acts only if the root qdisc has the major number `major`. `netns` is the path of the device's network
+    namespace, or empty for the current namespace.
+    """
     return {"act": "no_qdisc", "device": device, "major": major, "netns": netns}
 
 
@@ -218,11 +221,11 @@ def _plain(name: str) -> str:
 
 
 class UndoLog:
-    """One run's log on one machine: a file of JSON lines, `{"add": number, "step": ...}` and `{"strike": number}`.
+    """The undo log of a run on one machine.
 
-    A `strike` line marks a step as no longer needed. Only `add` syncs the file, because losing a `strike` line merely
-    causes an idempotent step to be repeated. Only one process writes to the log at a time. A later process appends to
-    the existing file.
+    Each line is JSON: `{"add": number, "step": ...}` or `{"strike": number}`. A `strike` line marks a step as no longer
+    needed. Only `add` syncs the file, because losing a `strike` line merely causes an idempotent step to be repeated.
+    Only one process writes to the log at a time. A later process appends to the existing file.
     """
 
     def __init__(self, path: Path) -> None:
@@ -244,8 +247,8 @@ class UndoLog:
         return tuple(self._steps.values())
 
     def add(self, step: Step) -> int:
-        """Writes a step to the log, syncs the file, and returns the step's number. Raises `ClusterError` on failure,
-        and the caller must then not make the change that the step would undo."""
+        """Writes an undo step to the log, syncs the file, and returns the step's number. If this raises `ClusterError`,
+        the caller must not make the corresponding change."""
         number, self._next = self._next, self._next + 1
         try:
             self._write({"add": number, "step": dict(step)})
@@ -258,7 +261,8 @@ class UndoLog:
         return number
 
     def strike(self, number: int) -> None:
-        """Marks a step as no longer needed. Ignores unknown numbers and write errors, since steps are idempotent."""
+        """Marks an undo step as no longer needed. Ignores unknown numbers and write errors: repeating a step is
+        safe."""
         if self._steps.pop(number, None) is not None:
             with suppress(OSError):
                 self._write({"strike": number})

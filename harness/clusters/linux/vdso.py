@@ -185,8 +185,8 @@ def _install(clock: Clock) -> None:
 
 @contextmanager
 def _quiet(pid: int, base: int, layout: Layout) -> Iterator[None]:
-    """Keeps a process stopped inside the `with` block. The process is stopped at a moment when none of its threads is
-    executing the bytes that the patch changes.
+    """Stops a process for the duration of the `with` block. Retries until no thread is executing the code to be
+    patched.
 
     One case is not detected: a thread may be in a signal handler that interrupted the first instructions of a vDSO
     function. Each clock read spends only a few nanoseconds in those instructions.

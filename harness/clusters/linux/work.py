@@ -10,9 +10,11 @@ T = TypeVar("T")
 
 
 async def to_its_end(work: Callable[[], T], *, hurry: Callable[[], None] | None = None) -> T:
-    """Runs blocking work on a thread, and defers cancellation until the work is done. The caller therefore keeps its
-    locks while the work runs, and cleanup never begins while a resource is being created. On cancellation, `hurry` is
-    called to ask the work to finish early."""
+    """Runs blocking work on a thread, and defers cancellation until the work is done.
+
+    The caller keeps its locks meanwhile, so cleanup never begins while a resource is being created. On cancellation,
+    `hurry` is called to ask the work to finish early.
+    """
     running = asyncio.ensure_future(asyncio.to_thread(work))
     cancelled: asyncio.CancelledError | None = None
     while not running.done():

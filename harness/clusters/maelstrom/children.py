@@ -62,11 +62,10 @@ class Child(asyncio.SubprocessProtocol):
 
     @property
     def lives(self) -> bool:
-        """Returns whether the program is running."""
         return self.transport is not None and self.transport.get_returncode() is None
 
     def take(self, line: bytes) -> None:
-        """Delivers a line from another node. The line is buffered if the program has not written any output yet."""
+        """Delivers a line from another node. Lines are buffered until the program writes its first output."""
         if self._early is None:
             self.write(line)
         else:

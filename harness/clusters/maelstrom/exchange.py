@@ -62,7 +62,6 @@ class Exchange:
         self._services_asked: set[str] = set()
 
     def connect(self, node: str) -> LineConnection:
-        """Returns a new client of the node."""
         self._clients_made += 1
         made = LineConnection(self, f"c{self._clients_made}", node)
         self._clients[made.name] = made
@@ -73,7 +72,6 @@ class Exchange:
         self._clients.pop(client.name, None)
 
     def send(self, source: str, dest: str, body: dict[str, Any]) -> None:
-        """Sends a message from a client or a service."""
         self._write(encode(source, dest, body))
 
     def take(self, node: str, line: bytes) -> None:
@@ -197,7 +195,6 @@ class LineConnection:
         self._exchange.forget(self)
 
     def take(self, body: dict[str, Any], line: bytes) -> None:
-        """Handles a reply from the node."""
         if body.get("in_reply_to") is None:
             mistake = "an answer needs the field in_reply_to, with the msg_id of the request, but it wrote:"
             self._exchange.problems.add(self.node, mistake, line)

@@ -35,7 +35,6 @@ class RealTime:
         return time.monotonic_ns()
 
     def post(self, when_ns: int, call: Callable[..., object], *args: Any) -> None:
-        """Schedules `call(*args)` at the time `when_ns`."""
         asyncio.get_running_loop().call_later(max(0, when_ns - self.now_ns) / 1e9, call, *args)
 
 

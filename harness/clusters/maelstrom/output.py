@@ -10,8 +10,8 @@ SHOWN_BYTES = 2000
 
 
 class Output:
-    """A splitter that calls `take` with each line of a node's output, without the newline. `begun` holds the bytes
-    after the last newline."""
+    """A line splitter for a node's output. It passes each line to `take`, without the newline. `begun` holds the
+    incomplete last line."""
 
     def __init__(self, take: Callable[[bytes], None]) -> None:
         self._take = take

@@ -132,8 +132,7 @@ class Line(asyncio.Protocol):
             self._transport.write(line)
 
     def close(self) -> None:
-        """Aborts the connection. Waiting for the kernel to close the connection could take forever once the network has
-        been removed."""
+        """Aborts the connection. A graceful close could hang once the network has been removed."""
         self.ended.set()
         if self._transport is not None:
             self._transport.abort()
@@ -160,8 +159,8 @@ class RelayedNetwork(RemoteNetwork):
 
 
 class RelayedClocks(RemoteClocks):
-    """The capability to change the clocks of Maelstrom nodes that run behind relays. A restarted node's clock offset is
-    set again after the node has answered `init`."""
+    """The capability to change the clocks of Maelstrom nodes that run behind relays. After a restart, a node's offset
+    is restored once the node has answered `init`."""
 
     def __init__(self, agent: Any) -> None:
         super().__init__(agent)

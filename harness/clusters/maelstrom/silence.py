@@ -1,4 +1,4 @@
-"""Keeps a partition from being reported as ineffective when the nodes sent no messages for it to drop."""
+"""Adjusts the evidence of partitions between silent nodes, so that the partitions are not reported as ineffective."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ COUNTS = ("dropped", "rejected")
 
 
 def heard(evidence: Mapping[str, Evidence], messages: int) -> Mapping[str, Evidence]:
-    """Returns the evidence of a healed fault, without the counters of dropped packets if `messages` is 0.
+    """Returns a healed fault's evidence. Omits the counters of dropped packets if the nodes sent no messages.
 
     `messages` is the number of messages that the nodes have sent each other. If the nodes sent none, a counter of zero
     would wrongly mark the fault as ineffective.

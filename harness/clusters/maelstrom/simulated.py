@@ -32,8 +32,11 @@ if TYPE_CHECKING:
 POLL_S = 0.05
 
 FOR_GO = {"GOMAXPROCS": "2"}
-"""Environment variables that give Go programs two processors. Reading standard input blocks one processor. Without a
-second processor, message handlers could not run until the Go runtime noticed the blocked read."""
+"""Environment variables that set GOMAXPROCS to 2 for Go programs.
+
+Reading standard input blocks one Go processor. With no second one, message handlers would wait until the Go runtime
+noticed the blocked read.
+"""
 
 
 class SimulatedLines(ProgramsCluster):

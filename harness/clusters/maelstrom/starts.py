@@ -16,8 +16,7 @@ TAIL_BYTES = 2000
 
 
 class Starts:
-    """The coordinator of node startups. A restarted node receives `init`, followed by the setup requests
-    (`greetings`)."""
+    """The coordinator of node startups. It sends a restarted node `init` and then the setup requests."""
 
     def __init__(self, exchange: Exchange, nodes: Sequence[str]) -> None:
         self._exchange = exchange

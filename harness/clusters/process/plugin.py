@@ -15,7 +15,7 @@ class ProcessCluster(NamespaceCluster):
 
     @classmethod
     def kinds(cls) -> Mapping[str, type[Cluster]]:
-        """Returns no variants. The only variant, for Maelstrom nodes, has the same capabilities as the main cluster."""
+        """Returns an empty mapping, because the cluster's Maelstrom variant has the same capabilities."""
         return {}
 
     @classmethod

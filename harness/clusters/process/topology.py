@@ -45,12 +45,10 @@ class Plan:
 
 
 def by_name(nodes: list[str], network: IPv4Network = NETWORK) -> dict[str, str]:
-    """Returns the address of each node."""
     return {node: addresses.node_address(network, index) for index, node in enumerate(nodes)}
 
 
 def home(directory: Path, node: str) -> Path:
-    """Returns a node's data directory."""
     return directory / node / "data"
 
 
@@ -100,9 +98,8 @@ def build(plan: Plan) -> dict[str, RoomNode]:
 
 
 def give_volume(node: RoomNode, images: Path) -> Volume:
-    """Mounts a dedicated file system on a node's data directory, before the node's programs start. If the caller is
-    root, the file system is an image file under `images`. Otherwise the file system is a tmpfs. Raises
-    `ClusterError`."""
+    """Mounts a dedicated file system on a node's data directory. Call this before the node's programs start. Root gets
+    an image file under `images`, and other users get a tmpfs. Raises `ClusterError`."""
     image = images / f"{node.name}.ext4" if volume.problem() is None else None
     made = Volume(node.name, node.data, str(node.home), node.init, image)
     made.make()

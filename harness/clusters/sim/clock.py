@@ -29,7 +29,6 @@ class SimClock:
 
     @property
     def offset_ns(self) -> int:
-        """Returns the current offset from true time."""
         return self._offset_ns + (self._loop.now_ns - self._since_ns) * self.ppm // 1_000_000
 
     def wall(self) -> int:

@@ -222,7 +222,6 @@ class SimCluster(Cluster):
         self._kill_all()
 
     def _wire(self, make: Callable[..., Link]) -> None:
-        """Creates the links between the machines."""
         self.network = self._network(make=make)
         for name, machine in self._machines.items():
             machine.links = self.network.links(name)

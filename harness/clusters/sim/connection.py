@@ -75,7 +75,6 @@ class SimConnection:
                 future.set_result(None)
 
     def answer(self, body: dict[str, Any]) -> None:
-        """Sends the node's reply to the client."""
         self._reply_ns = max(self._reply_ns, self._root.now_ns + self._latency_ns())
         self._root.post(self._reply_ns, self._reply, copy_body(body))
 

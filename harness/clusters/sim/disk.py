@@ -31,7 +31,7 @@ _REFUSED = {"full": ("append", "write"), "read-only": ("append", "write", "trunc
 
 @dataclass(slots=True)
 class _SyncPoint:
-    """The data that one sync makes durable. `changes` counts the changes to `file`; `rename` is the last rename."""
+    """The data that a sync makes durable: the first `changes` changes to `file`, and renames up to `rename`."""
 
     file: File
     changes: int
@@ -243,8 +243,8 @@ class SimDisk:
         return len(pending) - kept
 
     def _tear(self, file: File, change: Change) -> bool:
-        """Makes a random prefix of an append or write durable. Returns whether some but not all of the bytes
-        survived."""
+        """Simulates a torn write by making a random prefix of the data durable. Returns true if the data survived only
+        in part."""
         if change.kind not in ("append", "write"):
             return False
         size = self._stream.randrange(len(change.data) + 1)

@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.renamed import renamed_attributes
 
 PATIENCE_S = 0.05
-"""A sync of the probe file counts as hung if it takes this much longer than the slowest normal sync."""
+"""The extra time to wait for a test sync, beyond the longest normal sync. After that, the sync counts as hung."""
 
 
 @renamed_attributes(excuse="allowed_failure")
@@ -122,7 +122,6 @@ async def _probe(machine: Machine) -> dict[str, Any]:
 
 
 def _shows_effect(measured: Mapping[str, Any], impairment: Impairment) -> bool:
-    """Returns whether the probe's measurements show the effect of the impairment."""
     if impairment.kind == "slow":
         return float(measured.get("sync_ms", 0)) >= impairment.delay_ms
     if impairment.kind == "hang":

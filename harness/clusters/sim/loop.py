@@ -183,8 +183,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         return asyncio.Task(coro, loop=self, name=name or "task", context=context)
 
     get_debug = staticmethod(bool)
-    """Returns False. Every future and task calls `get_debug`, so the built-in `bool` is used to avoid running Python
-    code."""
+    """Returns False, as `bool()` does. Every future and task calls this method, and a built-in avoids Python code."""
 
     def is_running(self) -> bool:
         return self.root.running

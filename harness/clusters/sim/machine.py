@@ -44,7 +44,7 @@ KILLED, LOST_POWER = "it was killed", "it lost power"
 EXIT_LINES = 20
 
 _INSTALLATION = re.compile(r'(?<=File ")[^"\n]*/|^ +[~^]+ *\n', re.MULTILINE)
-"""Matches the parts of a traceback that differ between machines, and must therefore stay out of a history."""
+"""Matches the machine-specific parts of a traceback, which must stay out of a history."""
 
 
 class ClientConnection(Protocol):
@@ -56,7 +56,7 @@ class ClientConnection(Protocol):
 
 
 class Process:
-    """A node's process, from one start until it stops. This class implements `Host` for the node.
+    """A single run of a node's process, from start to stop. It implements `Host` for the node.
 
     After a kill, the node's code can no longer send, write or log.
     """

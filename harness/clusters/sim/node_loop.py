@@ -98,7 +98,6 @@ class NodeLoop(VirtualLoop):
         return len(held)
 
     def shut(self) -> None:
-        """Discards all pending and future wake-ups."""
         self.held = deque(maxlen=0)
         self.ready = deque(maxlen=0)
         self.heap = []

@@ -24,12 +24,11 @@ _TAKEN = {PAUSED: Fate.HELD, STOPPED: Fate.DOWN}
 
 
 OPEN_MAX = 16
-"""The maximum number of unanswered requests that are tracked per connection. A client sends one request at a time, but
-requests that the client has given up on accumulate."""
+"""The maximum number of unanswered requests to track per connection. Requests that a client abandons accumulate."""
 
 
 class Surroundings(Protocol):
-    """The part of the cluster that a `TappedLink` queries: the active network faults and the state of each node."""
+    """The interface through which a `TappedLink` reads the active network faults and each node's state."""
 
     network: SimNetwork
 
@@ -123,8 +122,7 @@ class TappedConnection(SimConnection):
         super().answer(body)
 
     async def close(self) -> None:
-        """Closes the connection but leaves it registered with the machine, so that the node's late replies are still
-        recorded."""
+        """Closes the connection. It stays registered with the machine, so late replies are still recorded."""
         attached = self.name in self._machine.connections
         await super().close()
         if attached:

@@ -27,8 +27,7 @@ LEAVE_TIMEOUT_S = 30.0
 """The time that an agent may take to undo its changes."""
 
 YOUNG_S = 60.0
-"""The grace period for a run directory that has no `agent` file. A younger directory is assumed to hold an upload that
-is still being unpacked."""
+"""The age below which cleanup spares a run directory without an `agent` file. Its upload may still be unpacking."""
 
 _RUN = re.compile(r"[0-9a-f]{10}")
 

@@ -255,8 +255,10 @@ class SshCluster(AgentCluster):
             ) from problem
 
     async def _reconnect_once(self, node: str) -> None:
-        """Reconnects once if the connection to a node is lost. Losing the connection ends the node's active faults.
-        When those faults are later healed, their evidence reports that they ended early."""
+        """Reconnects once if the connection to a node is lost.
+
+        Losing the connection ends the node's active faults. The evidence of their heal reports that they ended early.
+        """
         machine = self.machines[node]
         await machine.agent.ended()
         if self._stop.is_set():

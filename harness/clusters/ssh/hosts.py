@@ -74,8 +74,10 @@ class Access:
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The validated options of an `ssh` cluster. `addresses` holds the IPv4 addresses at which the nodes reach each
-    other. `addresses` is empty if the nodes use the same addresses as the controller."""
+    """The validated options of an `ssh` cluster.
+
+    The nodes reach each other at the IPv4 `addresses`. If it is empty, they use the addresses the controller uses.
+    """
 
     hosts: tuple[Host, ...]
     addresses: tuple[str, ...]

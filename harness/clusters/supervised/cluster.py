@@ -51,7 +51,7 @@ _SCARCE = ("memory", "cpu")
 """The capabilities that are available only if each node has its own machine."""
 
 _OF_DISKS = frozenset({"power-loss", "aimed-faults", *(f"disk-{kind}" for kind in IMPAIRMENTS)})
-"""The disk faults that work only if the supervisor tracks each node's files from the start of the run."""
+"""The disk faults for which the supervisor must track each node's files from the start of the run."""
 
 INSTEAD = "--cluster process and --cluster docker run real programs in real time"
 RANGE_MS_MAX = 3_600_000.0

@@ -20,7 +20,7 @@ PREFIX = "command:"
 
 POLL_S_MIN, POLL_S_MAX = 0.002, 0.05
 POLL_SHARE = 0.25
-"""The polling interval for a running command, as a fraction of the command's run time so far."""
+"""The delay between polls of a running command, as a fraction of the time since the command started."""
 
 LAUNCH_POLLS = 1000
 """The maximum time, in milliseconds, to wait for a command to finish launching so that it can be killed."""

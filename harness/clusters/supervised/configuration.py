@@ -18,7 +18,7 @@ EPOCH_S = 1_767_225_600
 """The wall-clock time at the start of a simulation: 2026-01-01T00:00:00Z."""
 
 OWN_MODULES = "SPLITBRAIN_PYTHONPATH"
-"""The variable that passes the result of `own_modules` to the harness inside the simulation."""
+"""The environment variable that passes the tested programs' PYTHONPATH into the simulation."""
 
 
 def environment(path: str = PATH) -> dict[str, str]:

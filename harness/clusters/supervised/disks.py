@@ -20,10 +20,10 @@ from splitbrain.harness.contracts.simulated_disks import Aim
 from splitbrain.harness.images import node_roots
 
 POLL_S = 0.01
-"""The polling interval while a fault waits for its trigger event, such as a sync, on a node."""
+"""The polling interval while a fault waits for the event that triggers it, such as a sync."""
 
 _DETAILS = ("kept_bytes", "kept_names", "torn_pages", "reordered", "reverted", "files")
-"""The fields of the supervisor's power loss reply that are copied to the fault's evidence if they are not empty."""
+"""The fields of the supervisor's reply to a power loss. Non-empty fields are copied to the fault's evidence."""
 
 
 class Disks:

@@ -53,8 +53,8 @@ def sweep() -> list[str]:
 
 
 def _dead() -> list[ledger.Record]:
-    """Returns a ledger record for each run whose process has exited. A reboot can erase the ledger, so each unused
-    directory without a record also gets a record in the result."""
+    """Returns a ledger record for each dead run. Also makes up a record for each unused directory that lacks one,
+    because a reboot can erase the ledger."""
     known = {record.run: record for record in ledger.records()}
     unknown = [ledger.Record(name, KIND, "") for name in ledger.scratch_names(f"{KIND}-*") if name not in known]
     dead = [record for record in known.values() if record.cluster == KIND and not record.identity.alive()]

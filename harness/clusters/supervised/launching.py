@@ -37,7 +37,7 @@ def host_launch(node: Node, daemon: Daemon, path: str) -> dict[str, Any]:
 
 
 def _variables(program: str, path: str) -> dict[str, str]:
-    """Returns a program's environment. Only splitbrain's own Python interpreter gets splitbrain on its PYTHONPATH."""
+    """Returns a program's environment. PYTHONPATH includes splitbrain only if `program` is `sys.executable`."""
     env = environment(path)
     if program != sys.executable:
         del env["PYTHONPATH"]

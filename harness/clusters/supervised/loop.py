@@ -12,7 +12,7 @@ SKIPPED_MAX = 100
 
 COLLECT_S_MIN = 1.0
 COLLECT_SHARE = 1 / 16
-"""The interval between garbage collections, as a fraction of the virtual time that has passed."""
+"""The interval between garbage collections, as a fraction of the elapsed virtual time."""
 
 
 class Selector(selectors.EpollSelector):

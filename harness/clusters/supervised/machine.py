@@ -45,7 +45,7 @@ def namespaces_remedy() -> str:
 
 
 def describe(leaks: Iterable[str]) -> str:
-    """Joins the entries of `Support.leaks` into one sentence, and appends a remedy if one is known."""
+    """Joins the descriptions in `leaks` (see `Support`) into one sentence, and appends a remedy if one is known."""
     leaks = list(leaks)
     is_confined = any(leak.startswith(("namespaces", "address space")) for leak in leaks)
     return "; ".join([*leaks, namespaces_remedy()] if is_confined else leaks)

@@ -27,7 +27,7 @@ TAIL_LINES = 10
 
 RESERVED_ADDRESSES = (HARNESS_ADDRESS, ADDRESS[0])
 RESERVED_NAMES = (HARNESS, "clients", "logs", "run")
-"""The names that a user's node cannot have, because the simulation uses them for its own node and directories."""
+"""The node names that the simulation reserves for its own node and directories."""
 
 
 def addresses(nodes: Sequence[str]) -> dict[str, str]:
@@ -54,8 +54,11 @@ def addresses_of(system: System) -> dict[str, str]:
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """A simulated node. `data` is the node's data directory, where a power loss discards unsynced writes. The directory
-    `logs` has one file per program. `described` holds the node's host names, container and timeouts."""
+    """A simulated node.
+
+    A power loss discards unsynced writes in the directory `data`. `logs` has one file per program. `described` holds
+    the host names, container and timeouts.
+    """
 
     name: str
     address: str
@@ -94,7 +97,6 @@ class Node:
         return f"{self.name}.{daemon.name}"
 
     def log(self, daemon: Daemon) -> Path:
-        """Returns the path of a daemon's log file."""
         return self.logs / f"{daemon.name}.log"
 
     def make_folders(self) -> None:
@@ -114,7 +116,6 @@ class Node:
                 raise ClusterError(f"{self.name}: cannot write {path}: {problem.strerror}") from problem
 
     def log_tail(self) -> str:
-        """Returns the last log lines of the node's programs."""
         return "\n".join(filter(None, (logs.tail(self.log(daemon), TAIL_LINES) for daemon in self.daemons)))
 
     def _write(self, file: Path, text: str) -> None:

@@ -30,7 +30,7 @@ START_S_MAX = 30.0
 
 POLL_S = 0.01
 POLL_SHARE = 0.05
-"""The polling interval for a node that is slow to start, as a fraction of the time spent waiting so far."""
+"""The delay between polls of a slowly starting node, as a fraction of the time waited so far."""
 
 ACCEPT_S_MAX = 1.0
 
@@ -60,7 +60,6 @@ class Processes:
         self._collect_exits(killed=node)
 
     def kills(self, node: str) -> int:
-        """Returns the number of times that the node has been killed."""
         return self._kills[node]
 
     def exits(self, since: int) -> Sequence[Exit]:
@@ -191,8 +190,7 @@ class Processes:
             await asyncio.sleep(max(POLL_S, waited_s * POLL_SHARE))
 
     def _ended(self, node: Node) -> str:
-        """Returns the name and exit status of the node's first exited program, or an empty string if no program has
-        exited."""
+        """Describes the exit of the node's first exited program. Returns an empty string if no program has exited."""
         programs = self._control.ask("programs")
         ended = {one["name"]: one["status"] for one in programs if not one["alive"]}
         for daemon in node.daemons:
@@ -202,7 +200,7 @@ class Processes:
         return ""
 
     def _collect_exits(self, killed: str | None = None) -> None:
-        """Records the programs that have exited by themselves. `killed` is a node that has just been killed."""
+        """Records the programs that have exited by themselves. `killed` names the node that was just killed, if any."""
         if not self._started:
             return
         for program in self._control.ask("programs"):

@@ -12,7 +12,7 @@ def by_program(programs: Iterable[Mapping[str, Any]]) -> dict[str, list[str]]:
 
 
 def explain(refused: Mapping[str, Iterable[str]], node: str | None = None) -> str:
-    """Returns a sentence that names the refused features of all programs, or of those on `node`.
+    """Returns a sentence that lists the unsupported Linux features that programs used, optionally only on `node`.
 
     Returns an empty string if nothing was refused.
     """
@@ -27,5 +27,5 @@ def explain(refused: Mapping[str, Iterable[str]], node: str | None = None) -> st
 
 
 def with_refusals(message: str, programs: Iterable[Mapping[str, Any]], node: str) -> str:
-    """Appends to a node's failure message the features that the simulator refused to the node's programs."""
+    """Appends to a node's failure message the unsupported Linux features that its programs used."""
     return "; ".join(filter(None, (message, explain(by_program(programs), node))))

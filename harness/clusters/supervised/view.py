@@ -25,7 +25,7 @@ TOP = "/splitbrain.d"
 
 DATA, SDK, CACHE = f"{TOP}/data", f"{TOP}/sdk", f"{TOP}/cache"
 FILES = f"{TOP}/files"
-"""Host directories that occur in a node's command lines appear in this directory, named 0, 1 and so on."""
+"""The directory in which a node sees the host directories named in its command lines. They are numbered from 0."""
 
 TEMPORARY = ("/tmp", "/var/tmp")
 """The temporary directories, of which each node has a private copy."""
@@ -54,7 +54,7 @@ class View:
 
     @classmethod
     def of(cls, own: Mapping[str, str], texts: Iterable[str], *, cache: Path, visible: Iterable[str] = ()) -> View:
-        """Creates a view of the host paths that occur in `texts`: the nodes' arguments, variables and file contents.
+        """Creates a view that translates each host path in `texts`. The texts are arguments, variables and files.
 
         `cache` is the directory of downloaded programs. The paths in `visible` stay accessible, but are not translated.
         """
@@ -74,7 +74,6 @@ class View:
 
     @classmethod
     def load(cls, home: Path) -> View:
-        """Reads the view of the simulation in the directory `home`."""
         return cls(**json.loads((home / FILE).read_text(encoding="utf-8")))
 
     def save(self, home: Path) -> None:
@@ -114,7 +113,7 @@ def _named_paths(text: str) -> list[Path]:
 
 
 def _keep_visible(paths: Sequence[Path]) -> list[dict[str, str]]:
-    """Returns mounts for the `paths` in the host's temporary directories, which a node's private /tmp would hide."""
+    """Returns mounts that keep `paths` visible in a node. The node's private /tmp would otherwise hide host files."""
     tops = {
         str(Path(temporary, path.relative_to(temporary).parts[0]))
         for given in paths
@@ -126,7 +125,7 @@ def _keep_visible(paths: Sequence[Path]) -> list[dict[str, str]]:
 
 
 def _roots(paths: Sequence[Path]) -> dict[Path, list[Path]]:
-    """Groups installation-specific paths by the directory that will get a fixed path, in order of appearance."""
+    """Groups installation-specific paths by the directory to mount for them. Keeps the order of first appearance."""
     roots: dict[Path, list[Path]] = {}
     for path in paths:
         if not _exists(path) or any(map(path.is_relative_to, _SYSTEM)):
@@ -139,7 +138,7 @@ def _roots(paths: Sequence[Path]) -> dict[Path, list[Path]]:
 
 
 def _is_self_contained(root: Path, files: Sequence[Path]) -> bool:
-    """Returns whether a directory still works when mounted at another path.
+    """Returns whether the programs in a directory still work if the directory is mounted at another path.
 
     If not, the directory is reached through a symbolic link, which reveals its real path.
 
@@ -161,6 +160,6 @@ def _first_bytes(path: Path) -> bytes:
 
 
 def is_native(program: str) -> bool:
-    """Returns whether `program` is a compiled program that is not Python or a shell."""
+    """Returns whether `program` is a compiled executable other than Python or a shell."""
     is_interpreter = Path(program).name.startswith(("python", "pypy")) or Path(program).name in ("sh", "bash", "env")
     return _first_bytes(Path(program)) == _COMPILED[0] and not is_interpreter

@@ -1,4 +1,4 @@
-"""The base class for clusters that run commands and collect process exits through agents on their nodes."""
+"""The base class for clusters that control their nodes through agents."""
 
 from __future__ import annotations
 

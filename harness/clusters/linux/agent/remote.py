@@ -18,8 +18,8 @@ from splitbrain.harness.contracts.faults import Evidence
 PINGS_PER_LEASE = 6
 
 PATIENCE_S = 20.0
-"""The time to wait for a cancelled request to end. This is longer than the time that any service needs to start. An
-agent that takes even longer is hung or stopped, and can only be terminated."""
+"""The time to wait for an agent to end a cancelled request. Any service starts within this time, so a slower agent is
+hung or stopped and must be terminated."""
 
 _GONE = "lost the connection to the nodes' agent: it was killed, or the network failed"
 
@@ -39,7 +39,7 @@ class Agent:
         self._tasks: list[asyncio.Task[None]] = []
 
     def attach(self, channel: Channel) -> None:
-        """Starts receiving replies on `channel` and sending the pings that keep the agent's lease from expiring."""
+        """Starts receiving the agent's replies on `channel`. Also starts the pings that renew the agent's lease."""
         self._channel = channel
         self._tasks = [asyncio.create_task(self._listen(channel)), asyncio.create_task(self._renew(channel))]
 

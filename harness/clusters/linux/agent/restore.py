@@ -31,7 +31,7 @@ class Restore:
         self._touched: dict[str, None] = {}
 
     def note(self, capability: str, method: str, arguments: list[Any]) -> None:
-        """Records the change that a request is about to make, so that `everything` can undo the change."""
+        """Records the change that a request is about to make, so that the change can be undone later."""
         if not arguments:
             return
         inject, heal = FAULTS.get(capability, ((), ""))

@@ -20,7 +20,7 @@ from splitbrain.harness.contracts.errors import Unsupported, UsageError
 LEASE_S = 60.0
 STOPPED = "stopped by the controller"
 PATIENCE_S = 10.0
-"""The time for which an exiting agent waits for cancelled requests to end. The agent then undoes its changes."""
+"""The time that an exiting agent waits for cancelled requests before it undoes its changes."""
 
 
 class Server:
@@ -35,8 +35,8 @@ class Server:
         self._restore = Restore(capabilities)
 
     async def serve(self) -> str:
-        """Serves requests until the controller sends `stop`, disconnects or lets the lease expire. Returns a
-        description of that event. Injected faults remain active until `put_back` is called."""
+        """Serves requests until the controller sends `stop`, disconnects or lets the lease expire. Returns the reason
+        for stopping. Faults stay active until `put_back` is called."""
         try:
             return await self._receive_requests()
         finally:

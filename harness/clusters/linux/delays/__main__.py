@@ -109,7 +109,6 @@ def say(answer: object) -> None:
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Runs the daemon and returns the exit code."""
     # Terminal signals are meant for the parent. The daemon exits when its input ends.
     for number in (signal.SIGINT, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)

@@ -23,17 +23,14 @@ RECEIVE_BYTES = 1 << 17
 
 
 def attribute(kind: int, value: bytes) -> bytes:
-    """Encodes an attribute, with padding."""
     return _ATTRIBUTE.pack(4 + len(value), kind) + value + b"\0" * (-len(value) % 4)
 
 
 def nested(kind: int, *inner: bytes) -> bytes:
-    """Encodes an attribute that contains other attributes."""
     return attribute(kind | NESTED, b"".join(inner))
 
 
 def text(kind: int, value: str) -> bytes:
-    """Encodes a string attribute."""
     return attribute(kind, value.encode() + b"\0")
 
 

@@ -61,7 +61,7 @@ class Queue:
         self.socket.send(message(_CONFIG, 0, 0, self.number, parameters))
 
     def packets(self) -> Iterator[bytes]:
-        """Yields up to a few hundred pending packets, each starting at its IPv4 header. Does not block."""
+        """Yields up to 256 pending packets, each starting at its IPv4 header. Does not block."""
         buffer, last = self._buffer, b""
         try:
             for _ in range(_PACKETS_A_ROUND):
@@ -93,8 +93,8 @@ class Queue:
         return 0
 
     def _let_pass(self, packet: bytes) -> None:
-        """Lets a packet pass without delay. This is used for a packet that is too large for the kernel to copy in full.
-        Such a packet exceeds the copy limit by at most 4 bytes."""
+        """Lets an oversized packet pass without delay, because the kernel cannot copy it in full. Such a packet exceeds
+        the copy limit by at most 4 bytes."""
         self.socket.send(message(_VERDICT, 0, 0, self.number, attribute(2, _ACCEPT.to_bytes(4, "big") + packet)))
 
     def _drop_up_to(self, packet: bytes) -> None:

@@ -37,8 +37,10 @@ from splitbrain.harness.clusters.linux.delays.netlink import (
 )
 
 COPY = 0x0B1D0000
-"""The packet priority that marks a forwarded copy, so that the copy is not queued again. tc reads this value as a class
-of a qdisc that does not exist."""
+"""The packet priority that marks the delay daemon's copy of a packet, so that the copy is not queued again.
+
+tc reads this priority as a class of a nonexistent qdisc.
+"""
 
 CHAIN = "output"
 PRIORITY = -150

@@ -57,8 +57,6 @@ def problem(need: str) -> str | None:
 
 @dataclass(slots=True)
 class _Trouble:
-    """The active fault on one node's disk."""
-
     fault: str
     impairment: Impairment
     interposed: Interposed | None = None
@@ -67,8 +65,6 @@ class _Trouble:
 
 @dataclass(slots=True)
 class _State:
-    """The state of one node's disk."""
-
     trouble: _Trouble | None = None
     damaged: bool = False
     kept: dict[Place, bytes] = field(default_factory=dict)
@@ -96,7 +92,7 @@ class Disks:
     # Called by `Services`
 
     def allowed_failure(self, node: str) -> str | None:
-        """Describes the disk fault that would explain why a node crashes or fails to start.
+        """Describes the disk fault that may cause a node to crash or fail to start.
 
         Returns None if the node's disk is healthy.
         """
@@ -272,9 +268,11 @@ os.unlink({PROBE!r}, dir_fd=here)
 
 
 def _waiting_write(own: Volume) -> tuple[subprocess.Popen[bytes], dict[str, Any]]:
-    """Starts a process that writes to a frozen file system, and waits for up to `HANGS_S`. Returns the process, and a
-    dict with the time waited and the process's state. The writer is a process rather than a thread, because a blocked
-    thread cannot be terminated."""
+    """Tests a frozen file system by writing to it from a new process, and waits up to `HANGS_S`.
+
+    Returns the process, and a dict with its state and the time waited. A process is used because a blocked thread
+    cannot be terminated.
+    """
     with files.opened(own.data) as here:
         writer = subprocess.Popen(
             [sys.executable, "-I", "-S", "-c", _WRITE, str(here)],

@@ -37,8 +37,8 @@ def explained(doing: str) -> Iterator[None]:
 
 @contextmanager
 def opened(directory: Path, *, made: bool = False) -> Iterator[int]:
-    """Yields a descriptor for a directory, creating the directory if `made` is set. Does not follow symbolic links
-    under /proc/PID/root. Raises OSError."""
+    """Yields a descriptor for a directory. `made` creates the directory if it is missing. Does not follow symbolic
+    links under /proc/PID/root. Raises OSError."""
     parts = directory.parts
     elsewhere = parts[:2] == ("/", "proc") and parts[3:4] == ("root",)
     steps = 4 if elsewhere else 1 if made else len(parts)
@@ -126,7 +126,6 @@ def probe(directory: Path) -> dict[str, Any]:
 
 
 def free_bytes(directory: Path) -> int:
-    """Returns the free space of the file system that contains a directory."""
     with opened(directory) as here:
         status = os.fstatvfs(here)
         return status.f_bavail * status.f_frsize
