@@ -71,7 +71,7 @@ def fetch(package: Package, root: Path) -> Path:
 
 @contextmanager
 def preferred(packages: Sequence[Package], root: Path) -> Iterator[None]:
-    """Puts the packages first on `PATH` and `sys.path` for the duration of the block. Raises the errors of `fetch`."""
+    """Puts the packages first on `PATH` and `sys.path` inside the `with` block. Raises the same errors as `fetch`."""
     programs: list[str] = []
     modules: list[str] = []
     for package in packages:

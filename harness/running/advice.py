@@ -12,7 +12,7 @@ INTERVALS_S = (0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300)
 """The fault intervals that a hint may suggest."""
 
 FAULTS = 4
-"""The minimum number of times that a suggested fault interval must fit into the run."""
+"""The minimum number of fault intervals per run, used when suggesting a shorter interval."""
 
 FAMILIES_MAX = 3
 

@@ -88,7 +88,7 @@ def attempt(
     progress: Progress | None = None,
     watched: Mapping[str, Watched] | None = None,
 ) -> Outcome:
-    """Executes and judges an experiment that passed `admit`. Writes only the history and the logs to `folder`."""
+    """Executes and judges an experiment. Call `admit` first. Writes only the history and the logs to `folder`."""
     started = time.monotonic()
     problem, unhealed, stop = None, None, None
     try:
@@ -106,7 +106,7 @@ def attempt(
 def _play(
     experiment: Experiment, folder: RunFolder, progress: Progress | None, watched: Mapping[str, Watched]
 ) -> Stop | None:
-    """Executes the experiment on its cluster, either from this process or from inside a supervised simulation."""
+    """Executes the experiment on its cluster. For simulated programs, the harness runs inside the simulation."""
     if isinstance(experiment.target, Built):
         experiment.target.build()
     if not issubclass(experiment.cluster_class, SupervisedCluster):
@@ -130,7 +130,7 @@ def keep(outcome: Outcome) -> Outcome:
 
 
 def needs_replay(outcome: Outcome) -> bool:
-    """Returns whether `explain` would replay the run."""
+    """Returns whether a failed run should be replayed to capture the messages around its violations."""
     if outcome.history is None or outcome.verdict is not Verdict.FAIL:
         return False
     history = outcome.history
@@ -177,7 +177,7 @@ def _stored_problem(folder: RunFolder) -> str | None:
 
 
 def _joined(problem: str | None, *more: str) -> str | None:
-    """Appends to `problem` each message in `more` that it does not contain yet, and returns the combined text."""
+    """Appends the messages in `more` to the text `problem`, skipping messages that the text already contains."""
     return "; ".join(filter(None, (problem, *(one for one in more if one not in (problem or ""))))) or None
 
 
@@ -219,7 +219,7 @@ def assess(
 
 
 def _with_refusals(outcome: Outcome) -> Outcome:
-    """If the run did not pass or a node crashed, adds a note that lists the features that the simulator refused."""
+    """Adds a note about unsupported Linux features that programs used. Skips runs that passed without a crash."""
     is_clean = outcome.verdict is Verdict.PASS and not outcome.stats.get("crashes")
     simulated = None if is_clean or "does not support" in (outcome.problem or "") else outcome.folder.simulated()
     note = refusals.explain(simulated.refused) if simulated else ""

@@ -60,7 +60,6 @@ class Simulated:
 
     @classmethod
     def of(cls, report: Mapping[str, Any]) -> Simulated:
-        """Parses the supervisor's report."""
         unsupported, chance = (dict(report.get(name) or {}) for name in ("unsupported", "chance"))
         refused, limitations = refusals.by_program(report.get("programs") or ()), list(report.get("machine") or ())
         return cls(

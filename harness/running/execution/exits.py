@@ -13,7 +13,7 @@ from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.execution.log_excerpt import excerpt
 
 RECORDED_MAX = 1000
-"""The number of exits after which expected exits are no longer recorded, in case a node restarts in a loop."""
+"""The number of process exits after which only unexpected exits are recorded. A node may restart in a loop."""
 
 _log = logging.getLogger("splitbrain")
 

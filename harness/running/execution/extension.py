@@ -19,7 +19,7 @@ CHECKS = 20
 
 
 def has_coverage(history: History, families: Collection[str], keys: int = 0) -> bool:
-    """Returns whether a history, which may be incomplete, has the coverage for a pass.
+    """Returns whether the history so far has enough coverage for the run to pass.
 
     Writes must also have succeeded on at least `keys` different keys.
     """
@@ -30,7 +30,7 @@ def has_coverage(history: History, families: Collection[str], keys: int = 0) -> 
 
 
 def extended(load: Generator, time_s: float, extend_s: float, is_covered: Callable[[], bool]) -> Generator:
-    """Limits `load` to `time_s` seconds, plus up to `extend_s` seconds while `is_covered` returns false."""
+    """Runs `load` for `time_s` seconds. Then continues for up to `extend_s` more, until `is_covered` returns true."""
     if not extend_s:
         return time_limit(time_s, load)
     step_ns = max(round(extend_s * 1e9 / CHECKS), 1)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import gc
 
 OBJECTS = 100_000
-"""The number of allocations between collections. At Python's default of 700, collection takes 5% of a simulated run."""
+"""The number of allocations between garbage collections. With Python's default of 700, they take 5% of a simulation."""
 
 
 def collect_rarely() -> None:

@@ -23,16 +23,16 @@ from splitbrain.harness.running.execution.schedule import HANDOVER, draw_of
 from splitbrain.harness.running.execution.series import Step, series
 
 SERIES = 3
-"""The number of faults in a series."""
+"""The number of consecutive faults that each target a new leader."""
 
 
 def hands_over(nemesis: Nemesis, streams: Streams) -> bool:
-    """Returns whether a nemesis injects handover series, in which three consecutive faults each target a new leader."""
+    """Returns whether a nemesis injects series of three faults that each target a new leader."""
     return HANDOVER in draw_of(nemesis, streams, 2).values()
 
 
 def quiet_in_handovers(load: Generator) -> Generator:
-    """Returns a generator that pauses `load` while a handover series waits for a new leader.
+    """Returns a generator that pauses `load` while the nemesis waits for a new leader to target.
 
     A write would let the second leader replicate an entry before it is targeted. It would also give the third leader an
     entry of its own term, with which it could commit the older entries safely. Either would hide the defect.
@@ -41,9 +41,10 @@ def quiet_in_handovers(load: Generator) -> Generator:
 
 
 def handovers(nemesis: Nemesis, streams: Streams, only: Collection[str] = (), patience_s: float = 0) -> Generator:
-    """Returns an endless generator of handover series. If `only` is not empty, only those faults are injected.
+    """Returns an endless generator of faults that target each new leader.
 
-    The last fault of a series is extended by up to `patience_s` seconds, until the system serves requests.
+    If `only` is not empty, only the faults that it lists are injected. The last fault of a series is extended by up to
+    `patience_s` seconds, until the system serves requests.
     """
     interval_s = nemesis.interval_s
 

@@ -30,10 +30,10 @@ from splitbrain.harness.running.execution.election import election
 from splitbrain.harness.running.execution.schedule import ELECTION, FOLLOWERS, PRIMARIES
 
 PATIENCE_INTERVALS = 2.0
-"""The longest time to wait for a leader election before injecting a fault anyway, in fault intervals."""
+"""The number of fault intervals to wait for a leader election. After that, the fault is injected anyway."""
 
 PATIENCE_S_MAX = 60.0
-"""The absolute limit on the wait for an election. Must be below the two-minute timeout of nemesis operations."""
+"""The maximum wait for a leader election. It must be below the two-minute timeout of nemesis operations."""
 
 _NETWORK = frozenset({"partition", "reject", *PACKETS})
 

@@ -1,4 +1,4 @@
-"""Records events that do not come from the generator: observations of the nodes, and test commands."""
+"""Records node observations and test commands in the history. These events do not come from the generator."""
 
 from __future__ import annotations
 
@@ -31,13 +31,11 @@ class Journal:
         self._report(Operation(f, None, value, self.process, Type.INFO, time, node, None, index))
 
     def invoke(self, process: int, f: str, key: str, node: str) -> Operation:
-        """Records and returns an invocation."""
         time, key = self.now(), self.hide(key)
         index = self.recorder.invoke(time, process, f, key, None, node)
         return self._report(Operation(f, key, None, process, Type.INVOKE, time, node, None, index))
 
     def complete(self, invocation: Operation, type: Type, error: Any = None) -> None:
-        """Records the completion of an invocation."""
         time, error = self.now(), self.hide(error)
         index = self.recorder.complete(invocation.index, time, type, None, error)
         self._report(invocation._replace(type=type, time=time, error=error, index=index))

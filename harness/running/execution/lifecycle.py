@@ -41,7 +41,7 @@ from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
 
 HARNESS = "harness"
-"""The name of the harness's own nemesis thread, process -1, which records the start of each phase in the history."""
+"""The name of the nemesis thread that records the start of each phase. Its process number in the history is -1."""
 
 FLUSH_S = 0.5
 """The interval at which the history is flushed and the claims are checked during a run.
@@ -180,7 +180,6 @@ class _Life:
             )
 
     def _schedule(self, injectors: Sequence[FaultInjector], checks: SelfChecks) -> Generator:
-        """Returns the generator for the whole run."""
         plan, workload = self.experiment.plan, self.experiment.workload
         compared = [nemesis(HARNESS, Operation(REPLICAS))] if isinstance(self.experiment.target, Replicated) else []
         load = checks.load(load_of(self.experiment, injectors, self.recorder), injectors)

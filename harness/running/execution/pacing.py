@@ -1,4 +1,4 @@
-"""Delays faults until clients see that the system has recovered, instead of using only a fixed interval.
+"""Delays faults until clients see that the system has recovered.
 
 A system that is disrupted again before it has recovered serves nothing, so the run tests little. Yet some defects need
 exactly that, such as a crash during recovery. Faults therefore come in pairs:
@@ -33,7 +33,7 @@ Reads do not count, because replicas may serve them while nothing can be written
 def paced(
     schedule: Generator, nemesis: Nemesis, patience_s: float, is_awaited: Callable[[Operation], bool] | None = None
 ) -> Generator:
-    """Wraps a fault schedule so that it waits for the system to recover, for at most `patience_s` each time.
+    """Makes a fault schedule wait for the system to recover. Each wait lasts at most `patience_s` seconds.
 
     `is_awaited` selects the operations after which the schedule waits. By default, faults come in pairs.
     """
@@ -54,7 +54,7 @@ def _in_pairs(nemesis: Nemesis, op: Operation) -> bool:
 
 @node
 class _Paced(Generator):
-    """A fault schedule that is running. `waits` is true if it must wait for recovery after the current operation."""
+    """A running fault schedule. If `waits` is true, the system must recover before the next operation."""
 
     schedule: Generator
     family: str
@@ -85,7 +85,7 @@ class _Paced(Generator):
 
 @node
 class _Awaiting(Generator):
-    """A fault schedule that is waiting for recovery. Withholding `completion` keeps its next timer from starting.
+    """A fault schedule that is waiting for recovery. Its next timer starts only once it receives `completion`.
 
     The wait ends at `deadline`, or after `needed` more successes. Only the processes in `asking` count, because they
     invoked their operations after the wait began.

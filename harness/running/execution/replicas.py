@@ -17,13 +17,13 @@ from splitbrain.harness.contracts.target import Membership, Replicated
 
 TRIES = 20
 PAUSE_S = 0.25
-"""The maximum number of replica comparisons, and the delay between two comparisons.
+"""The replicas are compared up to `TRIES` times, `PAUSE_S` seconds apart.
 
 The last writes may still be in flight, so the comparison is repeated until all nodes respond and agree.
 """
 
 DIFFERENT_MAX = 20
-"""The maximum number of differing entries to record."""
+"""The maximum number of differences between replicas to record."""
 
 TEXT_CHARS_MAX = 200
 
@@ -77,7 +77,7 @@ def comparison(copies: Copies) -> dict[str, Any]:
 
 
 def _shown(answered: Mapping[str, Mapping[str, str]], name: str) -> dict[str, str | None]:
-    """Returns each node's value for an entry, or None for a node that lacks the entry.
+    """Returns each replica's value for the key `name`, or None for a replica that lacks the key.
 
     A long value is shortened to the text around the first difference.
     """

@@ -14,8 +14,8 @@ from splitbrain.harness.running.execution.active_faults import InForce
 LOOK_S = 0.1
 
 PAUSE_S, PAUSE_S_MAX = 0.1, 10.0
-"""The initial and the maximum delay before a restart. The delay doubles with each restart, and is reset once a node has
-run for the maximum delay."""
+"""The initial and the maximum delay before a restart. The delay doubles with each restart. It resets after a node stays
+up for `PAUSE_S_MAX`."""
 
 
 class Restarts:
@@ -46,7 +46,8 @@ class Restarts:
             self._handle(ended)
 
     def watch(self) -> None:
-        """Polls for process exits in the background until `stop`, if any node has a restart policy or a container."""
+        """Starts polling for process exits, if any node has a restart policy or a container. `stop` ends the
+        polling."""
         if any(node.restart.when != "no" or node.container for node in self._system.nodes):
             self._keep(asyncio.create_task(self._watch()))
 

@@ -1,4 +1,4 @@
-"""Schedules faults so that a different bare majority of the nodes runs after each of them.
+"""A fault schedule that keeps only a minimal majority of the nodes running, and changes that majority each round.
 
 Any two majorities have a node in common, and replication protocols rely on that node to remember what the first
 majority did. With all nodes running, other nodes make up for what it forgets or ignores. Here they cannot: each round
@@ -22,25 +22,26 @@ from splitbrain.harness.running.execution.schedule import ROTATION, draw_of
 from splitbrain.harness.running.execution.series import Step, series
 
 GRACE_S = 0.1
-"""The delay between the two faults of a round, in which the running nodes act on the shared nodes' last messages."""
+"""The delay between the two faults of a round. It lets the running nodes process the stopped nodes' last messages."""
 
 
 def rotates(nemesis: Nemesis, streams: Streams) -> bool:
-    """Returns whether a nemesis injects its faults in rounds that rotate the majority."""
+    """Returns whether a nemesis keeps a different majority of the nodes running in each round."""
     return ROTATION in draw_of(nemesis, streams, 2).values()
 
 
 def rotation(
     nemesis: Nemesis, streams: Streams, nodes: Sequence[str], only: Collection[str] = (), patience_s: float = 0
 ) -> Generator:
-    """Returns an endless generator of rounds among `nodes`. If `only` is not empty, only those faults are injected.
+    """Returns an endless generator of faults that rotate the running majority of `nodes`.
 
-    Each new majority gets up to `patience_s` seconds to serve requests, and then runs for about one interval.
+    If `only` is not empty, only the faults that it lists are injected. Each new majority gets up to `patience_s`
+    seconds to serve requests, and then runs for about one interval.
     """
 
     @cache
     def absent(number: int) -> Sequence[str]:
-        """Returns the nodes that stay down after the round with the given number."""
+        """Returns the nodes that stay down after round `number`."""
         if number < 0:
             return ()
         running = [node for node in nodes if node not in absent(number - 1)]

@@ -22,29 +22,29 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.randomness import Streams
 
 PRIMARIES = "primaries"
-"""A marker in a fault's parameters that selects the target's primaries.
+"""A fault parameter value that makes the fault affect the primary nodes.
 
 The injector asks the target for the names of the primaries, and stores the names in the parameters under this key.
 """
 
 FOLLOWERS = "followers"
-"""A marker in a fault's parameters that selects all nodes except the primaries.
+"""A fault parameter value that makes the fault affect all nodes except the primaries.
 
 The injector asks the target for the names of the primaries, and stores the names in the parameters.
 """
 
 ELECTION = "election"
-"""A marker in a fault's parameters that delays the fault until a new leader is elected."""
+"""A fault parameter value that delays the fault until a new leader is elected."""
 
 HANDOVER = "handover"
-"""A marker in a fault's parameters that schedules faults as `harness.running.execution.handover` describes.
+"""A fault parameter value that makes three consecutive faults each target a new leader (see `handover`).
 
 A fault with the parameter `reign_s` waits until a new leader has led for that many seconds, and then targets that
 leader.
 """
 
 ROTATION = "rotation"
-"""A marker in a fault's parameters that schedules faults as `harness.running.execution.rotation` describes."""
+"""A fault parameter value that keeps a different majority of the nodes running in each round (see `rotation`)."""
 
 OPENING_DRAWS = 64
 """The number of random candidates that are generated to choose the first fault of a nemesis.
@@ -121,17 +121,17 @@ class Schedule(Generator):
         return Schedule(self.nemesis, self.streams, self.only, self.number + 1, _PAUSE, -1)
 
     def _waiting(self, now: int) -> Schedule:
-        """Returns the schedule's state during the pause that precedes the current fault and starts at `now`."""
+        """Returns the schedule in its waiting state, for a pause that starts at `now`."""
         pause_ns, _, _ = self._fault()
         return self._at(_PAUSE, now + pause_ns)
 
     def _without(self) -> Schedule:
-        """Skips the current fault, and returns the schedule's state for the pause before the next fault."""
+        """Skips the current fault, and returns the schedule that waits for the next fault."""
         _, hold_ns, _ = self._fault()
         return self._next()._waiting(self.due + hold_ns)
 
     def _fault(self) -> tuple[int, int, Mapping[str, Any]]:
-        """Returns the pause before the current fault, the fault's duration and its parameters.
+        """Returns a tuple for the current fault: (preceding pause, duration, parameters).
 
         The times are in nanoseconds. The result is deterministic.
         """

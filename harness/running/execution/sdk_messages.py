@@ -12,13 +12,14 @@ from splitbrain.harness.contracts.observations import ASSERTION, SDK, violates
 from splitbrain.harness.running.execution.journal import Journal
 
 IDLE_POLL_S, POLL_S = 0.5, 0.05
-"""The polling intervals before and after the first SDK message arrives. Most systems never send such a message."""
+"""Polling uses `IDLE_POLL_S` until the first SDK message arrives, and then `POLL_S`. Most systems send no messages."""
 
 RECORDED_MAX, VIOLATIONS_MAX = 50_000, 1000
-"""The maximum numbers of distinct messages to record, in case an assertion's text contains a changing value."""
+"""Limits on distinct assertion messages and violations. An assertion's text may contain a changing value."""
 
 _BUILT_WITH_CGO = "Go application under test compiled with CGO enabled"
-"""The Go SDK fails this assertion if it cannot load its native library. splitbrain does not need that library."""
+"""The text of an assertion that fails when the Go SDK lacks its native library. splitbrain does not need the
+library."""
 
 _log = logging.getLogger("splitbrain")
 

@@ -1,4 +1,4 @@
-"""Integrates the checks that a system performs on itself into a run: process exits, assertions and test commands."""
+"""Adds a system's own checks to a run: process exits, assertions and test commands."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ class SelfChecks:
             )
 
     async def begin(self) -> None:
-        """Starts watching the nodes, waits for the system's setup to complete, and runs the `first` test command.
+        """Starts watching the nodes and waits for the system's setup. Then runs the test command of the kind `first`.
 
         Raises `NodeError` if the setup fails.
         """
@@ -88,7 +88,8 @@ class SelfChecks:
             raise NodeError(f"{awaited} within {self._suite.timeout_s:g} s") from None
 
     def load(self, load: Generator, injectors: Sequence[FaultInjector]) -> Generator:
-        """Returns the generator of the load phase. If test commands are the workload, they can pause or end `load`."""
+        """Returns the generator of the load phase. Test commands can pause or end the phase if they are the
+        workload."""
         runner = self._runner
         if runner is None or not self._is_workload:
             return load

@@ -1,4 +1,4 @@
-"""Fault schedules that consist of series of steps. Unlike in an ordinary schedule, the faults of a series overlap."""
+"""Fault schedules written as explicit steps. Unlike ordinary schedules, they let faults overlap."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.operation import Operation, Type
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A step that waits `delay_s`, and then injects fault `number` with the parameters `draw`, or else heals it."""
+    """A step that injects fault `number` after `delay_s`. If the parameters `draw` are None, it heals the fault."""
 
     delay_s: float
     number: int
@@ -31,7 +31,7 @@ def series(family: str, steps_of: Callable[[int], Sequence[Step]], only: Collect
 
 @node
 class _Series(Generator):
-    """The remaining steps of one series.
+    """A generator that executes the remaining steps of a fault series.
 
     `begun` counts the series. `due` is the start time of the next step. `busy` is true while that step is in progress.
     """

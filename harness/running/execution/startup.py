@@ -103,7 +103,7 @@ class Startup:
         self._event(node.name, "completed").set()
 
     async def _start(self, nodes: Sequence[str]) -> None:
-        """Starts nodes. If they fail to start, the cluster's error is reported instead of their process exits."""
+        """Starts nodes. A failed start is reported as the cluster's error, not as a process exit."""
         if self._cluster.processes is not None:
             self._starting.update(nodes)
             await self._cluster.processes.start(nodes)
@@ -149,8 +149,8 @@ class Startup:
                 raise await self._not_started(node.name, problem)
 
     async def _await_steady(self, node: str) -> None:
-        """Waits until a node has run for `STEADY_S` or has exited with 0. Restarts would otherwise hide a program that
-        can never start."""
+        """Waits until a node has stayed up for `STEADY_S` or has exited with status 0. This detects a program that
+        keeps crashing and being restarted."""
         assert self._cluster.processes is not None
         now = asyncio.get_running_loop().time
         since_s, seen = now(), 0
@@ -199,7 +199,7 @@ class Startup:
         return self._cluster
 
     async def _attempt(self, node: str, command: Command) -> Finished:
-        """Runs a command, limited to the remaining startup time or to one second, whichever is longer."""
+        """Runs a command within the remaining startup time, but allows at least one second."""
         limit_s = min(command.timeout_s or float("inf"), max(self._left_s(), 1.0))
         try:
             return await self._commands().execute(node, replace(command, timeout_s=limit_s))

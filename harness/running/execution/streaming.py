@@ -69,7 +69,7 @@ class Watched:
     negated: bool = False
 
     def stream(self, so_far: Callable[[], History]) -> Stream | None:
-        """Returns an incremental check of the events in `flow`, or None if the claim is checked only at the end."""
+        """Returns an incremental check of the claim, or None if the claim is checked only at the end of the run."""
         return self.checker.stream(lambda: flows.select(so_far(), self.flow)) if self.checker else None
 
 

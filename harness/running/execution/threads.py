@@ -43,7 +43,6 @@ class ThreadedClient:
             raise
 
     async def invoke(self, op: Operation) -> Operation:
-        """Calls the client's `invoke` on its thread."""
         done: Operation = await self._call(self._client.invoke, op)
         return done
 

@@ -68,7 +68,7 @@ def faults_of(
 
 @node
 class _Waiting(Generator):
-    """A generator that waits until `faults[0]` is due to start. `began` is the start of the load, or -1 if unknown."""
+    """A generator that waits for the next fault's start. `began` is the load's start time, or -1 if unknown."""
 
     family: str
     faults: tuple[_Timed, ...]
@@ -88,7 +88,7 @@ class _Waiting(Generator):
 
 @node
 class _Active(Generator):
-    """A generator that waits until `faults[0]` is due to end. `due` is that end time, or -1 if unknown."""
+    """A generator that waits for the active fault to end. `due` is the end time, or -1 if unknown."""
 
     family: str
     faults: tuple[_Timed, ...]

@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.cluster import Cluster, Shape
 from splitbrain.harness.contracts.target import Target
 
 LEAD = 1.5
-"""A node is considered the leader if it sends more than this many times as many messages as any other node."""
+"""The factor by which a node must send more messages than every other node to be considered the leader."""
 
 SAMPLE_S = 0.2
 """The time for which `InferredLeaders` counts messages. A leader under load sends many messages in this time."""
@@ -44,7 +44,7 @@ async def busiest(cluster: Cluster, seconds: float, candidates: Sequence[str] = 
 
 
 def _messages(measured: Mapping[str, Any]) -> int:
-    """Extracts the number of messages that a node sent from the measurements of a network fault.
+    """Returns the number of messages that a node sent, according to a network fault's measurements.
 
     Different clusters store this number under different keys.
     """
@@ -52,7 +52,7 @@ def _messages(measured: Mapping[str, Any]) -> int:
 
 
 class InferredLeaders:
-    """Finds the current leaders. Infers them from network traffic until the target first reports a leader itself.
+    """A callable that returns the current leaders. Until the target reports a leader, it guesses from traffic.
 
     Only `candidates` can be inferred to lead, since a proxy or a load generator may send even more messages.
     """

@@ -81,7 +81,6 @@ class Watchdog:
         self._over = False
 
     async def watch(self) -> None:
-        """Polls the services until cancelled."""
         while True:
             await asyncio.sleep(LOOK_S)
             try:
@@ -122,7 +121,8 @@ class Watchdog:
         return on_nemesis(WATCHDOG, Watching(self))
 
     def next(self, now_ns: int) -> Operation | None:
-        """Returns the next operation that is due, without side effects. Raises `StopIteration` after `end`."""
+        """Returns the next operation that is due, without side effects. Raises `StopIteration` once `end` was
+        called."""
         if self._over:
             raise StopIteration
         for name, one in self._down.items():

@@ -32,7 +32,7 @@ OPTIONS = (ROLES, SPARE)
 
 
 def aimed(nemesis: Nemesis, system: System, options: Mapping[str, Any]) -> Nemesis:
-    """Restricts a nemesis to the nodes that its `options` and the system allow it to affect.
+    """Restricts a nemesis to the nodes that both its `options` and the system description allow.
 
     Raises `UsageError` for an unknown role or node.
     """
@@ -119,7 +119,7 @@ class Aimed:
 
 
 class _Part:
-    """A view of a cluster that lists only some of its nodes. `whole` is the cluster itself."""
+    """A view of the cluster `whole` that lists only some of its nodes."""
 
     def __init__(self, whole: Cluster, nodes: Sequence[str]) -> None:
         self.whole = whole

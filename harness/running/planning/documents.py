@@ -109,7 +109,7 @@ def parse(text: bytes | str, file: str, expected: Any = Any) -> Document:
 
 
 def _compose(text: str, file: str, lines: dict[Location, int]) -> Any:
-    """Parses YAML text into a value that contains `Scalar` objects, and fills `lines`."""
+    """Parses YAML text into a value with `Scalar` objects. Stores each value's line number in `lines`."""
     try:
         loader = _Loader(text)
         root = loader.get_single_node()
@@ -124,7 +124,6 @@ def _compose(text: str, file: str, lines: dict[Location, int]) -> Any:
 
 
 def not_yaml(problem: Exception, text: str, file: str) -> PlanError:
-    """Converts an error from parsing `text` to a `PlanError`."""
     if not isinstance(problem, yaml.MarkedYAMLError):
         return PlanError(f"is not YAML: {str(problem).splitlines()[0]}", file=file)
     mark = problem.problem_mark or problem.context_mark

@@ -62,7 +62,6 @@ class Experiment:
 
     @property
     def budget(self) -> Budget:
-        """The time and memory that the checkers may use."""
         return Budget(self.plan.budget.check, self.plan.budget.memory)
 
     @property
@@ -193,7 +192,7 @@ def clusters_of(target: Target) -> list[str]:
 
 @contextmanager
 def _about(*fields: str) -> Iterator[None]:
-    """Marks any `UsageError` raised in the block as being about the given plan fields."""
+    """Attaches the names of plan fields to any `UsageError` that the `with` block raises."""
     try:
         yield
     except UsageError as problem:
@@ -276,7 +275,7 @@ def claims_of(plan: Plan, target: Target) -> list[Claim]:
 
 
 def _spelled(claim: Claim) -> Claim:
-    """Returns the claim with its checker name normalized to the name of the installed checker.
+    """Returns the claim with its checker name spelled as in the plugin registry.
 
     Hyphens and underscores are interchangeable, as in `lost-writes` and `lost_writes`.
     """

@@ -59,7 +59,7 @@ _Replace = Callable[[str, str], str]
 
 
 def withheld(value: Any, files: Iterable[Path], variables: Mapping[str, str] | None = None) -> Any:
-    """Replaces the secrets in a JSON value by references, if they come from `files` or the environment `variables`."""
+    """Replaces secrets in a JSON value with references. Only secrets found in `files` or `variables` are replaced."""
     if _replaced(value, "", lambda _secret, _location: "") == value:  # avoids reading the files again
         return value
     references = {

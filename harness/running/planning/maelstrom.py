@@ -29,16 +29,16 @@ LIN_KV_LATENCIES = 10
 """The timeout of a `lin-kv` operation, as a multiple of the network latency."""
 
 SLOW_MS = 100.0
-"""The network latency of `lin-kv` tests from the second run on. It is high enough to make elections overlap."""
+"""The network latency of every `lin-kv` run except the first. It is high enough to make elections overlap."""
 
 LEADERLESS = ("all", "primaries")
-"""The partition shapes (option `targets`) that isolate either every node or the leader.
+"""The partition nemesis's `targets` that isolate every node, or only the leader.
 
 After such a partition, several nodes start elections at once. Simultaneous elections expose nodes that vote twice.
 """
 
 HANDOVER_NODES, HANDOVER_CLIENTS, HANDOVER_S = 3, 10, 4.0
-"""The number of nodes, the clients per node and the fault interval for runs that isolate each new leader.
+"""The node count, clients per node and fault interval of runs that isolate each new leader.
 
 With three nodes, every majority without the isolated leader includes the former leader. With ten clients per node, some
 clients are free to send requests while others wait for responses.
@@ -48,11 +48,11 @@ NONE = "none"
 """The nemesis name that disables all faults. By default, every run except the first injects partitions."""
 
 RATE, BUSY_RATE = 5.0, 100.0
-"""The default request rate per second, and a rate high enough to make transactions overlap."""
+"""Two rates in requests per second. `RATE` is the default, and `BUSY_RATE` makes transactions overlap."""
 
 WRITES_PER_KEY, FEW_WRITES = 16, 2
-"""The default number of writes per key, and a number low enough to expose dirty writes. Only the last writes to a key
-can prove a dirty write, so many keys are needed."""
+"""The number of writes per key: the default, and a low number for finding dirty writes. Only a key's last writes can
+prove a dirty write, so that search needs many keys."""
 
 ONE_EACH = "1n"
 """The default number of clients."""
@@ -61,12 +61,12 @@ SLOW_RATE = 20.0
 """The maximum request rate that is chosen automatically when the network is slow."""
 
 KEPT_SHARE = 0.7
-"""The probability of injecting each requested fault family, in every run except the first."""
+"""The probability that a run injects a given requested fault family. The first run injects all of them."""
 
 
 @dataclass(frozen=True, slots=True)
 class Strain:
-    """A network latency, paired with a client load that a correct node can sustain at that latency."""
+    """A network latency and a client load. A correct node can sustain the load at that latency."""
 
     latency_ms: float
     distribution: str
@@ -79,7 +79,7 @@ STRAINS = (
     Strain(10, "exponential", SLOW_RATE, "2n"),
     Strain(SLOW_MS, "uniform", RATE, ONE_EACH),
 )
-"""The latency and load settings that runs cycle through after the first run. Races need high load or high latency."""
+"""The latency and load settings that later runs use in rotation. Race conditions need high load or high latency."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,9 +139,8 @@ class Options:
     max_txn_length: int = 4
     max_writes_per_key: int = WRITES_PER_KEY
     records: bool = False
-    """Whether to record all messages."""
     cut_off: Sequence[str] = ()
-    """The nodes that partitions isolate. If no nodes are listed, partitions of all shapes are generated."""
+    """The `targets` option of the partition nemesis. If empty, partitions of all shapes are generated."""
     nodes: Sequence[str] = ()
     """The names of the nodes. Ignored if `node_count` is set."""
 
@@ -206,7 +205,7 @@ def plans_of(options: Options, cluster: str, seed: int | None, count: int) -> li
 
 
 def _strained(options: Options, strain: Strain) -> Options:
-    """Applies the latency and load of `strain` to the options that the user left at their defaults.
+    """Applies the latency and load of `strain`, but keeps any options that the user changed.
 
     Changes nothing if `--availability` is given, because that requirement holds only for the requested latency and
     load.

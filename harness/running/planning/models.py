@@ -89,7 +89,7 @@ def options_of(model: str) -> tuple[option_signatures.Option, ...]:
 
 
 def independent(history: History, model: str | object, wanted: bool | None) -> History:
-    """Returns the history with its `[key, value]` tuples split into keys and values, if `wanted`.
+    """Splits each `[key, value]` tuple of a history into a key and a value, if `wanted` is true.
 
     If `wanted` is None, tuples are split only if they are unambiguous (see `History.has_tuples`). Tuples are never
     split automatically for a user-defined model, because such a model may give a two-element list another meaning.

@@ -115,7 +115,7 @@ class CheckBudget(_Strict):
 
 
 class FaultTime(_Strict):
-    """The start time and the duration of a fault. The start time is relative to the start of the load."""
+    """The start time and duration of a fault. The start time counts from the beginning of the load phase."""
 
     at: Duration
     lasts: Duration
@@ -200,7 +200,7 @@ class Plan(_Strict):
 
     @property
     def node_names(self) -> list[str]:
-        """The node names: `names`, or else n1, n2, ..., or n0, n1, ... if `first_node` is 0."""
+        """The node names. Unless `names` is set, nodes are numbered from `first_node`, as in n1, n2, n3."""
         return list(self.names) or [f"n{number}" for number in range(self.first_node, self.first_node + self.nodes)]
 
     @property

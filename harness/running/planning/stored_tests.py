@@ -60,7 +60,7 @@ class StoredTest:
 
 @dataclass(frozen=True, slots=True)
 class Translating:
-    """A wrapper that lets a set or echo checker accept the operations of Maelstrom's `broadcast` and `echo`."""
+    """A checker wrapper that converts Maelstrom's `broadcast` and `echo` operations for a set or echo checker."""
 
     checker: Checker
 

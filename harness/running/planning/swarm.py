@@ -17,7 +17,7 @@ Options = Mapping[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """The cluster options to choose from for one simulator setting, such as network latency.
+    """The possible values of one simulator setting, such as network latency.
 
     Every system must cope with the `ordinary` values. The `slow` values may violate a system's timing assumptions.
     """
@@ -39,7 +39,7 @@ CONDITIONS = (LATENCY, SYNC, STALLS)
 
 
 def cluster_options(cluster: type, random: Random, *, slow: bool, prefers: Sequence[Condition] = ()) -> dict[str, Any]:
-    """Returns random latency, sync and stall options for a cluster class, omitting any that it does not accept.
+    """Returns random latency, sync and stall options. Omits options that the class `cluster` does not accept.
 
     Slow values are used only if `slow` is true. The conditions in `prefers` are then always slow.
     """

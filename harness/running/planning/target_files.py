@@ -32,7 +32,7 @@ from splitbrain.harness.running.planning.documents import Document, Location
 from splitbrain.harness.running.planning.literal_secrets import withheld
 
 PROGRAM = "program"
-"""The name of the target option that holds an inline description of a program."""
+"""The name of the target option that describes a program directly in the plan."""
 
 COMPOSE = "compose"
 """The name of the target option that holds the services read from a compose file."""
@@ -68,7 +68,7 @@ def _expanded(target: Any, folder: Path, document: Document | None, location: Lo
 
 
 def definition(options: Mapping[str, Any]) -> str | None:
-    """Returns the name of the target option that holds an inline description, or None if there is none."""
+    """Returns the option that defines the target, `program` or `compose`. Returns None if neither is set."""
     return next((name for name in (PROGRAM, COMPOSE) if name in options), None)
 
 
@@ -81,8 +81,8 @@ def make(name: str, options: Mapping[str, Any]) -> Any:
 
 
 def plan_defaults(target: Any) -> dict[str, Any]:
-    """Returns the default `workload` and `nodes` for an inline target description. The result is empty if there is no
-    valid description."""
+    """Returns the default `workload` and `nodes` of a target that is defined inside the plan. Returns an empty dict if
+    that definition is missing or invalid."""
     options = target.get("options") or target if isinstance(target, Mapping) else getattr(target, "options", {})
     kind = definition(options) if isinstance(options, Mapping) else None
     if kind and isinstance(options[kind], Mapping):
@@ -94,7 +94,7 @@ def plan_defaults(target: Any) -> dict[str, Any]:
 
 
 def usual_workload(target: Any) -> str | None:
-    """Returns the first workload of an inline target description, or None if there is no valid description."""
+    """Returns the first workload of a target that is defined inside the plan, or None without a valid definition."""
     return plan_defaults(target).get("workload")
 
 
@@ -104,7 +104,6 @@ def is_file(word: str) -> bool:
 
 
 def field_types() -> dict[str, Any]:
-    """Returns the type of each field of a target file."""
     fields = plugins.load("definitions", PROGRAM).fields.model_fields
     return {"name": str} | {name: field.rebuild_annotation() for name, field in fields.items()}
 
@@ -180,7 +179,7 @@ def _copied(fields: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _with_numerals(dumped: Any, given: Any) -> Any:
-    """Restores the numbers in `dumped` to how they were written in `given`, such as 1.10. Pydantic discards that."""
+    """Copies the spelling of numbers from `given` to `dumped`. Pydantic would otherwise turn 1.10 into 1.1."""
     if isinstance(dumped, dict) and isinstance(given, Mapping):
         return {name: _with_numerals(inner, given.get(name)) for name, inner in dumped.items()}
     if isinstance(dumped, list) and isinstance(given, list) and len(dumped) == len(given):

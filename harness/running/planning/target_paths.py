@@ -39,7 +39,7 @@ _OBJECT = re.compile(r"([A-Za-z_]\w*)[\w.]*:[\w.]+")
 
 
 def inputs_of(fields: Mapping[str, Any]) -> Inputs:
-    """Returns the inputs that can be determined from a plan's `fields` before the run. The plugins must be loaded."""
+    """Returns the run's inputs as far as the plan's `fields` determine them. Load the plugins first."""
     folders: list[str] = []
     named: list[str] = []
     mounted: list[str] = []
@@ -79,7 +79,7 @@ def _paths(text: str) -> list[str]:
 
 
 def _modules(fields: Mapping[str, Any]) -> dict[str, list[str]]:
-    """Returns the Python source files of the target and of `module:name` references, grouped by `sys.path` entry."""
+    """Returns the Python source files of the target and the plan's `module:name` objects, by `sys.path` entry."""
     names = {found[1] for word in re.findall(r"'([\w.:]+)'", repr(fields)) if (found := _OBJECT.fullmatch(word))}
     if _name(fields["target"]) in plugins.names("targets"):
         names.add(str(plugins.load("targets", _name(fields["target"])).__module__).partition(".")[0])
@@ -110,7 +110,7 @@ def _pruned(children: list[str], names: list[str]) -> list[str]:
 
 
 def relocated(document: Document) -> Document:
-    """Updates a stored run's plan to the current location of the target's files. Other plans are returned unchanged.
+    """Updates the target's file paths in the plan of a run that has moved. Other plans are returned unchanged.
 
     Also makes the run's Python modules importable. Raises `UsageError` if the run's record is invalid.
     """
@@ -143,7 +143,7 @@ def _substitute(text: str, places: Mapping[str, str]) -> str:
 
 
 def _map_host_texts(value: Any, change: Callable[[str, str], str], field: str = "", in_compose: bool = False) -> Any:
-    """Replaces each string of a target that may contain host paths by `change(string, field name)`."""
+    """Applies `change(text, field)` to each string in a target's settings that may contain a host path."""
     if isinstance(value, Mapping):
         return {
             name: _map_host_texts(inner, change, name, in_compose or name == "compose") for name, inner in value.items()

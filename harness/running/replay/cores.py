@@ -72,7 +72,6 @@ def _entries(directory: Path) -> list[Any]:
 
 
 def listed(directory: Path) -> list[Core]:
-    """Returns the core files in a directory."""
     return [
         Core(
             one["node"],

@@ -65,7 +65,7 @@ class Export:
 
 
 def export(run: RunFolder, file: Path, *, programs: bool, public: Collection[Path] = ()) -> Export:
-    """Exports a run and the target's scripts and data to `file`. If `programs` is true, adds all other files it used.
+    """Exports a run to `file`, with the target's scripts and data. `programs` adds every other file the run used.
 
     The files in `public` are included even if they seem to hold secrets. Raises `UsageError` if a file to include has
     changed since the run, and `RecordingError` if writing fails.
@@ -115,7 +115,7 @@ def _is_small(file: File) -> bool:
 
 
 def _source(path: str, file: File, inputs: Inputs, run: RunFolder) -> str | None:
-    """Returns the path of a file that still has the recorded contents of `path`, or None if there is none."""
+    """Finds a file whose contents match the recorded hash of `path`. Returns its path, or None."""
     moved = os.path.normpath(run.path.resolve() / os.path.relpath(path, inputs.run or "/"))
     for place in (path, f"{run.files}{path}", moved):
         with suppress(OSError):

@@ -38,7 +38,7 @@ TEXT_BYTES_MAX = 64 << 20
 
 IMPORTED = "imported"
 _REPLACED = "replaced.json"
-"""The name of the file that lists the top-level host paths to replace with imported copies.
+"""The name of the file that lists which top-level host paths the imported copies replace.
 
 The file is written only if the import has every program that the run used.
 """
@@ -68,7 +68,7 @@ class Imported:
 
 
 def is_export(path: Path) -> bool:
-    """Returns whether `path` is a file to import, as opposed to a run directory or one of its files."""
+    """Returns whether `path` is an exported run, and not a run directory or a file in one."""
     if not path.is_file():
         return False
     with path.open("rb") as file:
@@ -103,7 +103,7 @@ def unpack(file: Path, runs_root: Path) -> Imported:
 
 
 def as_recorded(run: RunFolder) -> AbstractContextManager[None]:
-    """Returns a context manager in which simulated nodes see the files imported with `run`, if there are any."""
+    """Returns a context manager that shows an imported run's files, if any, to the simulated nodes."""
     inputs, marker = Inputs.read(run), run.path / _REPLACED
     if not inputs or not inputs.layout or not marker.is_file():
         return nullcontext()
@@ -159,7 +159,7 @@ def _create(path: Path, content: IO[bytes] | None) -> None:
 
 
 class _Tree:
-    """Builds the directory `run.files`, which holds a copy of each file that the run used, under its recorded path."""
+    """A builder of the directory `run.files`. That directory holds a copy of each used file, at its recorded path."""
 
     def __init__(self, archive: zipfile.ZipFile, inputs: Inputs, run: RunFolder) -> None:
         self._archive, self._inputs, self._run = archive, inputs, run
@@ -168,7 +168,7 @@ class _Tree:
         self._included = {path for path, file in self._files.items() if f"{FILES}/{file.sha256}" in names}
 
     def build(self) -> list[str]:
-        """Creates the copies. Returns the recorded files that are neither in the export nor on this machine."""
+        """Copies the run's files. Returns the paths found neither in the export nor on this machine."""
         inputs = self._inputs
         if len(inputs.files) + len(inputs.links) + len(inputs.directories) > FILES_MAX:
             raise ValueError(f"the archive lists more than {FILES_MAX:,} files")
@@ -205,7 +205,7 @@ class _Tree:
         return Path(f"{self._run.files}{path}")
 
     def _differing_top_levels(self) -> list[str]:
-        """Returns the top-level directories in which this machine's files differ from those in the export."""
+        """Returns the top-level directories in which local files differ from the exported files."""
         differing = [path for path in self._included if not _has_contents(path, self._files[path])]
         if not any(self._files[path].origin == "installed" for path in self._included):
             return sorted(_top_levels(differing))

@@ -19,12 +19,12 @@ from splitbrain.harness.node.wire import Malformed, decode
 CLIENT = "client"
 
 LINES = ":0"
-"""The port that the supervisor logs for messages that programs write to standard output."""
+"""The port that marks a program's standard output in the supervisor's message log."""
 
 
 @dataclass(frozen=True, slots=True)
 class Repetition:
-    """A finished replay: the supervisor's message log, and the start time of the run according to the log's clock."""
+    """A finished replay. `messages` is the supervisor's message log, and `epoch_ns` is the run's start in that log."""
 
     messages: Path
     epoch_ns: int
@@ -80,7 +80,7 @@ class _Calls:
     def match(
         self, entry: Mapping[str, Any], body: dict[str, Any], at_ns: int
     ) -> tuple[int | None, dict[str, Any] | None]:
-        """Returns the client process that sent or received a message and, for a response, the matching request.
+        """Returns the client process that a message belongs to. For a response, also returns the request.
 
         Each result is None if unknown. A response is matched with the preceding request on the same connection.
         """
@@ -148,5 +148,5 @@ def _until(history: History, end_ns: int) -> Iterable[Operation]:
 
 
 def with_qualified_keys(topic: Topic, workload: str) -> Topic:
-    """Adds to the topic the spelling of each key that database clients use, such as `register/7`."""
+    """Adds each key of the topic in the form that database clients use, such as `register/7` for key 7."""
     return replace(topic, keys=topic.keys | {f"{workload}/{key}" for key in topic.keys})

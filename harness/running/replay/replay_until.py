@@ -62,7 +62,7 @@ class Moment:
 def keep(
     run: RunFolder, at_s: float, *, last: int, progress: Progress | None = None, core_nodes: Sequence[str] = ()
 ) -> Moment:
-    """Saves a snapshot of the state `at_s` seconds after the start of the run, with core files of `core_nodes`.
+    """Saves a snapshot of a run at `at_s` seconds. Includes core files for the nodes in `core_nodes`.
 
     If the run is shorter than `at_s`, the snapshot shows the end of the run. Replaces an earlier snapshot of the same
     time. Raises `Unsupported` for a run on a real cluster, and `ClusterError` if the replay diverges.
@@ -116,7 +116,7 @@ def _check_core_nodes(experiment: Experiment, nodes: Sequence[str]) -> None:
 
 
 def _require_replaceable(folder: Path) -> None:
-    """Raises `UsageError` if `folder` exists and was not written by `keep`."""
+    """Raises `UsageError` if `folder` exists and is not an earlier snapshot."""
     if not os.path.lexists(folder):
         return
     is_folder = folder.is_dir() and not folder.is_symlink()

@@ -36,7 +36,7 @@ from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised.launcher import simulate
 
 AFTER_NS = 2_000_000_000
-"""The virtual time for which real programs keep running after the end of a replay, so that logs are flushed."""
+"""The extra virtual time that programs get after a replay to flush their logs."""
 
 LOGS = "logs"
 
@@ -58,7 +58,7 @@ class _Late(Exception):
 
 @contextmanager
 def _stopping() -> Iterator[None]:
-    """Handles the exceptions with which `_Until` ends a replay. Raises `TimeoutError` if the replay was too slow."""
+    """Catches the exceptions that stop a replay. Raises `TimeoutError` if the replay was too slow."""
     try:
         with suppress(_Reached):
             yield
@@ -77,7 +77,6 @@ class _Until:
         self.event: Callable[[Operation], None] | None = self._event
 
     def phase(self, name: str) -> None:
-        """Forwards the start of a phase to the wrapped observer."""
         if self._progress:
             self._progress.phase(name)
 
@@ -142,7 +141,7 @@ class Listener(_Until, Generic[Recorder]):
 
 
 class Overhearing:
-    """Replays a run of real programs, and passes its messages to `tap` until the last violation's scene ends.
+    """A replayer for real programs that passes their messages to `tap`. It stops after the last violation's scene.
 
     A scene is the part of a run that surrounds one violation.
     """
@@ -178,7 +177,7 @@ def repeat_with_copies(
     progress: Progress | None,
     core_nodes: Sequence[str] = (),
 ) -> bool:
-    """Replays a run of real programs, and copies each node's data directory and logs into `folder` at `at_ns`.
+    """Replays a run of real programs up to `at_ns`, and then copies each node's data and logs into `folder`.
 
     Also writes core files of `core_nodes`, and reports the messages up to that time to `tap`. Returns whether the
     replay matched `history`.

@@ -55,7 +55,7 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
 
 
 def crashed_nodes(verdicts: Sequence[ClaimVerdict]) -> set[str]:
-    """Returns the nodes whose crash a claim already reports. These crashes are not also reported as harness errors."""
+    """Returns the nodes whose crashes appear in `verdicts`. The harness does not report these crashes again."""
     anomalies = (one for verdict in verdicts for one in verdict.anomalies if one.type in (CRASH, FAILED_RESTART))
     return {one.details["node"] for one in anomalies if "node" in one.details}
 

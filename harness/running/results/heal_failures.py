@@ -21,7 +21,7 @@ from splitbrain.harness.judging.start_errors import failed_starts
 from splitbrain.harness.running.execution.watchdog import CRASH, RESTART
 
 RELAPSE_NS = 5_000_000_000
-"""The period after a restart during which a node must stay up. A crash in this period counts as a failed recovery."""
+"""The time that a restarted node must stay up. An earlier crash counts as a failed recovery."""
 
 SHOWN_MAX = 3
 

@@ -17,7 +17,7 @@ SHOWN_MAX = 2
 
 @dataclass(frozen=True, slots=True)
 class Mistake:
-    """A common mistake in a Maelstrom program. It matches anomaly types that start with one of `anomalies`.
+    """A common mistake in a Maelstrom program. `anomalies` lists prefixes of the anomaly types that it causes.
 
     The mistake matches only if `seen` occurred in the run and `unseen` did not. Each of these two fields names a fault,
     such as `kill`, or a service request, such as `seq-kv read`. If `enough` is true and the mistake matches, no later

@@ -29,7 +29,7 @@ _NODE = re.compile(rb', :node "\w+"(?:, :error )?')
 
 @dataclass(frozen=True, slots=True)
 class Store:
-    """The store directory `root`, for tests of the Maelstrom workload `name`."""
+    """Maelstrom's `store` directory for test results. `root` is its path, and `name` is the workload."""
 
     root: Path
     name: str

@@ -18,7 +18,7 @@ _TRACEBACK = re.compile(r"Traceback \(most recent call last\):\n(?:[ \t].*\n)*([
 
 
 def explained(claims: Sequence[ClaimVerdict], logs: Path) -> list[ClaimVerdict]:
-    """Appends the last exception in the node logs to each verdict that is inconclusive for lack of coverage."""
+    """Adds the nodes' last logged exception to each verdict that is inconclusive because of low coverage."""
     lacking = [claim.verdict is Verdict.INCONCLUSIVE and not claim.coverage.get("complete", True) for claim in claims]
     found = last_error(logs) if any(lacking) else ""
     return [

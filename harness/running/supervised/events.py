@@ -36,11 +36,9 @@ class Writer:
         self.event: Callable[[Operation], None] | None = self._event
 
     def phase(self, name: str) -> None:
-        """Records the start of a phase."""
         self._write("phase", name)
 
     def watch(self, watch: Standings) -> None:
-        """Registers the source of the live status of the claims."""
         self._watch = watch
 
     def end(self, stop: Stop | None) -> None:
@@ -49,7 +47,6 @@ class Writer:
         self._write("end", found)
 
     def failed(self, problem: SplitbrainError) -> None:
-        """Records that the run failed with an error."""
         self._write("failed", [type(problem).__name__, str(problem)])
 
     def _event(self, op: Operation) -> None:

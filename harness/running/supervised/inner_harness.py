@@ -1,4 +1,4 @@
-"""The harness process inside a simulation. This process executes the plan.yaml in the working directory."""
+"""The entry point of the harness inside a simulation. It executes plan.yaml from the working directory."""
 
 from __future__ import annotations
 
@@ -19,7 +19,6 @@ RUN = Path("run")
 
 
 def main() -> None:
-    """Executes the run and reports its result."""
     with Path(events.FILE).open("w", encoding="utf-8") as file:
         writer = events.Writer(file)
         try:

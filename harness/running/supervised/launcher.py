@@ -37,7 +37,7 @@ from splitbrain.harness.running.supervised.node_files import NodeFiles
 POLL_S = 0.05
 
 SPARE_S = 900.0
-"""Virtual time allowed in addition to the load and settle phases, for startup, healing and the final reads."""
+"""The virtual time allowed for startup, healing and the final reads, on top of the load and settle phases."""
 
 _ENDS = {
     "limit": "the virtual time limit was reached",
@@ -110,7 +110,7 @@ def _images(experiment: Experiment) -> dict[str, str]:
 
 
 def _prerequisites(experiment: Experiment) -> list[str]:
-    """Returns the files whose existence splitbrain checks before starting the nodes, even if no node uses them."""
+    """Returns the files that must exist before the nodes start, even if no node uses them."""
     programs = filter(None, map(shutil.which, getattr(getattr(experiment.target, "service", None), "programs", ())))
     entries = [Path(entry) for entry in (*os.get_exec_path(), *sys.path) if Path(entry).is_relative_to(cache())]
     return [*programs, *(str(place / COMPLETE) for entry in entries for place in (entry, *entry.parents))]

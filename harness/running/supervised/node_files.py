@@ -1,4 +1,4 @@
-"""Maps the paths that simulated programs accessed to files on the host."""
+"""Finds the host files behind the paths that simulated programs accessed."""
 
 from __future__ import annotations
 
@@ -117,7 +117,7 @@ def on_host(node: Mapping[str, Any], path: str) -> tuple[str | None, bool]:
 
 
 def interpreters(program: str) -> Iterator[str]:
-    """Yields a program's interpreter or dynamic loader. The kernel opens these, so they appear in no system call."""
+    """Yields a program's interpreter or dynamic loader. No system call names this file, as the kernel opens it."""
     with Path(program).open("rb") as file:
         head = file.read(_HEAD_BYTES)
         names = head[2:].partition(b"\n")[0].split()[:1] if head.startswith(b"#!") else []

@@ -1,4 +1,4 @@
-"""Generators through which a target's test commands can end the load phase or suspend fault injection."""
+"""Generators that let a target's test commands end the load phase or suspend faults."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class Suspendable(Generator):
 
 @node
 class _Quiet(Generator):
-    """A generator that heals the active faults, and then waits until the requested pause is over.
+    """A generator for a fault-free period. It heals the active faults and then waits for the period to end.
 
     Once the faults are healed, `healing` is None and `healed_ns` is the time of the heal. The requested duration starts
     no earlier than `healed_ns`. The fault schedule later heals its fault a second time, which has no effect.

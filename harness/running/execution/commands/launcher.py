@@ -19,7 +19,7 @@ from splitbrain.harness.running.execution.log_excerpt import excerpt
 
 
 class Launcher:
-    """Executes test commands. `was_killed` is true once any command has been killed, for whatever reason.
+    """A launcher of test commands. `was_killed` becomes true when any command is killed.
 
     If `as_clients` is false, another workload owns the client processes. The commands must then run one at a time. They
     are recorded under a negative process number, which that workload's checkers ignore.

@@ -47,7 +47,7 @@ class Runner:
 
     @property
     def is_exhausted(self) -> bool:
-        """Whether the load phase has nothing left to run: no command repeats, and all commands have ended."""
+        """Whether all test commands of the load phase have ended and none will repeat."""
         return bool(self._once) and not self._selection.repeated and all(task.done() for task in self._once)
 
     async def first(self) -> None:

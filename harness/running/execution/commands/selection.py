@@ -35,7 +35,7 @@ class Selection:
 
 
 def select(commands: Commands, random: Random, *, is_workload: bool) -> Selection:
-    """Selects the test commands of a run. If `is_workload` is false, selects only the final checks.
+    """Selects the test commands of a run. If `is_workload` is false, selects only commands of the kind `check`.
 
     Commands that belong to no test template all run. With templates, a run picks one template. From that template it
     takes one `first` command, either one singleton driver or all other drivers, and one `eventually` or `finally`

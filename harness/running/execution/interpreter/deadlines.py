@@ -44,11 +44,9 @@ class Deadlines(Generic[K]):
             self._set(self.timeout_ns)
 
     def stop(self, key: K) -> None:
-        """Cancels the deadline of `key`."""
         del self._open[key]
 
     def close(self) -> None:
-        """Cancels all deadlines."""
         self._open.clear()
         if self._timer is not None:
             self._timer.cancel()

@@ -35,7 +35,6 @@ class Tally:
     """
 
     timeouts: int = 0
-    """The number of client operations that timed out."""
 
     stuck: int = 0
     """The number of client calls that ignored cancellation and were abandoned at the end of the run."""

@@ -76,7 +76,6 @@ class Worker:
         self.task = desk.loop.create_task(self._run(), name=f"{_NAME} {thread}")
 
     def begin(self, op: Operation) -> None:
-        """Assigns an operation to an idle worker."""
         self.op = op
         if self._parked is not None:
             self._parked.set_result(None)
@@ -87,7 +86,6 @@ class Worker:
         self.task.cancel()
 
     def successor(self) -> Worker:
-        """Returns a new worker for the same thread."""
         raise NotImplementedError
 
     def timed_out(self, after_ms: float) -> tuple[Type, Any]:
@@ -264,5 +262,4 @@ def asynchronous(client: Client | SyncClient, *, name: str, loop: asyncio.Abstra
 
 
 def describe(type: str, error: BaseException) -> dict[str, str]:
-    """Converts an exception to a JSON error value."""
     return {"type": type, "class": error.__class__.__name__, "message": str(error)}
