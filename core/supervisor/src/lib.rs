@@ -28,10 +28,10 @@
 //! | `latency` | If `"exponential"`, latency is exponentially distributed, with the midpoint of `latency_us` as its mean. |
 //! | `stall` | `{"reads": 300, "ms": [10, 40]}`: the mean number of clock reads between stalls, and the range of their duration. Default: no stalls. Many bugs appear only when a thread stalls at the wrong moment. |
 //! | `slack_us`, `call_ns` | The timer slack that is added to sleeps, and the virtual duration of a system call. Default: 1000 each. |
-//! | `compute_ms` | A thread that makes no system call is preempted after ten times this CPU time, which makes the run nondeterministic. From then on, the limit is a twentieth of this time while other threads are runnable. A thread that is found spinning is preempted sooner, and deterministically. Default: 1000. |
+//! | `compute_ms` | Limits the CPU time that a thread may use without a system call. The first preemption comes after `10 * compute_ms`, and makes the run nondeterministic. From then on, the limit is `compute_ms / 20` while other threads are runnable. A thread that is found spinning is preempted sooner, and deterministically. Default: 1000. |
 //! | `epoch_s` | The initial wall-clock time. Default: 2026-01-01. |
 //! | `namespaces` | If `false`, namespaces are not used even where they are available. |
-//! | `shortcuts` | If `false`, Go programs also make the system calls that would find nothing. This affects only performance, except that shortcuts send consecutive output lines together. |
+//! | `shortcuts` | If `false`, Go programs do not skip the reads and polls that would find no data. This affects only performance, except that shortcuts send consecutive output lines together. |
 //! | `split_input` | If `true`, a read of a Maelstrom program's standard input may return part of a line or several lines. |
 //! | `trace` | The path of a file in which every emulated system call is logged. |
 //! | `messages` | The path of a JSON Lines log of the messages between nodes. Sending logs `{"number", "ns", "from", "to", "source", "target", "fate", "end", "data"}`, where `data` is Latin-1 and `fate` is `sent`, `dropped` or `rejected`. Delivery logs `{"number", "ns", "fate"}`, where `fate` is `arrived`, or `refused` if the socket is closed. Dropped TCP data is delivered after the link heals. |
@@ -74,11 +74,11 @@
 //! | `{"do": "clock", "node": "n1", "offset_ms": 200.5}` | Sets the wall-clock offset and returns `{"offset_ms": 200.5}`. `"drift_ppm": 1000` makes the clock drift from its current value. With neither field, only reads the offset. |
 //! | `{"do": "power", "node": "n1", "loses": "some"}` | Cuts power until the next program starts on the node. The disk loses `some` or `all` of its unsynced changes. Returns counts of the `bytes` and `names` lost, of the `kept_bytes` and `kept_names`, and of the `torn_pages`, with `reordered`, `reverted` and `files`. |
 //! | `{"do": "aim", "fault": "f4", "node": "n1", "at": "during-sync", "selective_ms": 0, "sync_delay_ms": 0}` | Pauses the node when it reaches the event. Returns `false` if another fault is already aimed at the node. |
-//! | `{"do": "hits", "fault": "f4"}`, `disarm` | Returns the file at which each node was paused. `disarm` also ends the aim, and leaves the nodes paused. |
+//! | `{"do": "hits", "fault": "f4"}`, `disarm` | Returns the file at which each node was paused. `disarm` also removes the fault, but leaves the nodes paused. |
 //! | `{"do": "impair", "fault": "f3", "node": "n1", "kind": "slow", "delay_ms": 200}` | Injects a disk fault: `full`, `read-only`, `hang`, `slow`, or `error` with `"error": "EIO"`. A disk can have one fault at a time. |
 //! | `{"do": "repair", "fault": "f3"}` | Removes a disk fault. Returns `{"hits": 3}`, the number of affected calls. |
 //! | `{"do": "take part"}` | Switches this connection from commands to Maelstrom messages (see below). |
-//! | `{"do": "lines"}` | Returns `{"sent": 12, "direct": 9, "leader": "n1", "unfinished": {"n1": "{..."}}`: the number of Maelstrom messages that involve no client, the number between nodes, the likely leader, and unterminated output lines. |
+//! | `{"do": "lines"}` | Returns `{"sent": 12, "direct": 9, "leader": "n1", "unfinished": {"n1": "{..."}}`. `sent` counts the Maelstrom messages that involve no client, and `direct` counts those between nodes. `leader` is the likely leader, and `unfinished` holds unterminated output lines. |
 //! | `{"do": "stop"}` | Ends the simulation. |
 //!
 //! # Maelstrom programs
@@ -104,7 +104,7 @@
 //! | `refused` | Counts of the calls that failed as on a kernel that lacks them. Programs generally handle this. |
 //! | `unsupported` | Counts of the operations that are not emulated and returned a wrong result. Any entry invalidates the run. |
 //! | `chance` | Counts of the events that may make the run nondeterministic. |
-//! | `machine` | The reasons why this host may give another history than other hosts. They do not affect a replay on this host. |
+//! | `machine` | The reasons why the history on this host may differ from that on other hosts. They do not affect a replay on this host. |
 //! | `paths` | `{"n1": {"/usr/bin/etcd": "executed"}}`: the paths that each node `executed`, `read` or `examined`, whether or not they exist. |
 //! | `programs` | `[{"name", "node", "pid", "alive", "status", "cpu_s"}]` |
 #![deny(clippy::undocumented_unsafe_blocks)]

@@ -72,7 +72,6 @@ pub struct Node {
     pub mounts: Vec<Mount>,
 }
 
-/// A program and its start time.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Start {
     pub at_ns: u64,
@@ -257,7 +256,6 @@ impl Program {
     }
 }
 
-/// Returns `value` as a non-negative integer.
 fn integer(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.as_f64().filter(|n| *n >= 0.0 && n.fract() == 0.0).map(|n| n as u64))
 }
@@ -267,7 +265,6 @@ fn required_text(value: &Value, name: &str) -> Result<String, String> {
     text.map(String::from).ok_or_else(|| format!("{name}: expected a non-empty string"))
 }
 
-/// Reads an optional array of strings.
 fn texts(value: &Value, name: &str) -> Result<Vec<String>, String> {
     let items = if value[name].is_null() { &[] } else { list(value, name)? };
     let texts: Option<Vec<String>> = items.iter().map(|item| item.as_str().map(String::from)).collect();

@@ -14,7 +14,6 @@ type Reply = Result<Value, String>;
 const COMMAND: &str = "command:";
 
 impl Engine {
-    /// Executes one command line and sends the reply to `client`.
     pub(super) fn handle_command(&mut self, client: usize, line: &str) {
         let command = serde_json::from_str::<Value>(line).map_err(|error| format!("invalid JSON: {error}"));
         let reply = command.and_then(|command| match command["do"].as_str() {
@@ -137,8 +136,9 @@ impl Engine {
         self.kill_all(&killed);
         Ok(json!({"killed": killed.len()}))
     }
-    /// Returns a program's exit status, or null while it runs, and forgets a program that has exited. With `kill`,
-    /// first kills the program and its descendants, unless the program is still waiting to be launched.
+    /// Returns a program's exit status, or null if the program is still running. An exited program is then forgotten.
+    ///
+    /// The `kill` flag first kills the program and its descendants. It has no effect on a program that awaits launch.
     fn reap_program(&mut self, command: &Value) -> Reply {
         let name = command["name"].as_str().ok_or("name: expected a string")?;
         if self.to_launch.iter().any(|waiting| waiting == name) {

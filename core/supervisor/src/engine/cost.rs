@@ -1,12 +1,15 @@
 //! The virtual time that system calls and clock reads take.
 //!
-//! The harness and its clients take no time. A history would otherwise depend on how many calls their interpreter and
-//! libraries make. A loop that spins until the clock advances would then never end, so the free calls and reads are
-//! limited. The allowance is renewed whenever the harness blocks.
+//! Calls and reads by the harness and its clients are free: they take no virtual time. This keeps a history independent
+//! of how many calls their interpreter and libraries make.
+//!
+//! The number of free calls and reads is limited, so that a loop that waits for the clock still ends. The allowance is
+//! renewed whenever the harness blocks.
 use super::launch::Launch;
 use super::Engine;
 
-/// The number of system calls, and the number of clock reads, that the harness can make for free without blocking.
+/// The harness gets this many system calls, and this many clock reads, at no cost in virtual time. Both allowances are
+/// renewed when the harness blocks.
 pub const ALLOWANCE: u64 = 200_000;
 
 impl Engine {
@@ -27,15 +30,15 @@ impl Engine {
         self.config.call_ns
     }
 
-    /// Sets whether clock reads take virtual time for `process`, which is about to run. Also excludes the harness's
-    /// system calls from the run's hash.
+    /// Sets up the accounting for `process`, which is about to run. The harness's clock reads take no virtual time, and
+    /// its system calls are left out of the run's hash.
     pub(super) fn set_costs(&mut self, process: usize) {
         let is_outside = self.is_outside(self.processes[process].node);
         self.clock.allow_free_reads(is_outside);
         self.record.is_muted = is_outside || self.launch == Launch::Preparing(process);
     }
 
-    /// Renews the harness's allowance of free calls and clock reads, if the blocked `process` belongs to the harness.
+    /// Called when `process` blocks. If the process belongs to the harness, resets its `ALLOWANCE` of free calls.
     pub(super) fn renew_allowance(&mut self, process: usize) {
         if self.is_outside(self.processes[process].node) {
             self.free_calls = ALLOWANCE;

@@ -59,8 +59,8 @@ impl Engine {
         self.wake_robust_futexes(self.processes[process].node);
         self.notify_children(process);
     }
-    /// Polls until `is_reached` holds for process `pid`, or the process is gone. Used for exits that the tracer does
-    /// not report.
+    /// Polls process `pid` until `is_reached` returns `true` or the process is gone. This detects the exits that the
+    /// tracer does not report.
     fn await_kernel(&mut self, pid: i32, is_reached: impl Fn(Relatives) -> bool) {
         let began = Instant::now();
         while !Relatives::of(pid).is_none_or(&is_reached) {
@@ -137,8 +137,8 @@ impl Engine {
         self.notify_parent(parent);
     }
 
-    /// Updates the children of a process after one of its threads has exited. The kernel may have reparented the
-    /// children and sent them their `PR_SET_PDEATHSIG` signal.
+    /// Updates the state of the children of `process`, after a thread of `process` has exited. The kernel may have
+    /// reparented the children and sent them their `PR_SET_PDEATHSIG` signal.
     fn notify_children(&mut self, process: usize) {
         for child in process + 1..self.processes.len() {
             if self.processes[child].parent != process || self.processes[child].is_reaped {

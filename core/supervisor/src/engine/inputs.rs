@@ -25,10 +25,10 @@ enum Use {
 #[derive(Default)]
 pub struct Inputs {
     /// The absolute paths that each node has passed to system calls, including nonexistent paths. Each path maps to its
-    /// most significant use.
+    /// most significant use: executed, read or examined.
     paths: BTreeMap<usize, BTreeMap<String, Use>>,
-    /// The threads that have opened a shared library. The dynamic loader closes a library after mapping its code and
-    /// before running that code.
+    /// The threads that are loading a shared library. The dynamic loader closes the library's file after it has mapped
+    /// the code, and before the code runs.
     loading: BTreeSet<i32>,
     sites: Sites,
 }
@@ -71,7 +71,6 @@ impl Engine {
         let _ = mappings::of(tid).and_then(|mappings| self.inputs.sites.patch(tid, &mappings));
     }
 
-    /// Returns the report's `paths` field.
     pub(super) fn report_paths(&self) -> Value {
         let name = |usage: &Use| ["examined", "read", "executed"][*usage as usize];
         let of_node = |paths: &BTreeMap<String, Use>| {

@@ -9,7 +9,7 @@ use std::fs;
 use std::os::fd::AsRawFd;
 use std::rc::Rc;
 
-/// The entry in the report's `chance` field for a simulation without namespaces.
+/// The warning that a simulation ran without namespaces. It appears in the report's `chance` field.
 pub const NO_NAMESPACES: &str =
     "namespaces are unavailable, so nodes see the host's process IDs and paths, and share its /tmp";
 
@@ -31,12 +31,10 @@ pub fn start_zygote(config: &Config) -> Result<(Zygote, bool), String> {
 }
 
 impl Engine {
-    /// Returns the root directory of a node.
     pub(super) fn root(&self, node: usize) -> Rc<Root> {
         self.roots[node].clone()
     }
 
-    /// Returns whether a node has its own PID, mount and IPC namespaces.
     pub(super) fn has_namespaces(&self, node: usize) -> bool {
         self.is_isolated && !self.is_outside(node)
     }

@@ -16,14 +16,13 @@ pub const DEFAULT_ID: u32 = 1000;
 pub enum Launch {
     #[default]
     None,
-    /// The zygote has yet to fork.
+    /// The zygote is about to fork the new program's process.
     Forking,
-    /// The process with this index has yet to call `execve`.
+    /// The new program's process, which has this index, exists but has not called `execve`.
     Preparing(usize),
 }
 
 impl Engine {
-    /// Converts a configured program into the form that the zygote needs.
     pub(super) fn program(&self, described: config::Program) -> Result<Program, String> {
         let node = self.world.nodes.iter().skip(1).position(|node| node.name == described.node);
         let node = node.ok_or_else(|| format!("unknown node {:?}", described.node))? + 1;
@@ -67,14 +66,14 @@ impl Engine {
         Ok(Wait(WaitFor::Objects(vec![]), None))
     }
 
-    /// Returns whether the zygote or its child made a system call to set up a new program. Such a call operates on the
-    /// host, and is not emulated.
+    /// Returns whether this system call is part of launching a program. The zygote and its child make such calls. They
+    /// operate on the host, and are not emulated.
     pub(super) fn is_preparation(&self, c: Caller) -> bool {
         let is_launcher = c.process == 0 || self.launch == Launch::Preparing(c.process);
         is_launcher && !matches!(c.number, libc::SYS_clone | libc::SYS_execve | libc::SYS_exit_group)
     }
 
-    /// Lets the zygote start the next program, if `process` is the program that it was starting.
+    /// Ends the launch of `process`, so that the zygote can start the next program. Ignores any other process.
     pub(super) fn finish_launch(&mut self, process: usize) {
         if self.launch == Launch::Preparing(process) {
             self.launch = Launch::None;

@@ -78,17 +78,13 @@ pub struct Engine {
     schedule: Schedule,
     futexes: BTreeMap<FutexKey, VecDeque<i32>>,
     world: World,
-    /// Whether the nodes have their own namespaces.
     is_isolated: bool,
-    /// The root directory of each node.
     roots: Vec<Rc<Root>>,
     files: syscalls::Files,
-    /// The System V semaphores of all nodes.
     semaphores: syscalls::Semaphores,
     disks: BTreeMap<usize, Disk>,
     /// The files in `/dev/shm` of the nodes that have no mount namespace, by node and name.
     shared_files: BTreeMap<(usize, String), Rc<File>>,
-    /// Every program that has been started, by name.
     programs: BTreeMap<String, Program>,
     /// The names of the programs that the zygote has yet to start.
     to_launch: VecDeque<String>,
@@ -107,7 +103,6 @@ pub struct Engine {
     cpu: Option<CpuClaim>,
 }
 
-/// The reason why a simulation ended.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Ending {
     /// The `until` program exited with this wait status.

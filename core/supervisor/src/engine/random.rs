@@ -23,12 +23,10 @@ impl Random {
     pub fn within(&mut self, range: (u64, u64)) -> u64 {
         range.0 + if range.1 > range.0 { self.next() % (range.1 - range.0) } else { 0 }
     }
-    /// Returns an exponentially distributed value with the given mean.
     pub fn exponential(&mut self, mean: u64) -> u64 {
         let share = ((self.next() >> 11) + 1) as f64 / (1u64 << 53) as f64;
         (-share.ln() * mean as f64) as u64
     }
-    /// Returns `true` with the given probability.
     pub fn bernoulli(&mut self, probability: f64) -> bool {
         probability > 0.0 && ((self.next() >> 11) as f64) < probability * (1u64 << 53) as f64
     }

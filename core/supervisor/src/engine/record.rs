@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufWriter, Write};
 
-/// The value that enters the hash in place of a call's result when the kernel executes the call.
+/// Stands in for the result of a system call in the run's hash. Used for the calls that the kernel executes.
 const BY_KERNEL: i64 = -9999;
 
 #[derive(Default)]
@@ -19,7 +19,7 @@ pub struct Record {
     pub unsupported: BTreeMap<String, u64>,
     /// Counts of events that may make the run nondeterministic.
     pub nondeterminism: BTreeMap<String, u64>,
-    /// Whether calls and received data currently stay out of the hash.
+    /// Whether system calls and received data are currently excluded from the run's hash.
     pub is_muted: bool,
     trace: Option<BufWriter<File>>,
 }

@@ -97,7 +97,7 @@ impl Engine {
         self.channel.running.store(0, SeqCst);
     }
 
-    /// Returns whether the tracer made the thread execute `call`, to deliver a signal that is already pending.
+    /// Returns whether `call` is the `rt_sigsuspend` that the tracer injects to deliver a pending signal.
     fn is_injected(&mut self, call: Call) -> bool {
         let is_suspend = i64::from(call.number) == libc::SYS_rt_sigsuspend;
         is_suspend && self.threads.get_mut(&call.tid).is_some_and(|thread| std::mem::take(&mut thread.is_suspending))
@@ -156,7 +156,6 @@ impl Engine {
         }
     }
 
-    /// Processes all events that are due at the current virtual time.
     fn process_due_events(&mut self) {
         self.run_disks();
         // Copying is not queued as an event, because the next event limits shortcuts, and that would change the run.

@@ -21,15 +21,16 @@ impl Engine {
             self.free_hint_pages.push(page);
         }
     }
-    /// Disables hints for a process that forks. The child inherits the hint page but has its own descriptors, so the
-    /// parent's hints would be wrong for the child. The page is never reused, because both processes still read the
-    /// page.
+    /// Disables hints for a process that forks.
+    ///
+    /// The child inherits the hint page but has its own descriptors, so the parent's hints would be wrong for the
+    /// child. The page is never reused, because both processes still read it.
     pub(super) fn disable_hints(&mut self, process: usize) {
         let page = std::mem::take(&mut self.processes[process].hints);
         self.clock.forget_all(page);
     }
 
-    /// Allows the thread that is about to run to skip system calls, but only until the next event or context switch.
+    /// Lets the next thread skip system calls. The permission expires at the next event or context switch.
     pub(super) fn allow_shortcuts(&mut self) {
         let next = self.world.events.next_time().unwrap_or(u64::MAX);
         let end = next.min(self.schedule.slice_end()).min(self.clock.now() + SHORTCUT_WINDOW);
@@ -37,8 +38,7 @@ impl Engine {
         self.clock.allow_shortcuts_until(if self.record.is_muted { 0 } else { end }, self.config.call_ns);
     }
 
-    /// Sets a hint if `object` has no more data or events. The hint lets the calling thread skip its next read or poll
-    /// of the object.
+    /// Lets the calling thread skip its next read or poll of `object`, if the object has no more data or events.
     pub(super) fn hint_if_empty(&mut self, c: Caller, object: usize) {
         let Some(target) = self.world.find(object) else { return };
         let is_empty_pipe = || self.world.pipe_end(object).is_some_and(|(end, pipe)| end.reads && pipe.is_empty());

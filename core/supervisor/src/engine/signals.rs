@@ -1,8 +1,8 @@
-//! Signal delivery. The kernel posts signals and runs their handlers, but it cannot interrupt a call that the
-//! supervisor holds.
+//! Signal delivery. The kernel posts signals and runs their handlers. However, the kernel cannot interrupt a system
+//! call that is waiting for the supervisor's reply.
 //!
-//! A thread that may have a signal is therefore marked, and its call is retried. If the call would block again and the
-//! signal is still pending, the call ends as it does on Linux.
+//! The supervisor therefore marks each thread that may have a signal, and retries the thread's call. If the call would
+//! block again and the signal is still pending, the call ends as it does on Linux.
 use super::kernel::{memory, procfs::Status, sys};
 use super::syscalls::{Answer, Outcome};
 use super::threads::{State, Thread, WaitFor};
@@ -23,19 +23,17 @@ const NEVER_RESTARTED: [i64; 15] = [
     SYS_select, SYS_pselect6, SYS_epoll_wait, SYS_epoll_pwait, SYS_epoll_pwait2, SYS_semop, SYS_semtimedop,
     SYS_io_getevents,
 ];
-/// The waits that have no timeout, although the supervisor may poll for their end.
+/// The blocking system calls that take no timeout. Any deadline on such a call is only the supervisor's next poll.
 const ALWAYS_RESTARTED: [i64; 4] = [SYS_wait4, SYS_waitid, SYS_flock, SYS_fcntl];
 const TERMINAL_STOPS: u64 = bit(SIGTSTP) | bit(SIGTTIN) | bit(SIGTTOU);
-/// The signals that interrupt a system call only if they have a handler. The supervisor emulates the stop signals among
-/// them.
+/// The signals that interrupt a system call only if they have a handler. The set includes the terminal stop signals,
+/// which the supervisor emulates.
 const HARMLESS: u64 = bit(SIGCHLD) | bit(SIGURG) | bit(SIGWINCH) | bit(SIGCONT) | TERMINAL_STOPS;
 
-/// Returns the set that contains only `signal`.
 pub const fn bit(signal: i32) -> u64 {
     1 << (signal - 1)
 }
 
-/// The signal sets of a thread.
 pub struct Signals {
     /// The pending signals that were sent to the thread.
     pub own: u64,
@@ -60,14 +58,14 @@ impl Signals {
     pub fn may_take_shared(&self) -> bool {
         self.shared & self.effective() & !self.blocked != 0
     }
-    /// Returns the signals that run a handler or terminate the process. The kernel also queues ignored signals for a
-    /// traced process.
+    /// Returns the signals that would run a handler or terminate the process. Other signals can be pending too, because
+    /// the kernel queues even ignored signals for a traced process.
     fn effective(&self) -> u64 {
         self.caught | !(self.ignored | HARMLESS)
     }
 }
 
-/// Returns the address and the value of the signal mask that replaces the thread's own during its current call.
+/// Returns the address and value of the temporary signal mask that a thread passed to a call such as `ppoll`.
 fn temporary_mask(thread: &Thread) -> Option<(u64, u64)> {
     let args = thread.call.args;
     #[allow(non_upper_case_globals)]
@@ -82,16 +80,15 @@ fn temporary_mask(thread: &Thread) -> Option<(u64, u64)> {
 }
 
 impl Engine {
-    /// Sends a signal to a process.
     pub(super) fn send_signal(&mut self, process: usize, signal: i32) {
         sys::signal_process(self.processes[process].pid, signal);
         self.process_signalled(process);
     }
-    /// Notes that a process has a new signal, or will have one when the running thread's call has returned.
+    /// Marks a process as signalled. The signal may still be on its way, until the sender's system call returns.
     pub(super) fn process_signalled(&mut self, process: usize) {
         self.signalled.push(process);
     }
-    /// Notes that a thread has a new signal, or will have one when the running thread's call has returned.
+    /// Marks a thread as signalled. The signal may still be on its way, until the sender's system call returns.
     pub(super) fn thread_signalled(&mut self, tid: i32) {
         let Some(process) = self.threads.get(&tid).map(|thread| thread.process) else { return };
         self.mark_signalled(tid, true);
@@ -99,8 +96,7 @@ impl Engine {
             self.process_signalled(process);
         }
     }
-    /// Marks the node's processes as possibly signalled if `descriptor` is a terminal, because terminal I/O can raise
-    /// signals.
+    /// If `descriptor` is a terminal, marks the node's processes as signalled, because terminal I/O can raise signals.
     pub(super) fn expect_terminal_signals(&mut self, process: usize, descriptor: i32) {
         if self.world.terminals.is_empty() {
             return;
@@ -176,7 +172,7 @@ impl Engine {
             && !self.is_in_disk_wait(thread.tid)
     }
 
-    /// Returns the result of a call that is about to block, if a signal interrupts the call.
+    /// Checks for a signal before a system call blocks. If a signal interrupts the call, returns the call's result.
     pub(super) fn interruption(&mut self, tid: i32, wait: &WaitFor, deadline: Option<u64>) -> Option<Answer> {
         let thread = self.threads.get(&tid)?;
         let mask = temporary_mask(thread);
@@ -207,7 +203,7 @@ impl Engine {
         Some(answer)
     }
 
-    /// Makes a signalled thread handle its signals and then repeat its call.
+    /// Restarts the system call of a signalled thread, so that the thread handles its signals first.
     pub(super) fn handle_signals_first(&self, tid: i32) -> Result<(), i32> {
         if !self.threads[&tid].is_signalled {
             return Ok(());

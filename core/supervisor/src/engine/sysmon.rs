@@ -1,22 +1,22 @@
 //! Throttling of Go's monitor thread (sysmon) in Maelstrom programs.
 //!
-//! Sysmon reassigns the Go scheduler's processor (P) when the thread that holds the P blocks in a system call. Sysmon
-//! wakes several times while a node waits for each line of input. These wakeups account for more than half of all
-//! system calls. Goroutines that can run on a second P do not depend on sysmon, so the supervisor lengthens sysmon's
-//! sleeps. If sysmon wakes a thread that then writes output, a goroutine did depend on sysmon, and throttling stops
-//! permanently.
+//! Sysmon wakes several times while a node waits for each line of input. These wakeups account for more than half of
+//! all system calls, so the supervisor lengthens sysmon's sleeps.
+//!
+//! Sysmon's job is to reassign a processor (P) of the Go scheduler when its thread blocks in a system call. Goroutines
+//! that can run on a second P do not need this. Some programs do need it: sysmon wakes a thread, which then writes
+//! output. Throttling stops permanently in such a program.
 use super::clock::{MICROSECOND, SECOND};
 use super::threads::Thread;
 
-/// The duration of sysmon's first sleep. If the second thread of a process requests exactly this duration, that thread
-/// is taken to be sysmon.
+/// The duration of the first sleep of Go's monitor thread (sysmon). A process's second thread is identified as sysmon
+/// when it requests exactly this duration.
 const FIRST_SLEEP: u64 = 20 * MICROSECOND;
 const LONG_SLEEP: u64 = SECOND;
-/// The number of sysmon's initial sleeps that are not lengthened. These sleeps cover a program's first replies, which
-/// show whether the program depends on sysmon.
+/// Go's monitor thread (sysmon) sleeps this many times before it is throttled. The program sends its first replies in
+/// that period, which shows whether the program needs sysmon.
 const TRIAL_SLEEPS: u32 = 50;
 
-/// The observed state of a process's sysmon thread.
 #[derive(Default)]
 pub struct Sysmon {
     tid: Option<i32>,
@@ -27,8 +27,8 @@ pub struct Sysmon {
 }
 
 impl Sysmon {
-    /// Returns the actual duration of a sleep for which `thread` requested `duration`. Returns `None` if the thread's
-    /// process has no sysmon.
+    /// Returns how long `thread` actually sleeps when it requests `duration`. Returns `None` if the process has no Go
+    /// monitor thread (sysmon).
     pub fn sleep(&mut self, thread: &Thread, duration: u64) -> Option<u64> {
         if thread.order == 2 && duration == FIRST_SLEEP {
             self.tid = Some(thread.tid);

@@ -44,9 +44,9 @@ pub enum FutexKey {
 /// The condition that wakes a blocked thread before its deadline.
 #[derive(Debug, Clone, PartialEq)]
 pub enum WaitFor {
-    /// A change to any of these objects, after which the call is retried.
+    /// The thread waits for a change to any of these objects. Its system call is then retried.
     Objects(Vec<usize>),
-    /// A sleep, which only a signal can end early. At the deadline, the call returns this value.
+    /// The thread sleeps until its deadline, and its call then returns this value. Only a signal wakes it earlier.
     Time(i64),
     Futex(FutexKey, u32),
 }
@@ -61,8 +61,8 @@ pub struct Thread {
     pub call: Call,
     pub state: State,
     pub wait: WaitFor,
-    /// The number of times that the thread has blocked. The count identifies stale timeouts and wakeups from earlier
-    /// waits.
+    /// The number of times that the thread has blocked. Timeouts and wakeups carry this number, so that stale ones can
+    /// be ignored.
     pub waits: u64,
     /// The deadline of the current system call. A retry of the call keeps the same deadline.
     pub deadline: Option<u64>,
@@ -83,13 +83,13 @@ pub struct Thread {
     /// Whether the current call is a restarted `clone` or `fork`. The kernel restarts both calls while a signal is
     /// pending.
     pub is_repeated: bool,
-    /// The value of `clear_on_exit` for the thread that the current call creates.
+    /// While this thread is in `clone`, the `clear_on_exit` address for the new thread.
     pub child_clear_on_exit: u64,
-    /// The number of the pidfd that the current call creates (`CLONE_PIDFD`).
+    /// While this thread is in `clone` with `CLONE_PIDFD`, the descriptor number of the new pidfd.
     pub child_pidfd: Option<i32>,
     /// Whether a signal may have arrived since the thread last ran.
     pub is_signalled: bool,
-    /// Whether the thread's next call is the `rt_sigsuspend` that the tracer injects. See `Action::Suspend`.
+    /// Whether the tracer has injected an `rt_sigsuspend` as the thread's next system call. See `Action::Suspend`.
     pub is_suspending: bool,
     /// The virtual time for which the thread has run.
     pub cpu_ns: u64,
@@ -152,8 +152,8 @@ pub struct Descriptor {
 pub struct Process {
     pub pid: i32,
     pub inner_id: i32,
-    /// The process's node, and its sequence number on that node. Unlike an index into `Engine::processes`, this number
-    /// does not depend on the harness.
+    /// An ID made of the process's node and its sequence number on that node. The processes of the harness do not
+    /// affect this ID, although they shift the indexes in `Engine::processes`.
     pub serial: u64,
     /// The simulated user and group IDs, or `None` if the process sees its real IDs.
     pub identity: Option<super::syscalls::Identity>,

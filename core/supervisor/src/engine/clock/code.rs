@@ -11,15 +11,14 @@ pub const ADDRESS: u64 = 0x10_0000;
 /// The replaced vDSO functions, in the order of their 16-byte entry points.
 const ENTRIES: [&str; 6] = ["clock_gettime", "gettimeofday", "time", "getcpu", "getrandom", "clock_getres"];
 
-/// Returns the address of the replacement for the vDSO function `name`.
 pub fn entry(name: &str) -> Option<u64> {
     let name = name.strip_prefix("__vdso_")?;
     ENTRIES.iter().position(|entry| *entry == name).map(|at| ADDRESS + 16 * at as u64)
 }
 
-/// Returns the address of a pointer to the stub that replaces a `syscall` instruction in Go programs. There are two
-/// stubs. Pass `true` for a call site that compares the result with -4095. Pass `false` for a call site that returns
-/// the result.
+/// Returns the address of a pointer to a stub that replaces a `syscall` instruction in Go programs.
+///
+/// Set `compares` if the call site compares the result with -4095. Clear it if the call site returns the result.
 pub fn shortcut(compares: bool) -> u64 {
     ADDRESS + 16 * ENTRIES.len() as u64 + if compares { 0 } else { 8 }
 }

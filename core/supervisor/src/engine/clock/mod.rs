@@ -115,7 +115,6 @@ impl Clock {
             _ => self.advance_to(self.now() + cost),
         }
     }
-    /// Returns the number of times that programs have read the clock.
     pub fn reads(&self) -> u64 {
         self.word(READS)
     }
@@ -148,7 +147,7 @@ impl Clock {
     pub fn allow_stalls(&self, node: usize) {
         self.set(self.node(node) + STALLS, 1);
     }
-    /// Schedules the next stall. After `reads` more clock reads, the thread that reads the clock is suspended briefly.
+    /// Schedules a brief suspension (a stall) of whichever thread reads the clock after `reads` more reads.
     pub fn stall_after(&self, reads: u64) {
         self.set(READS_TO_STALL, reads.max(1));
     }

@@ -10,8 +10,9 @@ use super::{Clock, CALL_COST, NOW, OUTPUT, OUTPUT_LENGTH, PAGE, SHORTCUTS, SHORT
 pub const NO_DATA: u8 = 1;
 /// The hint that a non-blocking `epoll_pwait` would return 0.
 pub const NO_EVENTS: u8 = 2;
-/// The hint that `write` may buffer its data in the time page until the thread's next system call. The hint is set only
-/// on the standard output of a Maelstrom program, because writes to that stream never block or fail.
+/// The hint that lets `write` buffer its data in shared memory until the thread's next system call.
+///
+/// Only the standard output of a Maelstrom program gets this hint, because writes to that stream never block or fail.
 pub const BUFFERED: u8 = 4;
 pub const OUTPUT_MAX: usize = PAGE - 8 * (OUTPUT - NOW);
 

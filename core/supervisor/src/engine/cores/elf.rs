@@ -55,8 +55,9 @@ pub fn write(path: &Path, tid: i32, pid: i32, threads: &[(i32, Registers)]) -> R
     file.set_len(at)
 }
 
-/// Returns the number of bytes of a mapping to save in the core file, and the numbers of the pages that may hold data.
-/// A debugger reads the unsaved bytes from the mapped file.
+/// Selects the part of a mapping to save in the core file. A debugger reads the rest from the mapped file.
+///
+/// Returns the size of that part in bytes, and the numbers of the pages that may hold data.
 fn saved_pages(mapping: &Mapping, pagemap: &File) -> Result<(u64, Vec<u64>)> {
     let size = mapping.end - mapping.start;
     if !mapping.is_readable || size > MAPPING_MAX || (mapping.is_shared && has_file(mapping)) {

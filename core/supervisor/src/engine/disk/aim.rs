@@ -7,8 +7,7 @@ use std::path::Path;
 
 /// The maximum number of sites to track for each kind of event. See `Aiming::visits`.
 const SITES_MAX: usize = 1024;
-/// The threshold for rare sites (see `Aiming::visits`). A site is rare if another has at least this many times its
-/// visits.
+/// A site (see `Aiming::visits`) is rare if some other site has been visited at least this many times as often.
 const RARITY: u64 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,9 +18,9 @@ pub enum Moment {
     AfterSync,
     BeforeRename,
     AfterRename,
-    /// The node has sent something to another node while it has unsynced data.
+    /// The node has sent another node a message while the sender's disk held unsynced data.
     UnsyncedSend,
-    /// The node has sent something to a client while it has unsynced data.
+    /// The node has sent a client a message while the node's disk held unsynced data.
     UnsyncedReply,
 }
 
@@ -45,7 +44,7 @@ impl Moment {
 pub struct Aim {
     pub fault: String,
     pub moment: Moment,
-    /// The time until which only events at rare sites (see `Aiming::visits`) trigger the fault.
+    /// Until this time, only rare events can trigger the fault. See `Aiming::visits`.
     pub selective_until: u64,
     /// The time that is added to each sync, which widens the window in which data are unsynced.
     pub sync_delay: u64,
@@ -56,12 +55,14 @@ pub struct Aim {
 #[derive(Default)]
 pub struct Aiming {
     pub aim: Option<Aim>,
-    /// The number of visits to each *site*. A site is a kind of event together with a file name, ignoring digits.
+    /// Counts how often each event has occurred on each file. Such a pair of an event and a file is called a *site*.
+    ///
+    /// Digits in file names are ignored, so `1.log` and `2.log` count as one file.
     visits: BTreeMap<Moment, BTreeMap<Vec<u8>, u64>>,
 }
 
 impl Aiming {
-    /// Counts a visit to a site, and returns whether the site is rare.
+    /// Counts one occurrence of the event `moment` on the file `path`. Returns whether that combination is rare.
     fn visit(&mut self, moment: Moment, path: &Path) -> bool {
         let name = path.file_name().unwrap_or_default().as_encoded_bytes();
         let site: Vec<u8> = name.iter().copied().filter(|byte| !byte.is_ascii_digit()).collect();
@@ -78,14 +79,14 @@ impl Aiming {
 }
 
 impl Disk {
-    /// Returns the delay that is added to each sync while a fault is waiting for its triggering event.
+    /// Returns the extra delay of each sync. The delay applies only while a fault waits for its trigger.
     pub fn aimed_delay(&self) -> u64 {
         self.aiming.waiting().map_or(0, |aim| aim.sync_delay)
     }
 }
 
 impl Engine {
-    /// Handles the event `moment` on the file `path`. Returns `true` if the event triggered a fault and paused `node`.
+    /// Reports that the event `moment` occurred on the file `path`. Returns `true` if this made a fault pause `node`.
     pub(crate) fn reach(&mut self, node: usize, moment: Moment, path: &Path) -> bool {
         let Some(disk) = self.disks.get_mut(&node) else { return false };
         let (is_rare, now) = (disk.aiming.visit(moment, path), self.clock.now());

@@ -16,7 +16,6 @@ const POWER_STREAMS: u64 = 1 << 48;
 const DETAILS_MAX: usize = 8;
 
 impl Engine {
-    /// Executes a command that concerns disks.
     pub(crate) fn disk_command(&mut self, command: &Value) -> Reply {
         match command["do"].as_str().unwrap_or("") {
             "power" => self.cut_power(command),
@@ -103,7 +102,7 @@ impl Engine {
         armed.get_or_insert(aim);
         Ok(is_free.into())
     }
-    /// Returns, for each node that an armed fault has paused, the file whose event triggered the fault.
+    /// Handles the `hits` command. The reply maps each node that the fault paused to the file that triggered the pause.
     fn hits(&self, command: &Value) -> Reply {
         let fault = Self::fault(command)?;
         let hit = |(node, disk): (&usize, &Disk)| {

@@ -34,7 +34,6 @@ impl Impairment {
     }
 }
 
-/// The kind of a disk access.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Access {
     Read,
@@ -50,7 +49,6 @@ pub struct Fault {
     hits: u64,
 }
 
-/// The effect of a fault on one disk access.
 #[derive(Debug, PartialEq)]
 pub enum Effect {
     None,
@@ -74,14 +72,12 @@ impl Disk {
         }
         is_free
     }
-    /// Removes the fault `name`. Returns the number of calls that the fault affected, and the IDs of the blocked
-    /// threads.
+    /// Removes the fault `name`. Returns the number of affected calls, and the threads that the fault blocked.
     pub fn repair(&mut self, name: &str) -> Option<(u64, Vec<i32>)> {
         let fault = self.fault.take_if(|fault| fault.name == name)?;
         Some((fault.hits, std::mem::take(&mut self.hung)))
     }
-    /// Returns the effect of the active fault on a disk access by thread `tid`. An affected access counts as a hit of
-    /// the fault.
+    /// Returns the effect of the active fault on a disk access by thread `tid`. Also counts the affected accesses.
     pub fn effect(&mut self, access: Access, tid: i32) -> Effect {
         let Some(fault) = &mut self.fault else { return Effect::None };
         let effect = match (fault.impairment, access) {

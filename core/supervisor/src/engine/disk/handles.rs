@@ -27,8 +27,9 @@ pub fn pin(path: impl AsRef<Path>, flags: i32) -> Result<File> {
     File::options().read(true).custom_flags(libc::O_PATH | flags).open(path)
 }
 
-/// Reopens a regular file, relaxing its permissions if necessary. A program with an open descriptor can write to a file
-/// whose mode forbids writing.
+/// Reopens a regular file. If the file's mode forbids that, the mode is relaxed temporarily.
+///
+/// This is needed because a program can write to a read-only file through a descriptor that it opened earlier.
 pub fn reopen(link: &Path, is_writable: bool) -> Result<File> {
     let open = || OpenOptions::new().read(true).write(is_writable).open(link);
     match open() {
@@ -43,7 +44,6 @@ pub fn reopen(link: &Path, is_writable: bool) -> Result<File> {
     }
 }
 
-/// Returns the target of the symbolic link that the `O_PATH` descriptor `link` refers to.
 pub fn link_target(link: &File) -> Result<PathBuf> {
     let mut target = [0u8; libc::PATH_MAX as usize];
     // SAFETY: the path is null-terminated, and the call writes at most `target.len()` bytes.

@@ -1,7 +1,7 @@
-//! The changes to a disk's metadata that are not yet durable, in order. Each entry is atomic.
+//! The journal: an ordered list of a disk's metadata changes that are not yet durable. Each entry is atomic.
 //!
-//! An entry names files by the paths that they had at the time. These paths are valid again when the entry is reverted,
-//! because entries are reverted newest first, and an entry never becomes durable before one on a related path.
+//! An entry stores the paths that its files had at the time of the change. Two rules make these paths valid again when
+//! the entry is reverted. Entries are reverted newest first, and entries on related paths become durable in order.
 use super::handles::{copy_sparse, id_of, link_target, link_to, pin, reopen};
 use super::{FileId, Stamp};
 use crate::engine::kernel::root::Root;
@@ -22,7 +22,7 @@ const REMOVED_MAX: usize = 32;
 /// A file that was unlinked, or replaced by a rename.
 pub struct Removed {
     pub id: FileId,
-    /// An `O_PATH` descriptor, which preserves the file's contents.
+    /// An `O_PATH` descriptor for the removed file. The open descriptor keeps the file's contents from being freed.
     pub file: File,
     pub was_last_name: bool,
 }
@@ -33,7 +33,7 @@ pub enum Action {
     Remove(PathBuf, Removed),
     /// A rename from the first path to the second, and the file that it replaced.
     Rename(PathBuf, PathBuf, Option<Removed>),
-    /// A `RENAME_EXCHANGE`, and the file that had the second path.
+    /// A swap of two paths (`RENAME_EXCHANGE`). The ID is that of the file that was at the second path.
     Exchange(PathBuf, PathBuf, FileId),
     /// A truncation or an `fallocate`, and the bytes that it discarded.
     Resize(Range<u64>),
@@ -45,7 +45,7 @@ pub struct Entry {
     pub action: Action,
 }
 
-/// Returns whether `path` is `above` or lies below it. Both paths are canonical, so their bytes can be compared.
+/// Returns whether `path` equals `above` or is inside that directory. Both paths must be canonical.
 fn is_within(path: &Path, above: &Path) -> bool {
     let rest = path.as_os_str().as_bytes().strip_prefix(above.as_os_str().as_bytes());
     rest.is_some_and(|rest| matches!(rest.first(), None | Some(b'/')))
@@ -79,7 +79,7 @@ impl Entry {
     pub fn is_in(&self, directory: &Path) -> bool {
         self.paths().any(|path| path.parent() == Some(directory))
     }
-    /// Returns whether the entry changes `path` or a directory above it.
+    /// Returns whether this journal entry changes `path` or one of its ancestor directories.
     pub fn leads_to(&self, path: &Path) -> bool {
         self.paths().any(|above| is_within(path, above))
     }
@@ -99,7 +99,7 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Adds an entry. If the journal overflows, returns the stamp up to which the caller must commit the journal.
+    /// Adds an entry. If the journal is now too large, returns a stamp. The caller must commit all entries up to it.
     pub fn add(&mut self, entry: Entry) -> Option<Stamp> {
         self.entries.push(entry);
         if self.entries.len() > ENTRIES_MAX {
@@ -114,7 +114,7 @@ impl Journal {
     pub fn forget(&mut self, file: FileId) {
         self.entries.retain(|entry| entry.file != file);
     }
-    /// Removes and returns the selected entries up to `stamp`, and the earlier entries on which they depend.
+    /// Removes and returns the entries up to `stamp` that match `is_selected`, along with their dependencies.
     pub fn take(&mut self, stamp: Stamp, is_selected: impl Fn(&Entry) -> bool) -> Vec<Entry> {
         let mut taken: Vec<Entry> = vec![];
         for place in (0..self.entries.partition_point(|entry| entry.stamp <= stamp)).rev() {
@@ -132,13 +132,12 @@ impl Journal {
 /// Reverts journal entries on the real file system.
 pub struct Reverter<'a> {
     root: &'a Root,
-    /// The copy of each removed file that had to be created again.
+    /// The removed files that were restored. Maps the ID of each original file to its copy.
     copies: BTreeMap<FileId, File>,
     /// The files that were deleted or recreated, in order. A recreated file is paired with the ID of its copy.
     pub replaced: Vec<(FileId, Option<FileId>)>,
 }
 
-/// Calls a function of the C library that takes two paths.
 fn with_paths(first: &Path, second: &Path, call: impl FnOnce(*const i8, *const i8) -> i32) -> Result<()> {
     let (first, second) = (CString::new(first.as_os_str().as_bytes())?, CString::new(second.as_os_str().as_bytes())?);
     match call(first.as_ptr(), second.as_ptr()) {
@@ -151,8 +150,7 @@ impl<'a> Reverter<'a> {
     pub fn new(root: &'a Root) -> Self {
         Reverter { root, copies: BTreeMap::new(), replaced: vec![] }
     }
-    /// Reverts `entry`. Fails without changing anything if a process outside the node has since changed the entry's
-    /// paths.
+    /// Reverts `entry`. Fails, and changes nothing, if a process outside the node has since changed the paths involved.
     pub fn revert(&mut self, entry: &Entry) -> Result<()> {
         match &entry.action {
             Action::Create(path) => self.remove(path),
@@ -165,7 +163,8 @@ impl<'a> Reverter<'a> {
             Action::Resize(_) => Ok(()),
         }
     }
-    /// Returns the directory of the node's `path`, and a host path that is valid while that directory is open.
+    /// Translates the node's `path` to a host path. Also returns the open parent directory of the file. The host path
+    /// is valid only while that directory stays open.
     fn reach(&self, path: &Path) -> Result<(File, PathBuf)> {
         let (parent, name) = path.parent().zip(path.file_name()).ok_or(ErrorKind::InvalidInput)?;
         let directory = self.root.open(parent.as_os_str().as_bytes(), libc::O_PATH)?;

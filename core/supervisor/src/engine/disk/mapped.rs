@@ -1,7 +1,7 @@
-//! Files that are mapped for writing.
+//! Tracking of writes to memory-mapped files.
 //!
-//! The supervisor cannot observe stores through a mapping. It keeps a copy of the file, called its shadow, and finds
-//! the stores by comparison: when a sync begins, when the power fails, and every few seconds.
+//! The supervisor cannot observe stores through a mapping. It finds them by comparing the file with a copy, called the
+//! shadow. The comparison runs when a sync begins, when the power fails, and every few seconds.
 use super::handles::{id_of, is_zero, next_data, path_of, read_padded};
 use super::pages::{pages_of, Change, Overwritten, CHUNK, PAGE};
 use super::{Disk, FileId, Stamp, WHOLE};
@@ -12,15 +12,16 @@ use std::path::Path;
 
 /// The maximum number of nonzero pages in a file's shadow copy.
 const PAGES_MAX: usize = 1 << 16;
-/// The maximum number of shadow copies per disk. Each holds one descriptor open. Stores to a mapped file without a
-/// shadow copy are durable immediately.
+/// The maximum number of mapped files per disk that get a shadow copy. Each copy holds one descriptor open.
+///
+/// Stores to any further mapped file are durable immediately.
 const SHADOWS_MAX: usize = 128;
 
 pub struct Shadow {
     file: File,
     /// The stamp at which the file was mapped.
     stamp: Stamp,
-    /// The pages that were not all zero at the last comparison.
+    /// The file's pages as of the last comparison. Pages that hold only zeros are omitted.
     pages: BTreeMap<u64, Box<[u8]>>,
 }
 
@@ -49,7 +50,7 @@ impl Shadow {
         }
         changes
     }
-    /// Notes that `bytes` have become zero.
+    /// Zeros the range `bytes` of the shadow copy.
     pub fn clear(&mut self, bytes: Range<u64>) {
         for (page, contents) in self.pages.range_mut(pages_of(bytes.clone())) {
             let within = |at: u64| at.saturating_sub(page * PAGE).min(PAGE) as usize;
@@ -59,7 +60,9 @@ impl Shadow {
 }
 
 impl Disk {
-    /// Starts to watch a readable file that is about to be mapped for writing. Returns `false` if it is too large.
+    /// Starts to track stores to `file`, which is about to be mapped. Returns `false` if the file is too large.
+    ///
+    /// `file` must be open for reading.
     pub fn before_map(&mut self, file: File) -> bool {
         let Ok(data) = file.metadata() else { return true };
         if self.shadows.contains_key(&id_of(&data)) || self.shadows.len() >= SHADOWS_MAX || !self.can_survive(&data) {
@@ -77,7 +80,7 @@ impl Disk {
     pub fn has_mapped_files(&self) -> bool {
         !self.shadows.is_empty()
     }
-    /// Records the stores to all mapped files, and stops watching those that are no longer mapped.
+    /// Records the new stores to every mapped file. Then stops tracking the files that are no longer mapped.
     pub fn check_mapped_files(&mut self, is_mapped: impl Fn(&Path) -> bool) {
         self.find_all_stores();
         self.shadows.retain(|_, shadow| is_mapped(&path_of(&shadow.file)));

@@ -1,9 +1,10 @@
-//! A node's simulated disk, which tracks the changes that are durable and the changes that a power loss may discard.
+//! A node's simulated disk. It tracks which changes are durable and which ones a power loss may discard.
+//!
 //! `docs/disk-model.md` states the rules and the file systems that follow them.
 //!
-//! The real files play the part of the page cache, and syncs never reach the real disk. For everything that is not yet
-//! durable, the disk remembers the earlier states: `pages` does so for data and sizes, and `journal` for names. Every
-//! change has a stamp, and a sync covers the changes that were stamped before it began.
+//! The real files act as the page cache, and syncs never reach the real disk. Until a change is durable, the disk keeps
+//! the earlier state. The `pages` module keeps data and sizes, and the `journal` module keeps names. Every change has a
+//! sequence number, called its stamp. A sync covers the changes that were stamped before the sync began.
 mod aim;
 mod commands;
 mod faults;
@@ -56,7 +57,7 @@ pub enum Scope {
         id: FileId,
         path: PathBuf,
         bytes: Range<u64>,
-        /// The file's size when the sync began. It does not matter if `bytes` is `WHOLE`.
+        /// The file's size when the sync began. Ignored if the sync covers the whole file.
         size: u64,
         /// Whether the sync is an `fdatasync` or one of its equivalents.
         is_data_only: bool,
@@ -93,9 +94,10 @@ pub struct Disk {
     files: BTreeMap<FileId, DirtyFile>,
     journal: Journal,
     shadows: BTreeMap<FileId, Shadow>,
-    /// Whether a program has mapped a file in a way that `mprotect` can make writable.
+    /// Whether a program has a read-only file mapping that `mprotect` could later make writable.
     pub has_protected_mapping: bool,
-    /// Samples of (virtual time, latest stamp), taken about once a second to determine the age of changes.
+    /// Pairs of a virtual time and the stamp of the latest change at that time. A pair is added about once a second, so
+    /// that the age of a change can be estimated.
     ages: VecDeque<(u64, Stamp)>,
     /// An upper bound on the memory that `files` occupies.
     memory: usize,
@@ -111,8 +113,9 @@ impl Disk {
     pub fn of(directories: Vec<String>) -> Self {
         Disk { directories: directories.into_iter().map(PathBuf::from).collect(), ..Disk::default() }
     }
-    /// Returns whether `file`, which the node calls `path`, is on this disk. Mounts below the disk's directories are
-    /// not.
+    /// Returns whether `file` is on this disk. `path` is the file's path as the node sees it.
+    ///
+    /// A file system that is mounted inside one of the disk's directories is not part of the disk.
     pub fn holds(&self, root: &Root, path: &Path, file: &File) -> bool {
         let mut above = self.directories.iter().filter(|directory| path.starts_with(directory));
         above.any(|directory| {
@@ -134,11 +137,11 @@ impl Disk {
         self.stamp += 1;
         self.stamp
     }
-    /// Returns `false` if a file is unlinked and no power loss can restore it.
+    /// Returns whether a file still has a name, or could get one back in a power loss.
     fn can_survive(&self, data: &Metadata) -> bool {
         data.nlink() > 0 || self.journal.removed(id_of(data)).is_some()
     }
-    /// Adds one change of a file. `size` is the file's previous size if the change alters it.
+    /// Records one change to a file. If the change resizes the file, `size` is the previous size.
     fn add_change(&mut self, id: FileId, path: &Path, pages: Vec<Overwritten>, size: Option<u64>) -> Stamp {
         let stamp = self.next_stamp();
         if !pages.is_empty() || size.is_some() {
@@ -159,7 +162,7 @@ impl Disk {
         self.add_change(id, path, pages, size);
         self.limit_memory();
     }
-    /// Saves what a truncation or an `fallocate` is about to discard. `bytes` are the bytes that become zero or vanish.
+    /// Saves the data in the range `bytes`, which a truncation or an `fallocate` is about to zero or remove.
     pub fn before_resize(&mut self, file: &File, data: &Metadata, bytes: Range<u64>) -> Resize {
         self.find_stores(id_of(data), bytes.clone());
         Resize::prepare(file, data.len(), bytes, MEMORY_MAX / 2)
@@ -215,8 +218,8 @@ impl Disk {
             }
         }
     }
-    /// Ends a sync with an error, and returns the files whose pages were not written. As on Linux, those pages stay
-    /// readable but are no longer dirty.
+    /// Fails a sync, and returns the files that had pages to write. As on Linux, the unwritten pages stay readable but
+    /// are no longer dirty.
     pub fn fail_sync(&mut self, sync: Sync) -> Vec<FileId> {
         let now = self.next_stamp();
         let (only, bytes) = match sync.scope {
@@ -244,11 +247,11 @@ impl Disk {
         }
         self.limit_memory();
     }
-    /// Notes that all changes so far were made by the time `now`.
+    /// Records the time `now` as an upper bound on when the changes so far were made.
     pub fn note_time(&mut self, now: u64) {
         self.ages.push_back((now, self.stamp));
     }
-    /// Writes back the oldest changes if memory is short.
+    /// Makes the oldest changes durable if the undo data exceeds `MEMORY_MAX`.
     fn limit_memory(&mut self) {
         if self.memory <= MEMORY_MAX {
             return;
@@ -272,7 +275,7 @@ impl Disk {
             !file.is_clean()
         });
     }
-    /// Makes the selected journal entries up to `stamp` durable, with the entries on which they depend.
+    /// Commits the journal entries up to `stamp` that match `is_selected`, along with their dependencies.
     fn commit(&mut self, stamp: Stamp, is_selected: impl Fn(&Entry) -> bool) {
         for entry in self.journal.take(stamp, is_selected) {
             if let Action::Resize(bytes) = &entry.action {

@@ -12,10 +12,10 @@ pub struct OpenFile {
     pub is_on_disk: bool,
     /// The flags with which the file was opened.
     pub flags: i32,
-    /// The file's path, as the node sees it, when the supervisor first saw the descriptor.
+    /// The file's path on the node, as of the first time that the supervisor saw this descriptor.
     pub path: PathBuf,
-    /// A readable descriptor for the file, and the descriptor's entry in `/proc/TID/fdinfo`. The supervisor keeps this
-    /// pair open only for the most recent files.
+    /// Two cached files: a readable descriptor for this file, and the `/proc/TID/fdinfo` entry of the program's
+    /// descriptor. Only the most recent files keep this cache.
     pub handles: RefCell<Option<Rc<(File, File)>>>,
     /// The write-back error that the next sync through this descriptor reports.
     pub error: Cell<Option<i32>>,
@@ -25,7 +25,7 @@ pub struct OpenFile {
 /// The progress of a program that reads a directory.
 #[derive(Default)]
 pub struct Listing {
-    /// The name, inode number and type of each entry. Empty until the program reads, and again after it rewinds.
+    /// The name, inode number and type of each directory entry. Filled on the first read, and cleared by a rewind.
     pub entries: Vec<(OsString, u64, u8)>,
     pub position: usize,
 }

@@ -12,17 +12,16 @@ pub const CHUNK: u64 = 64 * PAGE;
 /// The memory overhead of recording one change, including its map entry but not the bytes that it replaced.
 const CHANGE_MEMORY: usize = 128;
 
-/// One change to one page.
 pub struct Change {
     pub stamp: Stamp,
     /// The changed bytes, as offsets in the page.
     within: Range<u16>,
-    /// The previous contents of those bytes. Empty if they were all zero.
+    /// The contents of the changed range before the change. Empty if the range held only zeros.
     old: Box<[u8]>,
-    /// Whether the change may allocate or free blocks. Such a change survives only if the journal is committed up to
-    /// it.
+    /// Whether the change may allocate or free blocks. Such a change survives a power loss only if all earlier journal
+    /// entries survive.
     pub needs_journal: bool,
-    /// The stamp at which writing the page failed, or `Stamp::MAX`.
+    /// The stamp at which the page's write-back failed. `Stamp::MAX` means that there was no failure.
     failed_at: Stamp,
 }
 
@@ -30,8 +29,8 @@ pub struct Change {
 pub type Overwritten = (u64, Change);
 
 impl Change {
-    /// Creates the undo record for overwriting the bytes `old` at the file offset `at`. The bytes must lie within one
-    /// page.
+    /// Creates the undo record for a write at the file offset `at`. `old` holds the overwritten bytes, which must lie
+    /// within one page.
     pub fn of(at: u64, old: &[u8]) -> Overwritten {
         let (start, needs_journal) = ((at % PAGE) as u16, is_zero(old));
         let within = start..start + old.len() as u16;
@@ -82,7 +81,7 @@ pub fn overwritten(file: &File, bytes: Range<u64>, size: u64) -> Vec<Overwritten
 pub struct Resize {
     pub(super) size: u64,
     pub(super) bytes: Range<u64>,
-    /// The data in `bytes`, or `None` if there is too much to keep.
+    /// The data that the resize discards, or `None` if there is too much to keep.
     pub(super) discarded: Option<Vec<Overwritten>>,
 }
 
@@ -133,13 +132,13 @@ impl DirtyFile {
     pub fn is_clean(&self) -> bool {
         self.pages.is_empty() && self.sizes.is_empty()
     }
-    /// Returns whether a change up to `stamp` may have allocated blocks.
+    /// Returns whether any change with a stamp of at most `stamp` may have allocated blocks.
     pub fn allocates(&self, stamp: Stamp) -> bool {
         self.sizes.first().is_some_and(|(first, _)| *first <= stamp)
             || self.pages.values().flatten().any(|change| change.stamp <= stamp && change.needs_journal)
     }
 
-    /// Makes the pages that overlap `bytes` durable as they were at `stamp`, when the file's size was `size`.
+    /// Makes the range `bytes` durable as of `stamp`, in whole pages. `size` is the size that the file had at `stamp`.
     pub fn write_back(&mut self, stamp: Stamp, bytes: Range<u64>, size: u64) {
         // A page is written whole, so rewriting any part of it also saves the changes that failed earlier.
         let is_dirty = |change: &Change| change.stamp <= stamp && stamp < change.failed_at;

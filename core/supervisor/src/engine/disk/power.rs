@@ -14,13 +14,11 @@ use std::path::{Path, PathBuf};
 
 /// The unit that a disk writes atomically.
 const SECTOR: usize = 512;
-/// The probability that a power loss discards all unsynced changes, which is the usual outcome for recently written
-/// data.
+/// The probability that a power loss discards all unsynced changes. This is the usual fate of recently written data.
 const TOTAL_LOSS: f64 = 0.25;
 /// The probability that a page that was being written is torn.
 const TEARING: f64 = 0.2;
 
-/// The effect of a power loss on one file.
 #[derive(Default, Debug)]
 pub struct FileLoss {
     pub name: String,
@@ -32,32 +30,31 @@ pub struct FileLoss {
     pub sizes: [u64; 3],
 }
 
-/// The effect of a power loss on a disk.
 #[derive(Default, Debug)]
 pub struct Loss {
     pub files: Vec<FileLoss>,
     /// A description of each lost directory change, such as a rename.
     pub lost_names: Vec<String>,
     pub kept_names: usize,
-    /// Whether a directory change was lost although a later directory change survived.
+    /// Whether the power loss kept a directory change but discarded an earlier one.
     pub is_reordered: bool,
-    /// See [`Reverter::replaced`].
+    /// The files that the power loss deleted or recreated. See [`Reverter::replaced`].
     pub replaced: Vec<(FileId, Option<FileId>)>,
 }
 
 /// The progress of one file's write-back at the moment of a power loss.
 #[derive(Clone, Copy)]
 enum Progress {
-    /// The changes up to this stamp were written, and no others.
+    /// The disk received exactly the changes up to this stamp.
     UpTo(Stamp),
-    /// Each page reached the disk with this probability. Whether the file size did is decided independently.
+    /// Each page reached the disk with this probability. A separate random draw decides whether the new file size did.
     Scattered(f64),
 }
 
 struct Chooser<'a> {
     random: &'a mut Random,
     progress: Progress,
-    /// The stamp of the first lost journal entry. No later change that needs the journal survives.
+    /// The stamp of the first journal entry that was lost. Later changes that depend on the journal are lost too.
     horizon: Stamp,
 }
 
@@ -65,7 +62,7 @@ impl Chooser<'_> {
     fn below(&mut self, end: usize) -> usize {
         self.random.within((0, end as u64)) as usize
     }
-    /// Returns how many of a page's changes survive, and whether writing them was interrupted.
+    /// Decides the fate of one page. Returns the number of its changes that survive, and whether the page is torn.
     fn page(&mut self, changes: &[Change]) -> (usize, bool) {
         let possible = changes.iter().take_while(|one| !one.needs_journal || one.stamp < self.horizon).count();
         let (count, is_torn) = match self.progress {
@@ -196,15 +193,15 @@ impl Disk {
         })
     }
 
-    /// Opens the dirty file `id` for writing, either at `path` or through the journal's descriptor for a deleted file.
+    /// Opens the dirty file `id` for writing. Uses `path`, or the journal's descriptor if the file has been deleted.
     fn open_dirty_file(&self, root: &Root, id: FileId, path: &Path) -> Option<File> {
         match self.journal.removed(id) {
             Some(removed) => reopen(&link_to(&removed.file), true).ok(),
             None => reopen(&link_to(&open_if(root, path, id)?), true).ok(),
         }
     }
-    /// Returns the current paths of the dirty files that have been renamed. Searching for them now is cheaper than
-    /// keeping a descriptor for every dirty file.
+    /// Searches the disk for dirty files that have been renamed, and returns their current paths. The search is cheaper
+    /// than keeping a descriptor open for every dirty file.
     fn find_dirty_files(&self, root: &Root) -> BTreeMap<FileId, PathBuf> {
         let has_moved = |(id, file): &(&FileId, &DirtyFile)| {
             self.journal.removed(**id).is_none() && open_if(root, &file.path, **id).is_none()

@@ -8,7 +8,7 @@ use std::os::unix::fs::FileExt;
 
 const SECTOR: usize = 512;
 
-/// A directory with a disk, and the operations of a program on it.
+/// A test fixture: a directory and its simulated disk. The methods imitate a program's file operations.
 struct Scene {
     directory: PathBuf,
     disk: Disk,
@@ -86,7 +86,7 @@ impl Scene {
     fn read(&self, name: &str) -> Option<Vec<u8>> {
         fs::read(self.directory.join(name)).ok()
     }
-    /// Describes each of the files `names` by the first byte of each of its sectors.
+    /// Summarizes the files `names` as text, with one character (the first byte) for each sector.
     fn describe(&self, names: &[&str]) -> String {
         let sectors = |bytes: Vec<u8>| bytes.chunks(SECTOR).map(|sector| sector[0].max(b'.') as char).collect();
         names.iter().map(|name| self.read(name).map_or("-".into(), sectors)).collect::<Vec<String>>().join(" ")
@@ -99,7 +99,7 @@ impl Drop for Scene {
     }
 }
 
-/// Returns every state of the files `names` that `seeds` power losses leave after `program`.
+/// Runs `program` and cuts the power, once for each seed. Returns the distinct resulting states of the files `names`.
 fn outcomes(test: &str, names: &[&str], seeds: u64, program: impl Fn(&mut Scene)) -> BTreeSet<String> {
     let outcome = |seed| {
         let mut scene = Scene::new(test);

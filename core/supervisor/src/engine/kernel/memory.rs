@@ -39,7 +39,6 @@ pub fn read(tid: i32, address: u64, length: usize) -> Vec<u8> {
     bytes
 }
 
-/// Reads exactly `N` bytes at `address`, or returns `None`.
 pub fn read_array<const N: usize>(tid: i32, address: u64) -> Option<[u8; N]> {
     let mut bytes = [0u8; N];
     (read_into(tid, address, &mut bytes) == N).then_some(bytes)

@@ -11,7 +11,6 @@ impl Status {
     fn last_word(&self, name: &str) -> Option<&str> {
         self.0.lines().find(|line| line.starts_with(name))?.split_whitespace().last()
     }
-    /// Returns the ID of the thread's process.
     pub fn process(&self) -> i32 {
         self.last_word("Tgid:").and_then(|id| id.parse().ok()).unwrap_or(0)
     }
@@ -39,7 +38,6 @@ pub fn descriptor(tid: i32, number: i32) -> (u64, i32) {
     (field("pos:", 10).unwrap_or(0), field("flags:", 8).unwrap_or(0) as i32)
 }
 
-/// Returns the ID of the process that the supervisor's descriptor `pidfd` refers to.
 pub fn pid_of(pidfd: i32) -> std::io::Result<i32> {
     let status = Status(fs::read_to_string(format!("/proc/self/fdinfo/{pidfd}"))?);
     status.last_word("Pid:").and_then(|id| id.parse().ok()).ok_or_else(|| std::io::Error::other("not a pidfd"))
@@ -59,7 +57,6 @@ pub fn is_asleep(tid: i32) -> bool {
     text.rsplit(") ").next().is_some_and(|rest| rest.starts_with(['S', 'D']))
 }
 
-/// Returns the CPU time of a thread in nanoseconds.
 pub fn thread_nanoseconds(tid: i32) -> u64 {
     let text = fs::read_to_string(format!("/proc/{tid}/schedstat")).unwrap_or_default();
     text.split(' ').next().and_then(|word| word.parse().ok()).unwrap_or(0)

@@ -8,7 +8,6 @@ use std::os::fd::AsFd;
 pub struct Root(File);
 
 impl Root {
-    /// Opens the root directory of process `pid`.
     pub fn of(pid: i32) -> Result<Root> {
         sys::open(&CString::new(format!("/proc/{pid}/root"))?, libc::O_PATH).map(Root)
     }

@@ -97,7 +97,6 @@ pub fn raise_descriptor_limit() {
         libc::setrlimit(libc::RLIMIT_NOFILE, &libc::rlimit { rlim_cur: limit.rlim_max, ..limit });
     }
 }
-/// Returns the effective user and group IDs of the supervisor.
 pub fn effective_ids() -> (u32, u32) {
     // SAFETY: neither call has preconditions.
     unsafe { (libc::geteuid(), libc::getegid()) }

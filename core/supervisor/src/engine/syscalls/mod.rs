@@ -17,14 +17,14 @@ use super::threads::WaitFor;
 use super::zygote::{ATTACH_STDIO, NEXT_PROGRAM};
 use super::Engine;
 
-/// The way in which the supervisor completes a system call.
+/// The outcome of a system call: a result, or the action that the supervisor takes next.
 pub enum Outcome {
     Return(i64),
     /// The kernel executes the call.
     Kernel,
     /// The kernel executes the call, and the thread blocks until its child calls `execve` or exits.
     Vfork,
-    /// The call was completed by installing a descriptor, so the thread is already running.
+    /// The handler has already answered the call by installing a descriptor. The thread is therefore running again.
     Answered(i64),
     /// The thread stays blocked until the condition holds or the optional deadline passes.
     Wait(WaitFor, Option<u64>),

@@ -6,8 +6,8 @@ use crate::engine::Engine;
 use std::collections::BTreeSet;
 
 const FCHMODAT2: &str = "call 452";
-/// The system calls that C libraries and language runtimes probe for and have fallbacks for. Refusing them never
-/// explains a program's failure.
+/// The system calls that C libraries and language runtimes try at first but can do without. A program never fails
+/// because one of these calls was refused.
 const PROBES: [&str; 5] = ["rseq", "get_mempolicy", "pkey_alloc", "openat2", FCHMODAT2];
 
 impl Engine {
@@ -29,7 +29,7 @@ impl Engine {
         Record::count(&mut self.record.refused, what);
     }
 
-    /// Returns the features that were refused to any process of `program`, without the routine probes.
+    /// Returns the features that the processes of `program` requested and were refused. Calls in `PROBES` are omitted.
     pub(crate) fn refused_to(&self, program: &str) -> BTreeSet<&String> {
         self.processes.iter().filter(|process| process.program == program).flat_map(|one| &one.refused).collect()
     }

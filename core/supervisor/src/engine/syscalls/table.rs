@@ -65,8 +65,10 @@ static NOT_EMULATED: &[(i64, &str, Treatment)] = calls! {
         SYS_iopl SYS_ioperm SYS_vhangup SYS_open_tree SYS_move_mount SYS_fsopen SYS_fsconfig SYS_fsmount SYS_fspick;
 };
 
-/// The supervisor's private system calls. Their numbers belong to calls that Linux does not implement on x86-64 but
-/// that containers allow. A container's filter would refuse an unknown number before the supervisor saw it.
+/// The supervisor's private system calls.
+///
+/// They reuse the numbers of calls that x86-64 Linux does not implement. Containers allow these numbers, whereas a
+/// container's filter would refuse an unknown number before the supervisor saw it.
 const OWN: [(i64, &str); 4] = [
     (zygote::NEXT_PROGRAM, "next program"),
     (zygote::ATTACH_STDIO, "attach stdio"),

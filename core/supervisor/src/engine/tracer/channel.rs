@@ -12,8 +12,8 @@ const WAKE: libc::c_int = libc::SIGUSR1;
 /// The maximum time to wait for a killed process to exit. An exit normally takes milliseconds.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// An event that interrupts the main loop's wait for the next system call. After such an event, the call may never
-/// arrive.
+/// A notice from the tracer or the watchdog to the main loop. It tells the loop that the system call that it is waiting
+/// for may never arrive.
 #[derive(Debug, PartialEq)]
 pub enum Notice {
     /// A thread exited unexpectedly, with this wait status.
@@ -103,8 +103,7 @@ impl Channel {
 
     // Methods for the main loop.
 
-    /// Removes and returns the `(parent, child)` thread IDs of the threads created since the previous call of this
-    /// method.
+    /// Removes and returns the queued `(parent, child)` thread IDs of newly created threads.
     pub fn new_threads(&self) -> VecDeque<(i32, i32)> {
         std::mem::take(&mut self.state().new_threads)
     }
@@ -138,8 +137,8 @@ impl Channel {
             state.expected.insert(*tid);
         }
     }
-    /// Waits for thread `last` to exit and returns its wait status, or `None` on timeout. Afterwards, the threads in
-    /// `tids` are no longer marked as expected to exit.
+    /// Waits for thread `last` to exit and returns its wait status, or `None` on timeout. Then clears the expected
+    /// exits of all threads in `tids`.
     pub fn await_exit(&self, tids: &[i32], last: i32) -> Option<i32> {
         let mut state = self.state();
         let start = Instant::now();
@@ -256,8 +255,8 @@ impl Drop for WakingSignal {
 mod tests {
     use super::*;
 
-    /// The signal handler may already be removed when the tracer notices that all programs have exited. Sending a wake
-    /// signal at that point would kill the test process.
+    /// The tracer may notice that all programs have exited only after the signal handler was removed. A wake signal at
+    /// that point would kill the test process.
     #[test]
     fn no_signal_is_sent_after_the_end() {
         let channel = Arc::new(Channel::new());

@@ -1,5 +1,7 @@
-//! Interruption of threads with `PTRACE_INTERRUPT`, for changes that a reply to a system call cannot make. A thread
-//! that is blocked in an emulated call stops when the call returns, before it handles any signal.
+//! Interruption of threads with `PTRACE_INTERRUPT`. An interrupt lets the supervisor do more to a thread than answer
+//! its system call.
+//!
+//! A thread that is blocked in an emulated call stops when the call returns, before it handles any signal.
 use super::channel::{Channel, Notice};
 use super::setup::{registers, set_registers};
 use super::spinning::{Finding, Inspection};
@@ -13,26 +15,27 @@ use std::time::Duration;
 
 const SYSCALL_LENGTH: u64 = 2;
 
-/// The action that the tracer takes on an interrupted thread.
 #[derive(Clone, Copy)]
 pub enum Action {
-    /// Nothing. The interrupt alone makes the thread look for signals that were sent to its process.
+    /// Takes no further action. The interrupt itself makes the thread check for signals that were sent to its process.
     CheckSignals,
     /// Makes the thread call `rt_sigsuspend` with the signal mask at this address. That call delivers a pending signal
     /// and restores the previous mask, as `ppoll` does.
     Suspend(u64),
     /// Overwrites a result of the system call with zeros.
     Clear { address: u64, length: usize },
-    /// Preempts the thread if it is spinning. The field is the value of `Channel::resumptions` at the time of the
-    /// request. If that counter has changed, the thread has since made a system call and is not preempted.
+    /// Preempts the thread if it is spinning.
+    ///
+    /// The field holds `Channel::resumptions` as of the request. The request is dropped if that counter has changed,
+    /// because the thread has then made a system call.
     Inspect(u64),
-    /// Preempts the thread even if it is not spinning. The field has the same meaning as in `Inspect`.
+    /// Preempts the thread, spinning or not. As in `Inspect`, the field holds `Channel::resumptions`.
     Preempt(u64),
 }
 
 enum Stage {
     Interrupted(Action),
-    /// The thread is calling `rt_sigsuspend`, and had these registers before.
+    /// The thread is in an injected `rt_sigsuspend` call. The field holds the registers from before the injection.
     Suspended(Box<user_regs_struct>),
     Stepping(Inspection),
 }
@@ -49,7 +52,7 @@ struct State {
 pub struct Interrupts {
     state: Mutex<State>,
     sent: Condvar,
-    /// The thread that was preempted last, if it was spinning. Otherwise 0.
+    /// The ID of the most recently preempted thread, or 0 if that thread was not spinning.
     pub spinner: AtomicI32,
 }
 
@@ -96,7 +99,7 @@ impl Channel {
 }
 
 impl Tracer {
-    /// Handles a ptrace stop that follows from an interrupt. Returns `false` if the caller must handle the stop.
+    /// Handles a ptrace stop that follows an interrupt. Returns `false` if the caller must still handle the stop.
     pub(super) fn handle_interrupt(&self, tid: i32, signal: c_int, event: c_int) -> bool {
         let mut state = self.channel.interrupts.state();
         let (is_new, stage) = (state.started.insert(tid), state.stages.remove(&tid));

@@ -2,7 +2,6 @@
 use std::fs::{self, File};
 use std::io::Result;
 
-/// A line of `/proc/TID/maps`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Mapping {
     pub start: u64,

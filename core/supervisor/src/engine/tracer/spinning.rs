@@ -1,8 +1,8 @@
-//! Detection of busy waiting, by single-stepping a thread that has run for a long time without a system call.
+//! Detection of busy waiting. The tracer single-steps a thread that has run for a long time without a system call.
 //!
-//! A thread that waits for another passes through the same states again and again, whereas a computation reaches new
-//! ones. A spinning thread is always stopped in the same state of its cycle. The number of rounds that it has made then
-//! has no effect, so preempting it is deterministic. A loop that counts its rounds looks like a computation.
+//! A spinning thread repeats the same states, whereas a computation keeps reaching new ones. The tracer always stops a
+//! spinning thread at the same point of its cycle. The preemption is therefore deterministic, however many iterations
+//! have run. A loop that counts its iterations never repeats a state, so it is treated as a computation.
 use super::setup::registers;
 use crate::engine::kernel::memory;
 use libc::*;
@@ -10,10 +10,12 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// The length of the longest cycle that is detected, in instructions. An interpreter's loop has a few hundred.
 const CYCLE_MAX: usize = 600;
-/// The number of identical rounds that prove a cycle. A counter in memory may show only in the parity flag, whose
-/// values never repeat three times in a row.
+/// A loop counts as spinning after this many identical iterations.
+///
+/// Two are not enough, because a counter in memory may be visible only through the parity flag. That flag never has the
+/// same value three times in a row.
 const ROUNDS: usize = 3;
-/// The number of bytes on either side of the stack pointer that belong to a thread's state.
+/// A thread's compared state includes this many bytes on each side of the stack pointer.
 const STACK_BYTES: u64 = 128;
 const ARITHMETIC_FLAGS: u64 = 0x8d5;
 
@@ -32,7 +34,6 @@ pub struct Inspection {
 }
 
 impl Inspection {
-    /// Prepares a stopped thread for stepping.
     pub fn begin(tid: i32) -> Self {
         let mut signal_mask = 0u64;
         // SAFETY: `PTRACE_GETSIGMASK` writes 8 bytes to `signal_mask`.
@@ -74,8 +75,8 @@ fn set_signal_mask(tid: i32, mask: u64) {
     unsafe { ptrace(PTRACE_SETSIGMASK, tid, 8, &mask) };
 }
 
-/// Returns the state of a stopped thread, or `None` if its next instruction enters the kernel or would reveal the
-/// stepping.
+/// Returns the state of a stopped thread. Returns `None` if the next instruction is unsafe to single-step, because it
+/// enters the kernel or exposes the trap flag.
 fn state_of(tid: i32) -> Option<ThreadState> {
     let r = registers(tid).ok()?;
     // The instructions are syscall, int3, int and pushf.

@@ -1,7 +1,7 @@
 //! The vectors at the top of a new program's stack: its arguments, its environment and the auxiliary vector.
 //!
-//! The kernel's auxiliary vector describes the host, and its length, which shifts the stack, grows with the kernel's
-//! version. The tracer replaces it with one that has fixed entries.
+//! The kernel's auxiliary vector describes the host. Newer kernels also make it longer, which shifts the stack. The
+//! tracer therefore replaces it with a vector of fixed entries.
 use super::cpu;
 use crate::engine::kernel::memory;
 use libc::*;
@@ -10,7 +10,8 @@ use std::io::{Error, Result};
 
 /// The maximum number of words to read from the stack at a time.
 const WORDS: usize = 512;
-/// The user and group ID in the auxiliary vector. Loaders only compare the real with the effective ID.
+/// The value of all user and group IDs in the auxiliary vector. Any value works, because loaders only check that the
+/// real and effective IDs are equal.
 const USER: u64 = 1000;
 
 pub struct Stack {
@@ -44,8 +45,8 @@ impl Stack {
         self.auxiliary.get(&kind).copied().unwrap_or(0)
     }
 
-    /// Writes the vectors back with the fixed entries, and returns the new stack pointer. Programs derive stack canaries
-    /// and hash seeds from the 16 bytes in `random`.
+    /// Rewrites the program's stack with a fixed auxiliary vector, and returns the new stack pointer. Programs derive
+    /// stack canaries and hash seeds from the 16 bytes in `random`.
     pub fn rewrite(&self, tid: i32, vdso: u64, random: &[u8]) -> Result<u64> {
         let kept = |kind| (kind, self.entry(kind));
         let entries = [

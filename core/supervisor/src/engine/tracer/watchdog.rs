@@ -11,22 +11,24 @@ use std::time::{Duration, Instant};
 /// The real time for which a thread may stay blocked in the kernel. After this time, the simulation ends as stuck.
 const STUCK: Duration = Duration::from_secs(30);
 const INTERVAL: Duration = Duration::from_millis(50);
-/// The CPU time after which a thread is first inspected for spinning. The CPU time doubles before each further
-/// inspection.
+/// A thread is first checked for spinning after this much CPU time. Each later check comes after twice the CPU time.
 const FIRST_INSPECTION: u64 = 50 * MILLISECOND;
-/// The inspection interval for a thread that has been found spinning. Such a thread may have to be preempted many
-/// times.
+/// The interval between checks of a thread that was already found spinning. The interval is short, because such a
+/// thread may need many preemptions.
 const SPINNER_INTERVAL: Duration = Duration::from_millis(2);
-/// The multiplier for the CPU time after which a thread is preempted. It applies until the first nondeterministic
-/// preemption, and whenever no other thread is runnable.
+/// A thread that makes no system call is preempted after `PATIENCE * compute_ns` of CPU time.
+///
+/// After the first such preemption, this factor applies only while no other thread is runnable.
 const PATIENCE: u64 = 10;
-/// The factor by which the CPU time limit shrinks after the first nondeterministic preemption. A thread whose waiting
-/// looks like a computation may need to be preempted many times.
+/// The CPU time limit is divided by this number after the first nondeterministic preemption. An undetected busy wait
+/// may need many preemptions.
 const LIMIT_DIVISOR: u64 = 20;
 
-/// Starts the watchdog thread, which runs until the simulation ends. A thread that spins is preempted deterministically
-/// (see `spinning`). Any other thread is preempted as a last resort, after `PATIENCE` times `compute_ns` of CPU time
-/// without a system call. CPU time varies between runs, so that is nondeterministic.
+/// Starts the watchdog thread, which runs until the simulation ends.
+///
+/// The watchdog preempts a spinning thread deterministically (see `spinning`). As a last resort, it preempts any thread
+/// that uses `PATIENCE * compute_ns` of CPU time without a system call. The last resort is nondeterministic, because
+/// CPU time varies between runs.
 pub fn start(channel: &Arc<Channel>, compute_ns: u64) -> std::io::Result<()> {
     let channel = Arc::downgrade(channel);
     std::thread::Builder::new().name("watchdog".into()).spawn(move || watch(&channel, compute_ns)).map(drop)

@@ -26,7 +26,7 @@ pub struct Addressing {
     pub only_v6: bool,
     /// Whether other sockets may bind the same port (`SO_REUSEPORT`).
     pub shares_port: bool,
-    /// Whether other sockets may bind the same port unless this one listens (`SO_REUSEADDR`).
+    /// Whether `SO_REUSEADDR` is set. Other sockets may then bind the same port, until this socket listens.
     pub reuses_address: bool,
 }
 
@@ -36,7 +36,6 @@ pub fn is_loopback(ip: u32) -> bool {
 pub fn is_wildcard(ip: u32) -> bool {
     ip == WILDCARD || ip == WILDCARD_V6
 }
-/// Returns the wildcard address of the same IP version as `ip`.
 pub fn wildcard_like(ip: u32) -> u32 {
     if ip == WILDCARD_V6 || ip == LOOPBACK_V6 {
         WILDCARD_V6

@@ -12,7 +12,7 @@ pub type Credentials = [u32; 3];
 /// A descriptor in transit through a Unix socket.
 #[derive(Clone)]
 pub enum Passed {
-    /// A simulated object, to which this value holds a reference.
+    /// A counted reference to a simulated object.
     Object(usize),
     File(Rc<File>),
 }
@@ -33,7 +33,6 @@ pub struct Ancillary {
     pub ip: IpFields,
 }
 
-/// The result of one read.
 #[derive(Clone, Default)]
 pub struct Delivery {
     pub bytes: Vec<u8>,
@@ -67,17 +66,17 @@ impl Records {
     pub fn add(&mut self, message: Range<usize>, ancillary: Ancillary) {
         self.waiting.push_back((self.taken + message.start..self.taken + message.end, ancillary));
     }
-    /// Returns the number of unread bytes up to the end of the first message. No read goes past that point.
+    /// Returns the number of unread bytes up to the end of the first message. A single read never crosses that end.
     pub fn first_end(&self) -> Option<usize> {
         self.waiting.front().map(|(message, _)| message.end - self.taken)
     }
-    /// Returns the ancillary data of the first message if a read of `count` bytes reaches that message.
+    /// Returns the first message's ancillary data, provided that the message starts within the next `count` bytes.
     pub fn peek(&self, count: usize) -> Option<&Ancillary> {
         let (message, ancillary) = self.waiting.front()?;
         (message.start < self.taken + count || message.is_empty()).then_some(ancillary)
     }
-    /// Advances the stream by `count` bytes, and returns their ancillary data. Descriptors arrive with the first byte
-    /// of their message, and credentials with every part of it.
+    /// Consumes `count` bytes of the stream, and returns their ancillary data. A message's descriptors are returned
+    /// with its first byte. Its credentials are returned with every read of the message.
     pub fn take(&mut self, count: usize) -> Ancillary {
         let is_reached = self.peek(count).is_some();
         self.taken += count;
@@ -90,7 +89,6 @@ impl Records {
         }
         taken
     }
-    /// Removes and returns all descriptors.
     pub fn clear(&mut self) -> Vec<Passed> {
         self.waiting.drain(..).flat_map(|(_, ancillary)| ancillary.descriptors).collect()
     }

@@ -23,15 +23,17 @@ pub struct Datagram {
 
 pub struct Datagrams {
     pub socket: Socket,
-    /// The address that was passed to `bind`. On disconnect, an automatically assigned IP address or port reverts to
-    /// this address.
+    /// The address that was passed to `bind`. A disconnect restores this address, which discards any automatically
+    /// assigned IP address or port.
     pub bound: Address,
-    /// The address that was passed to `connect`: the default destination, and the only accepted source.
+    /// The address that was passed to `connect`. The socket sends there by default, and receives only from there.
     pub remote: Option<Address>,
     /// The socket to which a Unix socket is connected.
     pub peer: Option<usize>,
-    /// The unread messages, each with the socket that is charged for its buffer space. UDP charges the receiver, and
-    /// drops messages when the buffer is full. A Unix socket charges the sender, and blocks instead.
+    /// The unread messages. Each is paired with the socket in whose buffer it takes up space.
+    ///
+    /// For UDP, that socket is the receiver, and a full buffer drops messages. For a Unix socket, it is the sender, and
+    /// a full buffer blocks.
     pub received: VecDeque<(usize, Delivery)>,
     /// The buffer space that is charged to this socket.
     pub charged: usize,
@@ -54,7 +56,6 @@ impl Datagrams {
             | when(self.is_ended && self.is_shut, HANG_UP)
             | when(self.socket.error != 0, ERROR)
     }
-    /// Returns the size of the largest message that the socket can send.
     pub fn message_max(&self) -> usize {
         match self.socket.family {
             AF_INET => 65_507,

@@ -43,9 +43,9 @@ impl Epoll {
     pub fn ready(&self) -> impl Iterator<Item = (Key, u32)> + '_ {
         self.pending.iter().filter_map(|key| Some((*key, self.items.get(key)?.wanted())))
     }
-    /// Handles a change to a watched object, and returns whether the watch fires. The watch fires, and is queued, if
-    /// its event mask includes any of the `ready` events. An edge-triggered watch fires on any new data, even if the
-    /// object was already ready.
+    /// Handles a change to a watched object. Queues the watch and returns `true` if the watch wants any `ready` event.
+    ///
+    /// An edge-triggered watch fires on any new data, even if the object was already ready.
     pub fn changed(&mut self, key: Key, ready: u32) -> bool {
         let Some(item) = self.items.get_mut(&key) else { return false };
         let counts = item.wanted() & ready != 0;

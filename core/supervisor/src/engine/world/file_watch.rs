@@ -6,8 +6,7 @@ use std::fs::File;
 use std::io::Read;
 use std::os::fd::AsRawFd;
 
-/// The size of an event, excluding its file name. `COOKIE` is the offset of the ID that links the two events of a
-/// rename.
+/// The size of an inotify event without its file name. `COOKIE` is the offset of the event's `cookie` field.
 const EVENT: usize = size_of::<libc::inotify_event>();
 const COOKIE: usize = 8;
 
@@ -17,8 +16,9 @@ pub struct FileWatch {
     pub kernel: File,
     /// The number of unread bytes at the last check.
     waiting: i32,
-    /// The kernel's last rename cookie, and the number that replaces it. A cookie links the two events of a rename. The
-    /// kernel's cookies count renames on the whole host, so the supervisor renumbers the cookies deterministically.
+    /// The latest inotify rename cookie: the kernel's value, and the deterministic value that replaces it.
+    ///
+    /// A cookie links the two events of a rename. The kernel's values count renames on the whole host.
     last_cookie: (u32, u32),
 }
 

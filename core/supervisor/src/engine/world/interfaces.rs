@@ -47,7 +47,6 @@ pub fn interfaces(ip: u32) -> [Interface; 2] {
     ]
 }
 
-/// A builder for a netlink message.
 struct Message(Vec<u8>);
 
 impl Message {

@@ -21,9 +21,9 @@ pub struct LeaderDetector {
 struct Sender {
     began: u64,
     reached: BTreeSet<usize>,
-    /// The time at which the node last completed a round.
+    /// The time at which the node last completed a broadcast round.
     completed: Option<u64>,
-    /// Whether the node has received a message from another node since that round.
+    /// Whether the node has received a message from another node since its last broadcast round.
     is_answered: bool,
 }
 

@@ -21,9 +21,10 @@ use std::collections::BTreeMap;
 /// The port number that marks a datagram as a Maelstrom message. No socket can be bound to this port.
 pub const PORT: u16 = 0;
 
-/// The minimum latency at which arrival times are rounded up to a whole millisecond. With rounding, a program that
-/// receives the same broadcast from two neighbors wakes only once. This halves the cost of a broadcast among many
-/// nodes.
+/// If a Maelstrom message has at least this latency, its arrival time is rounded up to a whole millisecond.
+///
+/// Copies of a broadcast from two neighbors then wake the receiver only once. This halves the cost of a broadcast among
+/// many nodes.
 pub const SLOW: u64 = 10 * MILLISECOND;
 
 /// The maximum length of an output line. A longer line is not routed. The harness receives its first `SHOWN` bytes.
@@ -50,7 +51,7 @@ pub struct Router {
 struct Stdio {
     input: usize,
     output: usize,
-    /// The pipe of `input`.
+    /// The pipe object that the end `input` belongs to.
     input_pipe: usize,
     splitter: Option<Splitter>,
     /// The output since the last newline.

@@ -57,15 +57,15 @@ pub struct World {
     /// The TCP sockets that are retransmitting, including those that have been closed.
     pub stalls: BTreeMap<usize, Stall>,
     pub fifos: Fifos,
-    /// The descriptors whose placeholder is replaced until the next call of their process. Each entry holds the process,
-    /// the descriptor's number, and the other end of the replacement if that is a pipe.
+    /// The simulated descriptors that point to a real file until their process makes its next system call.
+    ///
+    /// Each entry holds the process and the descriptor. If the real file is a pipe, it also holds the other end.
     pub replaced: Vec<(usize, i32, Option<OwnedFd>)>,
     /// The address on which the supervisor accepts control connections.
     pub control: Address,
     /// The threads to wake because an awaited object has changed. Each entry holds a thread ID and the sequence number
     /// of that thread's wait.
     pub woken: Vec<(i32, u64)>,
-    /// The message log, if it is enabled.
     pub messages: Option<message_log::Messages>,
     /// The objects that are inotify instances.
     pub file_watches: Vec<usize>,

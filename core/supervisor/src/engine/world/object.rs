@@ -16,7 +16,6 @@ pub const ERROR: u32 = libc::EPOLLERR as u32;
 pub const HANG_UP: u32 = libc::EPOLLHUP as u32;
 pub const PEER_SHUT: u32 = libc::EPOLLRDHUP as u32;
 
-/// The maximum value of an eventfd counter.
 pub const COUNTER_MAX: u64 = u64::MAX - 1;
 
 pub enum Kind {
@@ -87,7 +86,6 @@ impl Object {
     }
 }
 
-/// Returns `events` if `condition` holds, and no events otherwise.
 pub(super) fn when(condition: bool, events: u32) -> u32 {
     if condition {
         events
@@ -95,7 +93,7 @@ pub(super) fn when(condition: bool, events: u32) -> u32 {
         0
     }
 }
-/// Adds the events that sockets and pipes report together with `IN` and `OUT`.
+/// Adds `EPOLLRDNORM` to `IN` and `EPOLLWRNORM` to `OUT`, because sockets and pipes report them together.
 fn with_synonyms(events: u32) -> u32 {
     events | when(events & IN != 0, libc::EPOLLRDNORM as u32) | when(events & OUT != 0, libc::EPOLLWRNORM as u32)
 }

@@ -7,13 +7,12 @@ pub type Name = (i32, i32);
 /// The default size of a socket buffer, which is also the largest size that a program can request.
 pub const BUFFER_DEFAULT: i32 = 212_992;
 
-/// The values that an integer option accepts.
 enum Values {
     Flag,
     Within(i32, i32),
-    /// One byte, or -1 for the default.
+    /// An integer from 0 to 255, or -1 for the default.
     Byte,
-    /// A buffer size with this minimum. Linux doubles the requested size.
+    /// A buffer size. The field is the smallest allowed size. As on Linux, the requested size is doubled.
     Buffer(i32),
 }
 
@@ -62,7 +61,7 @@ pub struct Options {
     integers: Vec<(Name, i32)>,
     /// Whether `SO_LINGER` is on, and its time in seconds.
     pub linger: (bool, i32),
-    /// The timeout of a blocking receive (`SO_RCVTIMEO`), or 0 for none. `send_timeout` is the same for `SO_SNDTIMEO`.
+    /// The timeout of a blocking receive (`SO_RCVTIMEO`), or 0 for none. The next field holds `SO_SNDTIMEO`.
     pub receive_timeout: u64,
     pub send_timeout: u64,
 }

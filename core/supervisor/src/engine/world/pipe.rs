@@ -1,4 +1,4 @@
-//! Pipes and FIFOs. A pipe is one object, and each opening of it is another object, called an end.
+//! Pipes and FIFOs. The pipe itself is one simulated object. Each open read or write end is a separate object.
 use super::object::{front, when, Kind, ERROR, HANG_UP, IN, OUT};
 use super::World;
 use libc::{EAGAIN, EBADF, EINVAL, EPIPE};
@@ -8,7 +8,7 @@ use std::fs::File;
 /// The largest atomic write to a pipe. A pipe is writable when this much space is free.
 pub const PAGE: usize = 4096;
 
-/// The readers or the writers of a pipe.
+/// The open counts of one side of a pipe: either its read ends or its write ends.
 #[derive(Clone, Copy, Default)]
 pub struct Side {
     pub open: usize,
@@ -24,9 +24,10 @@ pub struct Pipe {
     ends: Vec<usize>,
     /// The FIFO through which the pipe was opened, or `None` for an anonymous pipe.
     pub fifo: Option<File>,
-    /// Whether a read returns at most one line when data is already available. Without this limit, a program that polls
-    /// before each read could buffer several lines at once. The program would then wait for more input instead of
-    /// processing the buffered lines.
+    /// Whether a read of already available data returns at most one line.
+    ///
+    /// Some programs poll before each read. If such a program received several lines at once, it would wait for more
+    /// input instead of processing the lines that it has buffered.
     pub is_line_limited: bool,
     /// The node whose Maelstrom output this pipe carries. The supervisor consumes such data immediately.
     pub output_of: Option<usize>,
@@ -56,13 +57,12 @@ pub struct PipeEnd {
     pub pipe: usize,
     pub reads: bool,
     pub writes: bool,
-    /// The open count (`opened`) of the FIFO's other side when this end was opened. Set only if the other side was
-    /// closed at that time.
+    /// The `opened` count of the FIFO's other side when this end was opened. `None` if that side was already open.
     awaited: Option<u64>,
 }
 
 impl PipeEnd {
-    /// Returns whether the other side has been open at any time since this end was opened.
+    /// Returns whether the pipe's opposite side has been open at any time since this end was opened.
     pub fn has_met_partner(&self, pipe: &Pipe) -> bool {
         self.awaited != Some(if self.reads { pipe.writers.opened } else { pipe.readers.opened })
     }
@@ -72,7 +72,8 @@ impl PipeEnd {
 pub struct Fifos {
     /// The pipe of each FIFO that is open, by node, device and inode.
     pub pipes: BTreeMap<(usize, u64, u64), usize>,
-    /// The ends whose `open` call waits for the other side, by thread ID and call ID. Each entry holds a reference.
+    /// The FIFO ends whose `open` call is blocked until the opposite side opens. The key is the thread ID and call ID.
+    /// Each entry holds a reference to its end.
     pub opening: BTreeMap<(i32, u64), usize>,
 }
 

@@ -32,7 +32,7 @@ struct Owner {
 }
 
 impl Owner {
-    /// Returns whether this owner prevents `new` from using the same port.
+    /// Returns whether this bound socket prevents the socket `new` from binding the same port.
     fn excludes(&self, new: &Owner) -> bool {
         let (a, b) = (self.ip, new.ip);
         let overlaps = a == b || (is_wildcard(a) || is_wildcard(b)) && wildcard_like(a) == wildcard_like(b);
@@ -50,7 +50,7 @@ pub struct Ports {
     /// The last allocated ephemeral port. The key is the node, the protocol, and whether the port is for traffic to
     /// another node.
     last: BTreeMap<(usize, Protocol, bool), u16>,
-    /// Unix sockets, by node and name. The file stays open so that its inode is not reused.
+    /// The bound Unix sockets, by node and name. Each socket's file stays open, so that its inode is not reused.
     names: BTreeMap<(usize, UnixName), (usize, Option<File>)>,
 }
 
@@ -67,7 +67,7 @@ impl Ports {
         self.places.insert(socket, place);
         true
     }
-    /// Records whether `socket` listens. Returns `false` if it cannot, because another socket listens on its address.
+    /// Marks `socket` as listening or not listening. Returns `false` if another socket already listens on its address.
     pub fn set_listening(&mut self, socket: usize, is_listening: bool) -> bool {
         let Some(owners) = self.places.get(&socket).and_then(|place| self.taken.get_mut(place)) else { return true };
         let is_excluded = |own: &Owner| owners.iter().any(|other| other.is_listening && other.excludes(own));
@@ -77,8 +77,9 @@ impl Ports {
         owners.iter_mut().filter(|owner| owner.socket == socket).for_each(|owner| owner.is_listening = is_listening);
         true
     }
-    /// Returns the next unused ephemeral port. Traffic to other nodes gets the even ports, and everything else the odd
-    /// ones. The ports that other nodes see therefore do not depend on the sockets that a node uses internally.
+    /// Returns the next unused ephemeral port: an even one for traffic to other nodes, and an odd one otherwise.
+    ///
+    /// The split keeps a node's internal sockets from affecting the ports that other nodes see.
     pub fn choose(&mut self, node: usize, protocol: Protocol, is_for_other_node: bool) -> u16 {
         let first = EPHEMERAL.start + u16::from(!is_for_other_node);
         let last = self.last.entry((node, protocol, is_for_other_node)).or_insert(first - 2);
@@ -90,8 +91,8 @@ impl Ports {
         }
         *last
     }
-    /// Returns the sockets that receive traffic for `ip`, among those that `accepts` selects. These are the sockets
-    /// bound to exactly that address or, if there are none, the sockets bound to the wildcard address.
+    /// Returns the sockets that receive traffic for `ip`, ignoring any that `accepts` rejects. Sockets that are bound
+    /// to exactly `ip` take precedence over sockets that are bound to the wildcard address.
     pub fn owners(&self, place: Place, ip: u32, accepts: impl Fn(usize) -> bool) -> Vec<usize> {
         let owners = self.taken.get(&place).map_or(&[][..], Vec::as_slice);
         let of = |ip| -> Vec<usize> {

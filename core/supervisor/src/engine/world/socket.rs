@@ -12,9 +12,7 @@ const NOBODY: Credentials = [0, u32::MAX, u32::MAX];
 #[derive(Clone)]
 pub struct Socket {
     pub node: usize,
-    /// The address family, such as `AF_INET`.
     pub family: i32,
-    /// The socket type, such as `SOCK_STREAM`.
     pub kind: i32,
     pub local: Address,
     /// The name of a Unix socket. See `SocketAddress::Unix`.
@@ -54,8 +52,7 @@ impl Socket {
             error => Err(error),
         }
     }
-    /// Returns the size of the send buffer. The default for TCP is the size to which Linux grows the buffer of a
-    /// loopback connection.
+    /// Returns the size of the send buffer. For TCP, the default matches a fully grown loopback buffer on Linux.
     pub fn send_buffer(&self) -> usize {
         self.buffer(SO_SNDBUF, 2_626_560)
     }

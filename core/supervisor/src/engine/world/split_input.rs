@@ -17,8 +17,9 @@ impl Splitter {
     pub fn new(random: Random) -> Self {
         Splitter { random, held: vec![] }
     }
-    /// Accepts `text`, and returns the part to deliver now. If this begins a period of holding input back, also returns
-    /// the time after which `release` must be called.
+    /// Takes new input, and returns the part to deliver now. The rest is held back.
+    ///
+    /// When input is first held back, also returns a delay. The caller must call `release` after that delay.
     pub fn accept<'a>(&mut self, text: &'a [u8]) -> (&'a [u8], Option<u64>) {
         let was_holding = !self.held.is_empty();
         let count = match self.random.within((0, 8)) {

@@ -22,7 +22,6 @@ pub struct Stream {
     pub socket: Socket,
     pub stage: Stage,
     pub remote: Address,
-    /// The name of a Unix socket's peer.
     pub remote_name: Vec<u8>,
     pub peer: Option<usize>,
     pub received: VecDeque<u8>,
@@ -64,7 +63,7 @@ impl Stream {
             false => SocketAddress::Unix(self.remote_name.clone()),
         }
     }
-    /// Returns whether a read would return data, if it needs at least `least` bytes.
+    /// Returns whether enough data has arrived for a read that needs at least `least` bytes.
     fn has_data(&self, least: usize) -> bool {
         self.records.count() > 0 || self.received.len() >= least.min(self.socket.receive_buffer()).max(1)
     }
@@ -92,7 +91,7 @@ impl World {
         }
     }
 
-    /// Returns the number of bytes that `stream` has sent and its peer has not read, and the limit on that number.
+    /// Returns the number of bytes that `stream` has sent but its peer has not read. Also returns their maximum.
     pub fn unread_and_capacity(&self, stream: &Stream) -> (usize, usize) {
         let (mut unread, mut capacity) = (stream.tcp.in_flight, stream.socket.send_buffer());
         if let Some(peer) = stream.peer.and_then(|peer| self.find_stream(peer)) {
@@ -200,7 +199,6 @@ impl World {
         }
     }
 
-    /// Shuts down the receiving side of a connection, its sending side, or both.
     pub fn shut_down(&mut self, object: usize, reading: bool, writing: bool) -> Result<(), i32> {
         let stream = self.stream(object).ok_or(ENOTSOCK)?;
         match stream.stage {

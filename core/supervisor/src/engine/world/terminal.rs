@@ -7,9 +7,8 @@ use std::fs::File;
 use std::io::Write;
 use std::os::fd::AsRawFd;
 
-/// One side of a pseudo-terminal.
 pub struct Terminal {
-    /// The kernel's non-blocking file. The program shares it, and configures the terminal without the supervisor.
+    /// The real terminal, in non-blocking mode. The program shares this file, and configures the terminal directly.
     pub kernel: File,
     /// The events for which the terminal was ready at the last check.
     pub ready: u32,
@@ -39,7 +38,6 @@ impl World {
             _ => None,
         }
     }
-    /// Notifies the terminals whose readiness has changed.
     pub fn poll_terminals(&mut self) {
         // Polling one side makes the kernel process its input, and the second round finds the echo of that input.
         for object in self.terminals.repeat(2) {

@@ -7,8 +7,8 @@ use super::World;
 use libc::*;
 
 impl World {
-    /// Connects two Unix sockets of the same type. `credentials` are those that `first` reports for its peer, followed
-    /// by those that `second` reports.
+    /// Connects two Unix sockets of the same type. `credentials` holds the peer credentials that each socket reports,
+    /// in the order `first`, `second`.
     pub fn join_unix(&mut self, first: usize, second: usize, credentials: [Credentials; 2]) {
         for ((end, other), credentials) in [(first, second), (second, first)].into_iter().zip(credentials) {
             let name = self.socket(other).map(|other| other.name.clone()).unwrap_or_default();

@@ -62,8 +62,9 @@ unsafe fn make_directories(path: *const c_char) {
     }
 }
 
-/// Gives the program the same privileges whether or not root started the simulation. `user` is the ID that the program
-/// sees. Errors are ignored, because they mean that there are no privileges to drop or to keep.
+/// Gives the program the same privileges whether or not root started the simulation.
+///
+/// `user` is the ID that the program sees. Errors are ignored, because they occur only without privileges.
 unsafe fn drop_privileges(user: u32) {
     let kept = match (user, geteuid()) {
         (0, _) => CAP_DAC_OVERRIDE,

@@ -2,7 +2,8 @@
 //! host.
 use libc::*;
 
-/// The name, resource, soft limit and hard limit. Only root can raise a hard limit, so these are below common defaults.
+/// The name, resource, soft value and hard value of each limit. The values are below common defaults, because only root
+/// can raise a hard limit.
 const LIMITS: [(&str, c_int, u64, u64); 6] = [
     ("open files", RLIMIT_NOFILE as c_int, 16_384, 16_384),
     ("processes", RLIMIT_NPROC as c_int, 7000, 7000),
@@ -28,7 +29,6 @@ pub(super) fn apply() {
     }
 }
 
-/// Returns the names of the limits that are too low on this machine.
 pub fn unmet_limits() -> impl Iterator<Item = &'static str> {
     LIMITS.into_iter().filter(|(_, resource, soft, _)| hard_limit(*resource) < *soft).map(|limit| limit.0)
 }

@@ -32,7 +32,7 @@ pub const ATTACH_STDIO: i64 = libc::SYS_epoll_ctl_old;
 const TEXT_MAX: usize = 1 << 18;
 const WORDS_MAX: usize = 4096;
 
-/// The steps of the zygote's start. The supervisor and the zygote take turns to advance it.
+/// The stages of the zygote's startup. The supervisor and the zygote take turns to complete a stage.
 #[derive(Clone, Copy)]
 enum Stage {
     UserMapped = 1,
@@ -45,7 +45,7 @@ enum Stage {
 struct Shared {
     /// The latest `Stage`, or the negated errno with which the zygote failed.
     stage: AtomicI32,
-    /// The index of the node that the zygote failed to create, and the index of the entry in that node's view.
+    /// The location of a failure in setting up namespaces: the index of the node, and the index of its mount entry.
     failed: [AtomicI32; 2],
     listener: AtomicI32,
     has_fixed_addresses: AtomicBool,
@@ -54,7 +54,6 @@ struct Shared {
     launch: Launch,
 }
 
-/// The next program to start.
 #[repr(C)]
 struct Launch {
     node: usize,
@@ -67,7 +66,6 @@ struct Launch {
     text: [u8; TEXT_MAX],
 }
 
-/// A program for the zygote to start.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Program {
     pub name: String,
@@ -105,7 +103,6 @@ impl Zygote {
         Self::start(filter, views, separate | libc::CLONE_NEWUSER)
     }
 
-    /// Forks a zygote whose programs use the host's namespaces.
     pub fn start_shared(filter: &mut [sock_filter]) -> Result<Zygote> {
         Self::start(filter, &mut [], 0)
     }
@@ -170,7 +167,6 @@ impl Zygote {
         self.shared().has_fixed_addresses.load(SeqCst)
     }
 
-    /// Opens the root directory of a node.
     pub fn root(&self, node: usize) -> Result<Root> {
         match self.shared().inits[node].load(SeqCst) {
             0 => Root::of(self.pid),

@@ -8,10 +8,10 @@ use std::ffi::CStr;
 
 /// A directory that exists on every host. File systems are mounted there briefly, within the new namespace.
 const STAGING: &CStr = c"/dev";
-/// The placeholder index for a failure that is not caused by a particular mount.
+/// The mount index to report when a failure is unrelated to any particular mount.
 const NO_ENTRY: i32 = -1;
 
-/// The index of the entry that could not be created, and the errno.
+/// A failure to set up a node's mounts: the index of the mount entry, and the errno.
 type Failure = (i32, c_int);
 
 /// Starts a node's init process, and returns a pidfd for it once the node's files are mounted.
@@ -42,8 +42,9 @@ pub(super) unsafe fn create(view: &mut View) -> Result<c_int, Failure> {
     }
 }
 
-/// Opens the source of every mount on the host, makes the first mount the root, and attaches the other mounts. Mount
-/// points are created only after the host's root is gone, so a symbolic link in an image cannot lead to the host.
+/// Opens a node's mount sources on the host, makes the first one the root, and attaches the rest.
+///
+/// Mount points are created only after the host's root is gone, so a symbolic link in an image cannot lead to the host.
 unsafe fn mount_all(view: &mut View) -> Result<(), Failure> {
     let null = std::ptr::null();
     check(mount(null, c"/".as_ptr(), null, MS_REC | MS_PRIVATE, null.cast())).map_err(|errno| (NO_ENTRY, errno))?;
@@ -64,7 +65,7 @@ unsafe fn mount_all(view: &mut View) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns a detached mount of the source, or -1 if the source is not a mount.
+/// Opens `source` as a detached mount. Returns -1 for a source that needs no mount, such as a symbolic link.
 unsafe fn open_source(source: &Source) -> Result<c_int, c_int> {
     let detach =
         |path: &CStr| check(syscall(SYS_open_tree, AT_FDCWD, path.as_ptr(), OPEN_TREE_CLONE | AT_RECURSIVE as c_uint));

@@ -29,17 +29,17 @@ pub enum Source {
 
 pub struct Entry {
     pub at: CString,
-    /// The directories above `at`, from the top down.
+    /// The ancestor directories of the mount point, outermost first.
     pub parents: Vec<CString>,
     pub source: Source,
     /// Whether the node can start without this entry.
     pub is_optional: bool,
-    /// The descriptor of the detached mount, which the node's init process fills in.
+    /// A descriptor for the detached mount. The node's init process sets this field.
     pub tree: i32,
 }
 
 pub struct View {
-    /// The root comes first. The other entries are created in order.
+    /// The node's mounts in order of creation, starting with the root.
     pub entries: Vec<Entry>,
 }
 

@@ -25,7 +25,6 @@ pub fn after(buffers: &[Buffer], mut skip: usize) -> Vec<Buffer> {
 }
 
 impl Engine {
-    /// Reads an array of `count` `iovec`s from the caller's memory.
     pub(crate) fn buffers(&self, c: Caller, address: u64, count: u64) -> Vec<Buffer> {
         let list = memory::read(c.tid, address, count.min(PIECES_MAX) as usize * 16);
         list.chunks_exact(16).map(|piece| (memory::u64_at(piece, 0), memory::u64_at(piece, 8) as usize)).collect()

@@ -117,8 +117,8 @@ impl Engine {
             _ => Ok(Kernel),
         }
     }
-    /// Records a request for `SIGIO`. The request succeeds, because servers such as nginx make it and work without the
-    /// signal.
+    /// Records that a program asked for `SIGIO`, which is not emulated. The call still succeeds, because servers such
+    /// as nginx ask for the signal but work without it.
     fn refuse_signals(&mut self, c: Caller, is_requested: bool) {
         if is_requested {
             self.refused(c, "signal-driven I/O (O_ASYNC)");

@@ -55,7 +55,6 @@ impl Engine {
         Ok(length)
     }
 
-    /// Returns the address of the node that has this name, hostname or alias.
     fn resolve(&self, name: &str) -> Option<u32> {
         let is_named = |node: &&crate::config::Node| {
             [&node.name, &node.hostname].into_iter().chain(&node.aliases).any(|own| own.eq_ignore_ascii_case(name))

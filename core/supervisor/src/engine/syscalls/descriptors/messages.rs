@@ -62,8 +62,9 @@ impl Engine {
     pub(crate) fn sendmmsg(&mut self, c: Caller) -> Answer {
         self.each_message(c, true, Self::send_message)
     }
-    /// Applies `act` to each message of an array. While the call blocks between datagrams, `Thread::moved` counts the
-    /// messages instead of their bytes.
+    /// Applies `act` to each message of a `sendmmsg` or `recvmmsg` call.
+    ///
+    /// If the call blocks between two datagrams, `Thread::moved` holds a count of messages rather than of bytes.
     fn each_message(
         &mut self,
         c: Caller,

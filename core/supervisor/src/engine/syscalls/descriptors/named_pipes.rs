@@ -14,14 +14,15 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt};
 
 const LINKS_MAX: usize = 40;
 
-/// A file that the kernel must not open, because a program could block on it in real time.
+/// A pipe or a terminal. The supervisor opens these files itself, because the kernel could block a program on them in
+/// real time.
 enum Special {
     Pipe(usize),
     Terminal(File),
 }
 
-/// Parses a link to a descriptor, such as `/dev/fd/3`. Returns the descriptor's number, and the ID of its process if
-/// that process is not the caller.
+/// Parses a path such as `/dev/fd/3` or `/proc/42/fd/3`. Returns the process ID and the descriptor number. The process
+/// ID is `None` if the path refers to the caller.
 fn linked_descriptor(path: &[u8]) -> Option<(Option<i32>, i32)> {
     if !path.starts_with(b"/dev/") && !path.starts_with(b"/proc/") {
         return None;
@@ -35,7 +36,6 @@ fn linked_descriptor(path: &[u8]) -> Option<(Option<i32>, i32)> {
     }
 }
 
-/// Returns the target of a symbolic link that was opened with `O_PATH`.
 fn link_target(link: &File) -> Option<Vec<u8>> {
     let mut target = vec![0u8; PATH_MAX as usize];
     // SAFETY: the path is null-terminated, and the call writes at most `target.len()` bytes to `target`.
@@ -69,7 +69,7 @@ impl Engine {
         self.world.object(end).references += 1;
         Some(self.finish_opening(c, end, flags))
     }
-    /// Returns a descriptor for `end` once the other side of its FIFO has been opened. Takes over one reference.
+    /// Completes the `open` of a FIFO, or blocks until the FIFO's other side is open. Consumes one reference to `end`.
     fn finish_opening(&mut self, c: Caller, end: usize, flags: i32) -> Answer {
         let is_alone = self.world.pipe_end(end).is_some_and(|(end, pipe)| !end.has_met_partner(pipe));
         let answer = match flags & (O_ACCMODE | O_NONBLOCK) {
@@ -86,8 +86,8 @@ impl Engine {
         self.world.release(end);
         answer
     }
-    /// Closes the FIFO ends that interrupted or killed `open` calls left behind. Only another `open` can observe these
-    /// ends, so they need not be closed earlier.
+    /// Closes the FIFO ends of `open` calls that were interrupted or killed. This cleanup can wait for the next `open`,
+    /// because no other call can observe these ends.
     fn cancel_interrupted_openings(&mut self) {
         for ((tid, id), end) in std::mem::take(&mut self.world.fifos.opening) {
             let thread = self.threads.get(&tid).filter(|thread| thread.call.id == id);
@@ -98,7 +98,7 @@ impl Engine {
         }
     }
 
-    /// Returns the pipe or terminal that `name` leads to. Creates the pipe of a FIFO that is not open.
+    /// Returns the pipe or terminal at the path `name`. The first `open` of a FIFO creates its pipe.
     fn find_special(&mut self, c: Caller, directory: i32, name: &str, follows_links: bool) -> Option<Special> {
         let mut path = Some(name.as_bytes().to_vec()).filter(|path| !path.is_empty())?;
         for _ in 0..LINKS_MAX {

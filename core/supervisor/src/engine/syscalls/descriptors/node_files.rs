@@ -9,18 +9,17 @@ use std::io::{Seek, SeekFrom};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-/// Returns the link in `/proc` to one of the caller's descriptors.
 pub(super) fn descriptor_link(c: Caller, number: i32) -> PathBuf {
     format!("/proc/{}/fd/{number}", c.tid).into()
 }
-/// Opens the file behind a link in `/proc`.
 pub(super) fn reopen(link: &Path, flags: i32) -> std::io::Result<File> {
     sys::open(&CString::new(link.as_os_str().as_bytes())?, flags)
 }
 
 impl Engine {
-    /// Reopens one of the caller's descriptors with the same flags and offset. The two descriptors do not share an
-    /// offset, because a true duplicate needs `pidfd_getfd`, which containers forbid.
+    /// Reopens one of the caller's descriptors with the same flags and offset. The offset is copied, not shared.
+    ///
+    /// A true duplicate would need `pidfd_getfd`, which containers forbid.
     pub(super) fn reopen_descriptor(&self, c: Caller, number: i32) -> Result<File, i32> {
         if !self.has_descriptor(c, number) {
             return Err(EBADF);

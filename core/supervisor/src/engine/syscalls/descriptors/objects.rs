@@ -1,4 +1,4 @@
-//! The link between a program's descriptors and the simulated objects behind them.
+//! The mapping from a program's file descriptors to simulated objects, such as sockets and pipes.
 use super::node_files::{descriptor_link, reopen};
 use crate::engine::disk::handles::link_to;
 use crate::engine::kernel::listener::Place;

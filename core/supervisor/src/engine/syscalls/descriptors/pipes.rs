@@ -23,7 +23,7 @@ impl Engine {
         let ends = [true, false].map(|reads| self.world.open_pipe(pipe, reads, !reads, flags & O_NONBLOCK != 0));
         self.answer_with_pair(c, ends, c.args[0], flags & O_CLOEXEC != 0)
     }
-    /// Completes the call by writing new descriptors for two new objects to the caller's array `target`.
+    /// Completes a `pipe` or `socketpair` call. Writes a new descriptor for each of the `ends` to the array `target`.
     pub(super) fn answer_with_pair(&mut self, c: Caller, ends: [usize; 2], target: u64, close_on_exec: bool) -> Answer {
         let place = Place { close_on_exec, ..Place::default() };
         let is_writable = memory::write(c.tid, target, &[0xff; 8]);

@@ -10,11 +10,12 @@ use libc::*;
 const DESCRIPTORS_MAX: u64 = 1 << 16;
 /// The events for which a regular file is always ready.
 const FILE_EVENTS: u32 = IN | OUT | (POLLRDNORM | POLLWRNORM) as u32;
-/// The requested event and the matching poll events for each of the three descriptor sets of `select`.
+/// One entry for each descriptor set of `select`: the event to request, and the events that count as ready.
 const SETS: [(u32, u32); 3] = [(IN, IN | HANG_UP | ERROR), (OUT, OUT | ERROR), (POLLPRI as u32, POLLPRI as u32)];
 const SET_BITS: usize = 64;
-/// The number of consecutive non-blocking polls that may find nothing ready before a thread is throttled. Each further
-/// poll blocks until a descriptor is ready or `THROTTLED_POLL` has passed, as if other threads were using the CPU.
+/// A thread is throttled after this many consecutive non-blocking polls have found nothing ready.
+///
+/// Each further poll blocks for up to `THROTTLED_POLL`, as if other threads were using the CPU.
 const EMPTY_POLLS_MAX: u32 = 10;
 const THROTTLED_POLL: u64 = 10 * MILLISECOND;
 
@@ -34,7 +35,7 @@ impl Engine {
         };
         (wanted.iter().map(ready_events).collect(), objects)
     }
-    /// Returns an outcome that blocks the thread, or `None` if a descriptor is ready or the timeout has expired.
+    /// Blocks a polling thread on `objects`. Returns `None` if a descriptor is ready or the timeout has expired.
     fn wait_for_any(&mut self, c: Caller, hits: i64, objects: Vec<usize>, limit: Option<u64>) -> Option<Answer> {
         let (now, late) = (self.clock.now(), limit.map(|limit| self.deadline_after(limit)));
         let thread = self.threads.get_mut(&c.tid)?;

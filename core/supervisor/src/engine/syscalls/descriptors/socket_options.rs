@@ -13,7 +13,6 @@ use libc::*;
 /// An upper bound on the size of the options that can be set.
 const VALUE_MAX: usize = 16;
 
-/// Returns whether `socket` has the protocol level `level`.
 fn has_level(socket: &Socket, level: i32) -> bool {
     match level {
         SOL_SOCKET => true,

@@ -15,7 +15,6 @@ const BACKLOG_MAX: u32 = 4096;
 const FLAGS: i32 = SOCK_NONBLOCK | SOCK_CLOEXEC;
 
 impl Engine {
-    /// Creates the socket that the first three arguments of `socket` or `socketpair` describe.
     fn new_socket(&mut self, c: Caller) -> Result<Kind, i32> {
         let (family, kind, protocol) = (c.args[0] as i32, c.args[1] as i32 & !FLAGS, c.args[2] as i32);
         let socket = Socket::new(c.node, family, kind);

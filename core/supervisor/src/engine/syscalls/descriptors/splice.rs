@@ -1,8 +1,9 @@
 //! The `sendfile` and `splice` system calls.
 //!
-//! Only the kernel can move the offset of a program's file, or write through its descriptor. For such a call, the
-//! supervisor transfers the data to or from the simulated object, and replaces the object's placeholder with a real
-//! pipe or `/dev/null`. The kernel then executes the call on the replacement, and moves the same number of bytes.
+//! Only the kernel can move the offset of a program's file, or write through its descriptor. A call that needs this
+//! takes three steps. The supervisor first transfers the data to or from the simulated object. It then replaces the
+//! object's placeholder descriptor with a real pipe or `/dev/null`. Finally, the kernel executes the call on the
+//! replacement, and moves the same number of bytes.
 use super::node_files::{descriptor_link, reopen};
 use super::objects::placeholder;
 use crate::engine::kernel::listener::Place;
@@ -17,13 +18,13 @@ use std::io::Write;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 
-/// The maximum number of bytes that `sendfile` transfers without an offset argument. The destination accepts all of
-/// these bytes, even if they exceed its buffer.
+/// The maximum number of bytes that one `sendfile` call transfers when its offset argument is null. These bytes may
+/// exceed the destination's buffer size.
 const SENDFILE_MAX: usize = 64 << 20;
-/// The maximum number of bytes that always fit in a new pipe, whatever their offset within a page.
+/// This many bytes always fit in a new pipe, even if they start in the middle of a page.
 const SPLICE_MAX: usize = 15 * PAGE;
 
-/// One side of a transfer.
+/// The source or the destination of a `sendfile` or `splice` call.
 #[derive(Clone, Copy)]
 struct Side {
     number: i32,
@@ -37,7 +38,6 @@ struct Transfer {
     from: Side,
     to: Side,
     count: usize,
-    /// The flags for `block_on`.
     flags: i32,
 }
 
@@ -108,7 +108,7 @@ impl Engine {
         self.wake();
         Ok(outcome)
     }
-    /// Blocks until `object` changes. `SPLICE_F_NONBLOCK` applies only to pipes.
+    /// Blocks the caller until `object` changes. The `SPLICE_F_NONBLOCK` flag prevents this only if `object` is a pipe.
     fn wait_to_transfer(&mut self, c: Caller, object: usize, transfer: Transfer, is_receive: bool) -> Answer {
         let flags = if self.world.pipe_end(object).is_some() { transfer.flags } else { 0 };
         self.block_on(c, object, flags, is_receive)
@@ -128,7 +128,7 @@ impl Engine {
         Ok(delivery.bytes)
     }
 
-    /// Reads the source file of a transfer. Returns the data, and a call outcome that advances the file's offset.
+    /// Reads data from the source file of a transfer. Also returns the `Outcome` that advances the file's offset.
     fn read_for_transfer(&mut self, c: Caller, transfer: Transfer, room: usize) -> Result<(Outcome, Vec<u8>), i32> {
         let Transfer { from, to, count, .. } = transfer;
         let (own_offset, flags) = procfs::descriptor(c.tid, from.number);
@@ -214,8 +214,8 @@ impl Engine {
         Ok(Kernel)
     }
 
-    /// Temporarily makes the caller's simulated descriptor `number` refer to the real `file`, until the process's next
-    /// system call. Keeps `other` open until then.
+    /// Points the caller's simulated descriptor `number` at the real `file`. The change lasts until the process's next
+    /// system call, and `other` stays open for as long.
     fn replace_placeholder(
         &mut self,
         c: Caller,

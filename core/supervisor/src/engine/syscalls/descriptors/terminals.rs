@@ -14,7 +14,6 @@ use std::io::{Error, Read};
 use std::os::fd::{AsRawFd, FromRawFd};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 
-/// The size of a terminal's input buffer.
 const BUFFER: usize = 4096;
 const FLAGS: i32 = O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC;
 

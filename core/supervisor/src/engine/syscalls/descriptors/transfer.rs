@@ -9,7 +9,6 @@ use crate::engine::world::object::Kind;
 use crate::engine::Engine;
 use libc::*;
 
-/// The arguments of a call that sends data.
 #[derive(Default)]
 pub(super) struct Outgoing {
     pub buffers: Vec<Buffer>,
@@ -21,8 +20,9 @@ pub(super) struct Outgoing {
 }
 
 impl Engine {
-    /// Blocks the calling thread until `object` changes. A call that is non-blocking or has timed out returns instead.
-    /// Its result is the number of bytes transferred so far, or `EAGAIN` if no bytes were transferred.
+    /// Blocks the calling thread until `object` changes.
+    ///
+    /// A non-blocking or timed-out call instead returns the number of bytes transferred, or `EAGAIN` if that is 0.
     pub(crate) fn block_on(&mut self, c: Caller, object: usize, flags: i32, is_receive: bool) -> Answer {
         let options = self.world.socket(object).map(|socket| &socket.options);
         let limit =

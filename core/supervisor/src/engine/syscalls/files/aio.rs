@@ -1,7 +1,7 @@
 //! Linux's native asynchronous I/O: `io_setup` and its family.
 //!
-//! The supervisor reads and writes when a request is submitted. A request that syncs completes when the sync has taken
-//! its virtual time, and all other requests complete at once, as buffered requests do on Linux.
+//! The supervisor performs each read or write when it is submitted. Most requests complete at once, as buffered
+//! requests do on Linux. A request that needs a sync completes when the sync ends in virtual time.
 use super::descriptors::is_writable;
 use super::paths::descriptor_link;
 use super::waits::retry_at;
@@ -34,11 +34,13 @@ const SIGNALS_EVENTFD: u32 = 1;
 const REQUESTS_MAX: u32 = 65_536;
 /// The minimum capacity of an AIO context. Linux rounds a context's ring buffer up to a page.
 const CAPACITY_MIN: u32 = 127;
-/// The base of the IDs of AIO contexts. libaio treats an ID as an address, and looks there for a ring buffer's magic
-/// number. Any readable memory without that number works, such as the clock's code page.
+/// The range of AIO context IDs, which lies in the clock's code page.
+///
+/// libaio treats an ID as an address, and checks that address for the magic number of a ring buffer. Each ID must
+/// therefore point to readable memory that lacks the magic number.
 const CONTEXT_IDS: std::ops::Range<u64> = code::ADDRESS..code::ADDRESS + 4000;
 
-/// A process and the ID of one of its contexts.
+/// The key of an AIO context: a process index and a context ID.
 type ContextId = (usize, u64);
 
 #[derive(Default)]
@@ -47,14 +49,14 @@ struct Context {
     in_flight: usize,
     /// The completions that the program has not collected, each a `struct io_event`.
     completed: VecDeque<[u8; 32]>,
-    /// The threads in `io_getevents`, and the IDs of their calls.
+    /// The thread ID and call ID of each blocked `io_getevents` call.
     waiters: Vec<(i32, u64)>,
 }
 
 struct Request {
     caller: Caller,
     context: ContextId,
-    /// The request's `aio_data` field and its address.
+    /// The request's `aio_data` field, followed by the address of the request.
     names: [u8; 16],
     descriptor: i32,
     result: Result<u64, i32>,
@@ -65,19 +67,19 @@ struct Request {
 #[derive(Default)]
 pub(super) struct Aio {
     contexts: BTreeMap<ContextId, Context>,
-    /// The requests in flight, by the time at which they complete and then by submission.
+    /// The AIO requests in flight, ordered by completion time and then by submission order.
     requests: BTreeMap<(u64, u64), Request>,
     submitted: u64,
 }
 
 impl Aio {
-    /// Makes sure that the syncs in flight on `node` never take effect.
+    /// Discards the syncs of the AIO requests that are in flight on `node`.
     pub fn drop_syncs(&mut self, node: usize) {
         self.requests.values_mut().filter(|request| request.caller.node == node).for_each(|one| one.sync = None);
     }
 }
 
-/// The result of an AIO request, with the sync and the delay that must finish before the request completes.
+/// The result of an AIO request. A request that must wait for a sync also has the sync's scope and extra delay.
 type Started = (Result<u64, i32>, Option<(Scope, u64)>);
 
 impl Engine {
@@ -153,8 +155,9 @@ impl Engine {
         }
         Ok(Return(count as i64))
     }
-    /// Submits the request whose address is at `pointer`. `Err` holds the result that `io_submit` returns if this is
-    /// its first request.
+    /// Submits one AIO request. `pointer` is the location of the request's address.
+    ///
+    /// If the first request of an `io_submit` call fails, the `Err` value becomes the result of that call.
     fn submit(&mut self, c: Caller, pointer: u64) -> Result<(), Answer> {
         let address = memory::read_u64(c.tid, pointer).ok_or(Err(EFAULT))?;
         let block = memory::read_array::<64>(c.tid, address).ok_or(Err(EFAULT))?;

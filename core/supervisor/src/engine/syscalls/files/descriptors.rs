@@ -87,8 +87,8 @@ impl Engine {
         Snapshot::take(handles)
     }
 
-    /// Makes the file `id` durable on the disks of all other nodes before `node` changes it. As a result, the harness's
-    /// edits to a node's files survive a power loss.
+    /// Called before `node` changes the file `id`. Makes the file durable on the disk of every other node. This lets
+    /// the harness edit a node's files without a power loss undoing the edits.
     pub(super) fn take_from_other_nodes(&mut self, node: usize, id: FileId) {
         for (_, disk) in self.disks.iter_mut().filter(|(other, _)| **other != node) {
             disk.hand_over(id);

@@ -6,8 +6,8 @@ use std::fs::{File, Metadata};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 
 const FIRST_NUMBER: u64 = 1_000_000;
-/// The maximum number of deleted files, pipes and sockets whose attributes are retained. A program may still have them
-/// open.
+/// The maximum number of nameless files (deleted files, pipes and sockets) whose attributes are kept. The attributes
+/// are needed while a program has such a file open.
 const NAMELESS_MAX: usize = 1 << 14;
 
 /// A time on a node's wall clock, as seconds and nanoseconds.
@@ -27,11 +27,10 @@ pub struct Inode {
     /// The file's simulated inode number on each node that has accessed the file.
     numbers: Vec<(usize, u64)>,
     pub times: Times,
-    /// The number of additional hard links that the file had before the run. This number depends on how the file was
-    /// installed.
+    /// The number of extra hard links that the file had before the run. Different installations have different numbers.
     other_links: u64,
     is_deleted: bool,
-    /// Identifies the file's place in `Inodes::nameless`.
+    /// The serial number of the file's entry in `Inodes::nameless`.
     serial: u64,
 }
 
@@ -54,7 +53,7 @@ pub struct Inodes {
     /// The files that have no name, oldest first, with their serial numbers.
     nameless: VecDeque<(FileId, u64)>,
     serial: u64,
-    /// Whether each device is `/proc` or `/sys`.
+    /// Maps a device number to `true` if the device is `/proc` or `/sys`.
     is_synthetic: BTreeMap<u64, bool>,
 }
 

@@ -15,7 +15,6 @@ use std::path::{Path, PathBuf};
 
 const PAGE: u64 = 4096;
 
-/// A line of `/proc/TID/maps`.
 struct Mapping {
     addresses: Range<u64>,
     is_shared: bool,

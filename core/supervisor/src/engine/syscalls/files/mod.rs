@@ -25,7 +25,6 @@ use crate::engine::Engine;
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Weak;
 
-/// The supervisor's state for the files of all nodes.
 #[derive(Default)]
 pub struct Files {
     inodes: inodes::Inodes,
@@ -36,7 +35,7 @@ pub struct Files {
     timetable: upkeep::Timetable,
     /// The threads that wait for their disk, by thread ID.
     waits: BTreeMap<i32, waits::DiskWait>,
-    /// The descriptors whose `handles` are open, oldest first.
+    /// The open files that currently cache their `OpenFile::handles`, oldest first.
     with_handles: VecDeque<Weak<OpenFile>>,
     aio: aio::Aio,
 }

@@ -37,7 +37,8 @@ impl Engine {
         let path = self.disks.contains_key(&c.node).then(|| name.path());
         path.filter(|path| self.is_on_disk(c.node, path, &name.directory))
     }
-    /// Applies the disk's fault to a change of `name`. Returns the name's path if it is on the caller's disk.
+    /// Checks whether a disk fault prevents a change to `name`. If not, returns the path of `name`, or `None` for a
+    /// name that is not on the caller's disk.
     fn admit(&mut self, c: Caller, name: &Name, access: Access) -> Result<Option<PathBuf>, Answer> {
         self.path_on_disk(c, name).map(|path| self.disk_effect(c, access).map(|_| path)).transpose()
     }
@@ -90,7 +91,7 @@ impl Engine {
             None => Ok(Kernel),
         }
     }
-    /// Lets the kernel create `name`, which does not exist, for a new file or for the file `source`.
+    /// Lets the kernel create the new directory entry `name`. For a hard link, `source` is the existing file.
     pub(super) fn create(&mut self, c: Caller, name: Name, source: Option<Metadata>) -> Answer {
         let path = match self.admit(c, &name, Access::Grow) {
             Ok(path) => path,

@@ -47,7 +47,7 @@ impl Engine {
         }
     }
 
-    /// Handles `O_TMPFILE`. The host may reuse the inode number of a deleted file for the new file.
+    /// Handles `O_TMPFILE`. Records the file as new, because the host may reuse a deleted file's inode number.
     fn open_nameless(&mut self, c: Caller) -> Answer {
         let link = (0..i32::MAX).map(|number| descriptor_link(c, number)).find(|link| !link.is_symlink());
         let now = self.file_time(c.node);

@@ -86,7 +86,8 @@ impl Engine {
             _ => self.locate_below(c, &base, rest, flags),
         }
     }
-    /// Follows the `..` components at the start of `name`, but not out of the node's root. Returns the rest of `name`.
+    /// Resolves the leading `..` components of `name`, stopping at the node's root. Returns the directory that was
+    /// reached and the rest of `name`.
     fn ascend(mut base: File, mut name: &[u8]) -> std::io::Result<(File, &[u8])> {
         while let Some(rest @ ([] | [b'/', ..])) = name.strip_prefix(b"..") {
             if path_of(&base) != Path::new("/") {
@@ -114,8 +115,8 @@ impl Engine {
         }
         Err(ELOOP)
     }
-    /// Translates a path in `/proc/PID` to a host path. Path resolution within the node's root cannot follow the links
-    /// in that directory.
+    /// Translates a path under `/proc/PID` to a host path. Such paths need special handling, because a lookup that is
+    /// confined to the node's root cannot follow their links.
     fn path_in_proc(&self, c: Caller, name: &[u8], follows: bool) -> Option<Vec<u8>> {
         let own = OWN_PATHS.iter().find_map(|(link, own)| {
             let rest = name.strip_prefix(link.as_bytes())?;
@@ -142,7 +143,8 @@ impl Engine {
         }
     }
 
-    /// Resolves all but the last component of `path`. Returns `None` if no call can create or remove such a name.
+    /// Splits `path` into its open parent directory and its last component. Returns `None` if the parent cannot be
+    /// opened, or if the path is `/` or ends in `.` or `..`.
     pub(super) fn name(&self, c: Caller, directory: i32, path: &[u8]) -> Option<Name> {
         let (parent, leaf) = split(path)?;
         Some(Name { directory: self.locate(c, directory, parent, O_DIRECTORY).ok()?, leaf })

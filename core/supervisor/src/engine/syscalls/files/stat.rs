@@ -55,8 +55,8 @@ fn give<T>(c: Caller, address: u64, value: &T) -> Answer {
 }
 
 impl Engine {
-    /// Resolves the directory, path and `AT_` flags of a system call. Returns the file and its path. An empty path
-    /// refers to the descriptor `directory` itself.
+    /// Opens the file that the arguments of a call such as `fstatat` select. Returns the file and its path. An empty
+    /// path selects the descriptor `directory` itself.
     pub(crate) fn file_at(
         &mut self,
         c: Caller,

@@ -11,7 +11,6 @@ use std::path::PathBuf;
 use std::rc::Rc;
 
 impl Engine {
-    /// Returns the file behind a descriptor that can be synced.
     pub(super) fn file_to_sync(&mut self, c: Caller, number: i32) -> Result<Rc<OpenFile>, i32> {
         match self.open_file(c, number) {
             Some(file) if file.flags & O_PATH == 0 => Ok(file),
@@ -19,7 +18,7 @@ impl Engine {
             _ => Err(EBADF),
         }
     }
-    /// Returns the changes that a sync of the caller's descriptor `number` makes durable.
+    /// Returns the scope of a sync on the caller's descriptor `number`.
     pub(super) fn scope_of(c: Caller, number: i32, file: &OpenFile, is_data_only: bool) -> Scope {
         let path = fs::read_link(descriptor_link(c, number)).unwrap_or_default();
         match file.is_directory {
@@ -93,8 +92,8 @@ impl Engine {
         file.and_then(|file| file.error.take()).map_or(Ok(Return(0)), Err)
     }
 
-    /// Fails a sync through the caller's descriptor `number`. As on Linux, every other descriptor that is open for an
-    /// affected file reports the error at its next sync.
+    /// Fails the sync that the caller requested on descriptor `number`. As on Linux, all other open descriptors for the
+    /// affected files report the error at their next sync.
     pub(super) fn fail_sync(&mut self, c: Caller, number: i32, scope: Scope, error: i32) {
         let Some(disk) = self.disks.get_mut(&c.node) else { return };
         let sync = disk.begin_sync(scope);

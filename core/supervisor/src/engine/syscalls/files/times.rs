@@ -16,7 +16,6 @@ impl Engine {
         let now = self.clock.now() as i64 + self.clock.wall_offset(node);
         (now.div_euclid(SECOND as i64), now.rem_euclid(SECOND as i64) as u32)
     }
-    /// Sets the modification time of `file` to `now`.
     pub(super) fn touch(&mut self, file: &File, now: Time) {
         if let Ok(data) = file.metadata() {
             let times = &mut self.files.inodes.of(&data).times;
@@ -24,7 +23,6 @@ impl Engine {
         }
     }
 
-    /// Handles the `utime` family.
     pub(crate) fn set_times(&mut self, c: Caller) -> Answer {
         let a = c.args;
         let (directory, path, address, flags) = match c.number {

@@ -10,20 +10,20 @@ pub(super) type FollowUp = Box<dyn FnOnce(&mut Engine)>;
 
 #[derive(Default)]
 pub(super) struct Timetable {
-    /// The last time at which a program may have run.
+    /// The virtual time of the previous `run_disks` call. No program has run at a later time.
     previous: u64,
     next_aging: u64,
     next_mapping_check: u64,
 }
 
 impl Engine {
-    /// Lets the kernel execute the current call, and runs `follow_up` before any other call or command is handled.
+    /// Passes the caller's system call to the kernel. Afterwards, `follow_up` runs before any other call or command.
     pub(super) fn execute_then(&mut self, follow_up: impl FnOnce(&mut Engine) + 'static) -> Answer {
         self.files.follow_up = Some(Box::new(follow_up));
         Ok(Kernel)
     }
 
-    /// Records the result of the last file call, and completes the disk work that is due.
+    /// Records the result of the latest system call on a file. Then performs any disk work that is due.
     pub(crate) fn run_disks(&mut self) {
         if let Some(follow_up) = self.files.follow_up.take() {
             follow_up(self);

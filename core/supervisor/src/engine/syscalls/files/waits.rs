@@ -24,8 +24,8 @@ pub(super) fn retry_at(time: Option<u64>) -> Answer {
 }
 
 impl Engine {
-    /// Applies the disk's active fault to an access. Returns the extra delay, or `Err` with the call's result if the
-    /// access fails or blocks.
+    /// Applies the disk's active fault to an access, and returns the extra delay. If the fault fails or blocks the
+    /// access, `Err` holds the outcome of the system call.
     pub(super) fn disk_effect(&mut self, c: Caller, access: Access) -> Result<u64, Answer> {
         match self.disks.get_mut(&c.node).map_or(Effect::None, |disk| disk.effect(access, c.tid)) {
             Effect::None => Ok(0),
@@ -55,7 +55,7 @@ impl Engine {
         let call = self.threads.get(&tid).map(|thread| thread.call.id);
         self.files.waits.get(&tid).is_some_and(|wait| Some(wait.caller.id) == call)
     }
-    /// Returns the outcome that blocks a retried call again, or `None` if the call's disk I/O has finished.
+    /// Keeps a retried system call blocked while its disk I/O is in progress. Returns `None` once the I/O has finished.
     pub(super) fn go_on_waiting(&mut self, c: Caller) -> Option<Answer> {
         let ends = self.files.waits.get(&c.tid)?.ends;
         if self.clock.now() < ends {

@@ -18,14 +18,13 @@ const COUNT_MAX: u64 = 0x7fff_f000;
 /// The flags of `preadv2`, `pwritev2` and AIO that are supported.
 pub(super) const KNOWN_FLAGS: i32 = RWF_HIPRI | RWF_DSYNC | RWF_SYNC | RWF_APPEND;
 
-/// A write to a regular file.
 #[derive(Clone)]
 pub(super) struct Write {
     pub descriptor: i32,
     /// Where the write begins, or `None` for the descriptor's offset.
     pub offset: Option<u64>,
     pub length: u64,
-    /// The addresses and lengths of the data. Empty if the data are not in the program's memory.
+    /// The address and length of each buffer to write. Empty if the data does not come from the program's memory.
     pub buffers: Vec<(u64, usize)>,
     /// The `RWF_` flags.
     pub flags: i32,
@@ -78,8 +77,9 @@ impl Engine {
         let flags = if c.number == SYS_pwritev2 { a[5] as i32 } else { 0 };
         self.let_kernel_write(c, &file, Write::of(a[0] as i32, offset, buffers, flags))
     }
-    /// Prepares a write of at most `length` bytes to the caller's descriptor, at `offset` or at the current offset. The
-    /// write may go ahead if the result is `Kernel`.
+    /// Prepares a write of at most `length` bytes to `descriptor`. Returns `Kernel` if the write may proceed.
+    ///
+    /// An `offset` of `None` means the descriptor's current offset.
     pub(crate) fn prepare_write(&mut self, c: Caller, descriptor: i32, offset: Option<u64>, length: u64) -> Answer {
         let Some(file) = self.open_file(c, descriptor).filter(|file| is_writable(file)) else { return Ok(Kernel) };
         self.let_kernel_write(c, &file, Write { descriptor, offset, length, buffers: vec![], flags: 0 })
@@ -154,8 +154,7 @@ impl Engine {
         }
         Ok(at - bytes.start)
     }
-    /// Applies the pending synchronous writes of `node` to their files, so that part of their data can survive a power
-    /// loss.
+    /// Performs the synchronous writes that are still pending on `node`. A power loss can then keep part of their data.
     pub(crate) fn start_waiting_writes(&mut self, node: usize) {
         self.forget_dead_waits();
         let waiting = self.files.waits.values().filter_map(|wait| match &wait.work {
@@ -203,7 +202,6 @@ impl Engine {
         self.prepare_write(c, to, offset(to_offset)?, length.min(available.unwrap_or(u64::MAX)))
     }
 
-    /// Handles `truncate` and `ftruncate`.
     pub(crate) fn truncate(&mut self, c: Caller) -> Answer {
         let file = match c.number {
             SYS_truncate => self.locate(c, AT_FDCWD, &read_path(c, c.args[0])?, 0).ok(),
@@ -233,7 +231,7 @@ impl Engine {
         pin(descriptor_link(c, c.args[0] as i32), 0).ok()
     }
 
-    /// Lets the kernel execute a call that resizes `file` to `size`, or that punches a hole in the range `zeroed`.
+    /// Lets the kernel resize `file` to `size`. If `size` is `None`, the call punches a hole in the range `zeroed`.
     pub(super) fn resize(&mut self, c: Caller, file: File, size: Option<u64>, zeroed: Range<u64>) -> Answer {
         let Some(data) = file.metadata().ok().filter(Metadata::is_file) else { return Ok(Kernel) };
         self.take_from_other_nodes(c.node, id_of(&data));

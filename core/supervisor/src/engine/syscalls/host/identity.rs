@@ -1,7 +1,7 @@
 //! Simulated user and group IDs.
 //!
 //! The IDs do not depend on which host user runs the simulation. A program that starts as root can switch to any user.
-//! The real IDs never change, so every file appears to belong to the process that examines it.
+//! A process's IDs on the host never change, so every file appears to belong to the process that examines it.
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;

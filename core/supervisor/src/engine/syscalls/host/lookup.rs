@@ -86,7 +86,7 @@ impl Engine {
         }
     }
 
-    /// Handles the `access` family, which must agree with `open` about simulated files.
+    /// Handles the `access` family. For a simulated file, the result must be consistent with that of `open`.
     pub(crate) fn access(&mut self, c: Caller) -> Answer {
         let (directory, name, rights) = match c.number {
             SYS_access => (AT_FDCWD, c.args[0], c.args[1]),
@@ -99,7 +99,6 @@ impl Engine {
         }
     }
 
-    /// Completes a call by returning a new descriptor for `file`.
     pub(crate) fn answer_with_open_file(&mut self, c: Caller, file: &File, close_on_exec: bool) -> Answer {
         self.allow_shortcuts();
         let place = Place { close_on_exec, is_answer: true, number: None };

@@ -85,7 +85,7 @@ impl Engine {
     }
 }
 
-/// Removes the host's device and inode numbers from `/proc/PID/maps`, and the mappings that vary between kernels.
+/// Strips host-specific details from `/proc/PID/maps`: device numbers, inode numbers and kernel-dependent mappings.
 fn without_inodes(maps: &str) -> String {
     let rewrite = |line: &str| {
         let [range, rights, offset, _, inode, path] = line.splitn(6, ' ').collect::<Vec<_>>()[..] else { return None };

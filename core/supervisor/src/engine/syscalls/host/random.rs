@@ -19,8 +19,9 @@ impl Engine {
         Ok(Return(bytes.len() as i64))
     }
 
-    /// Handles `read` and `readv` on a regular file. The kernel executes most such reads. If a read goes past the end
-    /// of the file that replaces `/dev/urandom`, the supervisor generates more random bytes instead.
+    /// Handles `read` and `readv` on a regular file, usually by passing the call to the kernel.
+    ///
+    /// A finite file stands in for `/dev/urandom`. A read past the end of that file gets newly generated random bytes.
     pub(crate) fn read_file(&mut self, c: Caller) -> Answer {
         let number = c.args[0] as i32;
         let link = std::fs::read_link(format!("/proc/{}/fd/{number}", c.tid));

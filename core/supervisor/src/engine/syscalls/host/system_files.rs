@@ -126,7 +126,6 @@ impl Engine {
         format!("{first:08x}-{second:04x}-4{third:03x}-8{:03x}-{:012x}\n", b >> 52, b & 0xffff_ffff_ffff)
     }
 
-    /// Returns the contents of `/etc/hosts`, which lists every name of every node.
     fn hosts(&self) -> String {
         let mut text = "127.0.0.1\tlocalhost\n".to_string();
         for node in &self.config.nodes {

@@ -1,4 +1,4 @@
-//! System calls that wait for child processes, and the lookup of the IDs that programs see.
+//! The `wait` family of system calls, and the lookup of processes by the IDs that programs see.
 use crate::engine::kernel::sys;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::{Thread, WaitFor};
@@ -16,7 +16,7 @@ pub struct Relatives {
 }
 
 impl Relatives {
-    /// Returns `None` if the process has been reaped.
+    /// Reads the parent, group and session of process `pid`. Returns `None` if the process has been reaped.
     pub fn of(pid: i32) -> Option<Self> {
         let text = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
         let word = |name| text.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next();
@@ -31,7 +31,6 @@ impl Relatives {
     }
 }
 
-/// The child processes that a `wait4` or `waitid` call selects.
 enum Selection {
     Any,
     Process(Option<usize>),
@@ -39,7 +38,7 @@ enum Selection {
 }
 
 impl Engine {
-    /// Returns the process that has `id` on `node`. The process may have exited, if it has not been reaped.
+    /// Returns the live or zombie process whose ID on `node` is `id`.
     pub(super) fn process_with_id(&self, node: usize, id: i32) -> Option<usize> {
         let index = self.processes.iter().rposition(|process| process.node == node && process.inner_id == id)?;
         (self.processes[index].is_alive || self.is_zombie(index)).then_some(index)
@@ -123,7 +122,7 @@ impl Engine {
         (parent + 1..self.processes.len()).filter(is_selected).collect()
     }
 
-    /// Returns the wait status of a child that has been stopped or resumed, if `options` ask for it.
+    /// Returns the wait status of a stopped or resumed child. Requires `WSTOPPED` or `WCONTINUED` in `options`.
     fn take_job_status(&mut self, child: usize, options: i32) -> Option<i32> {
         let child = &mut self.processes[child];
         let status =

@@ -13,10 +13,9 @@ const SETS_MAX: usize = 32000;
 const SET_SIZE_MAX: i32 = 32000;
 const OPERATIONS_MAX: u64 = 500;
 
-/// A node, and the ID of a set on that node.
+/// The key of a semaphore set: a node index, and the set's ID on that node.
 type SetId = (usize, i32);
 
-/// The semaphore sets of all nodes.
 #[derive(Default)]
 pub struct Semaphores {
     sets: BTreeMap<SetId, Set>,
@@ -43,7 +42,7 @@ struct Set {
     /// The wall-clock times of the last operation and of the last control command, in seconds.
     operated_s: u64,
     controlled_s: u64,
-    /// The amount that is added to a semaphore when a process exits (`SEM_UNDO`), by process and semaphore.
+    /// The `SEM_UNDO` adjustments, by process and semaphore. Each is added to its semaphore when its process exits.
     adjustments: BTreeMap<(usize, usize), i32>,
     waiters: Vec<Request>,
 }
@@ -59,10 +58,10 @@ struct Request {
     caller: Caller,
     /// The ID that the calling process has on its node.
     id: i32,
-    /// The value of `Thread::waits` while the caller waits for this request.
+    /// The sequence number (`Thread::waits`) of the wait in which the caller is blocked on this request.
     wait: u64,
     operations: Vec<Operation>,
-    /// The operation that could not be performed in the last attempt.
+    /// The index of the semaphore operation that blocked this request most recently.
     blocker: usize,
 }
 
@@ -142,7 +141,6 @@ impl Engine {
         Ok(Return(i64::from(id)))
     }
 
-    /// Handles `semop` and `semtimedop`.
     pub(crate) fn semop(&mut self, c: Caller) -> Answer {
         let (id, operations) = ((c.node, c.args[0] as i32), read_operations(c)?);
         let limit = if c.number == SYS_semtimedop { self.timeout_at(c, c.args[3])? } else { None };
@@ -165,7 +163,7 @@ impl Engine {
         let deadline = thread.deadline.or(limit.map(|limit| self.clock.now().saturating_add(limit)));
         Ok(Wait(WaitFor::Objects(vec![]), deadline))
     }
-    /// Completes the waiting requests that can be performed, oldest first, and drops those whose wait has ended.
+    /// Completes every blocked `semop` call that can now proceed, oldest first. Forgets calls whose wait has ended.
     fn serve_waiters(&mut self, id: SetId) {
         let now_s = self.wall_clock(id.0) / SECOND;
         while let Some(set) = self.semaphores.sets.get_mut(&id) {

@@ -62,7 +62,7 @@ impl Engine {
         }
         outcome
     }
-    /// Sends a signal to one process. The kernel executes the caller's own call, so that the signal names its sender.
+    /// Sends a signal to one process. The kernel executes the system call, so that the signal carries the sender's ID.
     pub(super) fn signal_one(&mut self, c: Caller, process: usize, signal: i32) -> Answer {
         if !self.processes[process].is_alive || !(1..=SIGNAL_MAX).contains(&signal) {
             return Ok(Kernel);
@@ -91,7 +91,7 @@ impl Engine {
         })
     }
 
-    /// Kills, stops or resumes a process. Returns the result of the call, or `None` if the signal is still to be sent.
+    /// Emulates a signal that kills, stops or resumes a process. Returns `None` if the kernel must still send it.
     fn emulate_signal(&mut self, c: Caller, process: usize, signal: i32) -> Option<Answer> {
         match signal {
             // Kill synchronously, so that the receiver's exit cannot race with the sender.
@@ -114,8 +114,8 @@ impl Engine {
             _ => None,
         }
     }
-    /// Stops a process if `pending` contains a stop signal. `SIGCONT` later discards the signal before any thread
-    /// receives it.
+    /// Stops a process if `pending` contains a stop signal. No thread ever receives that signal, because the `SIGCONT`
+    /// that resumes the process discards it.
     pub(crate) fn stop_by_pending(&mut self, process: usize, pending: u64) {
         let stops = |signal: &i32| pending & bit(*signal) != 0 && self.is_stopped_by(process, *signal);
         if let Some(signal) = [SIGTSTP, SIGTTIN, SIGTTOU].into_iter().find(stops) {
@@ -150,7 +150,7 @@ impl Engine {
         }
     }
 
-    /// Returns the live processes that a `pid` argument of zero or less selects, with the caller last.
+    /// Returns the live processes that `kill` selects when its `pid` is zero or negative. The caller comes last.
     fn group(&self, c: Caller, target: i32) -> Vec<usize> {
         let group = self.group_with_id(c, target.saturating_neg());
         let is_selected = |index: &usize| {

@@ -10,12 +10,13 @@ use libc::*;
 /// The virtual duration of `sched_yield` when no other thread is runnable. The duration exceeds the cost of an ordinary
 /// system call, so that yield loops advance the clock quickly.
 const YIELD: u64 = 10 * MICROSECOND;
-/// The longest sleep that identifies a monitor thread, such as Go's sysmon. After `MONITOR_WAITS` consecutive waits, a
-/// thread's sleeps of up to this length are extended to `MONITOR_INTERVAL`.
+/// The longest sleep that counts as polling by a monitor thread, such as Go's sysmon.
+///
+/// Once a thread has waited `MONITOR_WAITS` times in a row, each such sleep is extended to `MONITOR_INTERVAL`.
 const SHORT_SLEEP: u64 = 100 * MICROSECOND;
 const MONITOR_WAITS: u32 = 10;
 const MONITOR_INTERVAL: u64 = 10 * MILLISECOND;
-/// The number of clock reads that take about one time slice.
+/// This many clock reads take about one time slice.
 const READS_PER_CALL: u64 = 8000;
 const TICK: u64 = 10 * MILLISECOND;
 
@@ -53,7 +54,7 @@ impl Engine {
         }
         .ok_or(EINVAL)
     }
-    /// Returns the CPU time that `source` measures, or else the monotonic time.
+    /// Returns the CPU time if `source` is a process or a thread. Returns the monotonic time for any other source.
     pub(super) fn elapsed(&self, source: TimeSource) -> u64 {
         match source {
             TimeSource::Monotonic | TimeSource::Wall => self.clock.now(),
@@ -162,8 +163,8 @@ impl Engine {
         }
         sleep_until(until, 0)
     }
-    /// Writes the remaining timeout to the caller's memory when a call ends before `deadline`. Applies only to calls
-    /// that report the remaining time.
+    /// Writes the time left until `deadline` to the caller's memory. Only calls such as `nanosleep` and `select` report
+    /// this time.
     pub(crate) fn store_time_left(&self, thread: &Thread, deadline: Option<u64>) {
         let args = thread.call.args;
         let (address, unit) = match i64::from(thread.call.number) {
@@ -196,8 +197,8 @@ impl Engine {
     pub(crate) fn sched_rr_get_interval(&mut self, c: Caller) -> Answer {
         self.store(c, c.args[1], &pair(0, TIME_SLICE))
     }
-    /// Makes clock reads enter the supervisor from time to time even without stalls. A thread that only reads the clock
-    /// would otherwise keep running past its time slice, and past the timeouts of other threads.
+    /// Makes an occasional clock read enter the supervisor, even if stalls are disabled. Otherwise, a thread that only
+    /// reads the clock would overrun its time slice and the timeouts of other threads.
     pub(in crate::engine) fn watch_clock_reads(&mut self) {
         if self.config.stall_reads == 0 {
             let nodes = (0..self.world.nodes.len()).filter(|node| !self.is_outside(*node));
@@ -220,7 +221,8 @@ impl Engine {
         self.store(c, c.args[0], &[pair(self.processes[c.process].cpu_ns / TICK, 0), [0; 16]].concat())?;
         Ok(Return((self.clock.now() / TICK) as i64))
     }
-    /// Reports the virtual CPU time as user time. All other figures are zero, because the real ones vary between runs.
+    /// Handles `getrusage`, and reports the virtual CPU time as user time. The other fields are zero, because their
+    /// real values vary between runs.
     pub(crate) fn getrusage(&mut self, c: Caller) -> Answer {
         let time = match c.args[0] as i32 {
             RUSAGE_SELF => self.processes[c.process].cpu_ns,

@@ -9,8 +9,10 @@ use crate::engine::Engine;
 use libc::*;
 use std::collections::BTreeMap;
 
-/// The virtual time that is charged for reading an armed CPU-time timer. Computation takes no virtual time. Without
-/// this charge, a loop that waits for the timer would need a million iterations per second.
+/// The virtual time that it takes to read an armed CPU-time timer.
+///
+/// Computation takes no virtual time. Without this cost, a loop that polls the timer would need a million iterations to
+/// advance it by one second.
 const CPU_TIMER_READ: u64 = 100 * MICROSECOND;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,15 +31,14 @@ struct Timer {
     receiver: Option<i32>,
     /// The `sigval` that the signal carries.
     value: u64,
-    /// The time of the next expiration, or 0 if the timer is disarmed. A wall-clock timer uses the monotonic time.
+    /// The time of the next expiration, or 0 if the timer is disarmed. Even a wall-clock timer stores a monotonic time.
     next: u64,
     interval: u64,
     is_absolute: bool,
-    /// The number of expirations that were merged into the last signal, or `None` before the first signal.
+    /// The overrun count: the extra expirations that the last signal stands for. `None` before the first signal.
     overruns: Option<u64>,
 }
 
-/// The timers of a process.
 #[derive(Default)]
 pub struct Timers {
     by_id: BTreeMap<TimerId, Timer>,

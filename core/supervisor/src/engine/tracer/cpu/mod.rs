@@ -1,10 +1,11 @@
-//! The CPU that programs see: one core with the x86-64-v3 instruction set, AES and carry-less multiplication.
+//! The CPU that programs see: one core with the x86-64-v3 instruction set, AES and carry-less multiplication. Every
+//! x86-64 server since 2015 has these features.
 //!
-//! The model has no `RDRAND` or `RDSEED`, whose results no seed controls, and no `RDPID` or invariant time stamp
-//! counter, which would lead programs around the virtual clock. Every x86-64 server since 2015 has all of its features.
+//! The model omits `RDRAND` and `RDSEED`, because no seed controls their results. It also omits `RDPID` and the
+//! invariant time stamp counter, because programs would use them to bypass the virtual clock.
 //!
-//! The tracer answers each `CPUID` instruction from this model. The instruction faults if the host supports that, as
-//! Intel CPUs and the latest AMD CPUs do. On other hosts, `sites` replaces the instruction with one that faults.
+//! The tracer answers each `CPUID` instruction from this model, so the instruction must fault. Intel CPUs and the
+//! latest AMD CPUs can make it fault. On other hosts, `sites` replaces `CPUID` with an instruction that faults.
 mod decoder;
 pub mod sites;
 
@@ -25,7 +26,8 @@ const BRAND: &str = "splitbrain virtual CPU";
 /// Family 6, model 60, stepping 3: Haswell, the first model with these features.
 const SIGNATURE: u32 = 0x0003_06c3;
 
-/// The leaf, subleaf and register that report features, with the bit of each feature and its name in `/proc/cpuinfo`.
+/// One register of `CPUID` feature flags: its leaf, subleaf and index, and a list of features. Each feature has a bit
+/// number and its name in `/proc/cpuinfo`.
 type Features = (u32, u32, usize, &'static [(u32, &'static str)]);
 
 #[rustfmt::skip]
@@ -42,8 +44,7 @@ const FEATURES: [Features; 6] = [
 
 /// The type, level, associativity and size in KiB of each cache. Lines have 64 bytes.
 const CACHES: [(u32, u32, u32, u32); 4] = [(1, 1, 8, 32), (2, 1, 8, 32), (3, 2, 8, 256), (3, 3, 16, 8192)];
-/// The caches, encoded as descriptors for `CPUID` leaf 2. With these descriptors, glibc executes far fewer `CPUID`
-/// instructions.
+/// The cache descriptors for `CPUID` leaf 2. Providing them saves glibc many further `CPUID` instructions.
 const CACHE_DESCRIPTORS: u32 = 0x21e4_302c;
 
 /// The number, size, offset and flags of every component that `XSAVE` can store in user mode.

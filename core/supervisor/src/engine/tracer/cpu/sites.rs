@@ -14,11 +14,11 @@ use std::os::unix::fs::FileExt;
 
 pub const CPUID: [u8; 2] = [0x0f, 0xa2];
 pub const PATCHED: [u8; 2] = [0xf4, 0xa2];
-/// The number of bytes before a candidate `CPUID` instruction that must decode as valid instructions. Data almost never
-/// decodes that far.
+/// Two bytes count as a `CPUID` instruction only if this many bytes before them decode as valid instructions. Data
+/// almost never passes this test.
 const WINDOW: usize = 128;
-/// The shorter window that suffices if the candidate follows the load of a constant leaf number. Such a load is itself
-/// strong evidence of a `CPUID` instruction.
+/// Replaces `WINDOW` if the code loads a constant leaf number just before the possible `CPUID` instruction. That load
+/// is strong evidence, so fewer bytes need to be checked.
 const SHORT_WINDOW: usize = 24;
 /// The number of bytes that are searched at a time.
 const CHUNK: usize = 1 << 18;
@@ -74,9 +74,10 @@ fn is_instruction(code: &[u8], site: usize) -> bool {
         || (follows(SHORT_WINDOW, 3, loads_leaf) && !is_inside(code, site))
 }
 
-/// Decodes the `window` bytes before `site`, once from each of several starting offsets. One offset is a true
-/// instruction boundary, and the other attempts soon converge on it. For each attempt that finds only valid
-/// instructions, yields those instructions and whether the last one ends exactly at `site`.
+/// Tries to decode the `window` bytes before `site`, starting from several offsets.
+///
+/// One offset is a true instruction boundary, and the other attempts soon converge on it. Each successful attempt
+/// yields its instructions, and whether they end exactly at `site`.
 fn attempts(code: &[u8], site: usize, window: usize) -> impl Iterator<Item = (Vec<&[u8]>, bool)> {
     let first = site.saturating_sub(window);
     (first..site.min(first + LENGTH_MAX)).filter_map(move |mut at| {
@@ -92,7 +93,7 @@ fn attempts(code: &[u8], site: usize, window: usize) -> impl Iterator<Item = (Ve
     })
 }
 
-/// Returns the instructions before `site`, if every valid way to decode them ends at `site`.
+/// Decodes the instructions before `site`. Returns `None` unless all valid decodings end exactly at `site`.
 fn preceding(code: &[u8], site: usize, window: usize) -> Option<Vec<&[u8]>> {
     let valid: Vec<_> = attempts(code, site, window).collect();
     valid.iter().all(|(_, is_aligned)| *is_aligned).then(|| valid.into_iter().next()).flatten().map(|(found, _)| found)
@@ -102,8 +103,8 @@ fn is_inside(code: &[u8], site: usize) -> bool {
     attempts(code, site, WINDOW).any(|(_, is_aligned)| !is_aligned)
 }
 
-/// Returns whether an instruction sets EAX, or tests it. A compiler omits the load of a leaf number if a test shows
-/// that EAX already holds it.
+/// Returns whether an instruction sets or tests EAX. A test counts because the compiler skips loading the `CPUID` leaf
+/// number when it knows that EAX already holds that number.
 fn prepares_eax(instruction: &[u8]) -> bool {
     match instruction[usize::from(instruction[0] & 0xf0 == 0x40)..] {
         [0xb8 | 0x58, ..] => true,                                            // MOV of a constant, POP

@@ -61,11 +61,10 @@ pub(super) enum Fate {
     Shaped(Shape),
 }
 
-/// The parts of a packet's transit time.
 pub(super) struct Transit {
     /// The time that the packet waits for a rate-limited link.
     pub queued: u64,
-    /// The delay that retransmissions of the packet add.
+    /// The extra delay from retransmitting the packet.
     pub lost: u64,
     pub latency: u64,
 }
@@ -117,7 +116,7 @@ impl Links {
     pub fn is_cut(&self, link: Link) -> bool {
         !self.faults.is_empty() && matches!(self.fate(link), Fate::Dropped)
     }
-    /// Returns whether `link` drops or rejects the reply to a connection request, which then counts as affected.
+    /// Returns whether `link` drops or rejects the reply to a connection request. If so, counts the reply as affected.
     pub fn blocks_reply(&mut self, link: Link) -> bool {
         let blocks = !matches!(self.fate(link), Fate::Shaped(_));
         if blocks {
@@ -125,7 +124,7 @@ impl Links {
         }
         blocks
     }
-    /// Returns whether a TCP segment without data gets through.
+    /// Returns whether an empty TCP segment, such as a keepalive probe, gets across `link`.
     pub fn carries_probe(&mut self, link: Link) -> bool {
         matches!(self.fate(link), Fate::Shaped(shape) if !self.random(link).bernoulli(shape.loss))
     }

@@ -46,7 +46,7 @@ pub enum Packet {
         socket: usize,
         to: Address,
     },
-    /// The reply that accepts a connection request. On arrival, the client's `socket` is connected to `peer`.
+    /// The server's acceptance of a connection request. When it arrives, the client's `socket` is connected to `peer`.
     Opened {
         socket: usize,
         peer: usize,
@@ -76,7 +76,7 @@ impl Packet {
             _ => 0,
         }
     }
-    /// Returns the delay that the first random loss of the packet causes, or 0 if the loss is final.
+    /// Returns the packet's initial retransmission timeout, or 0 if the packet is never retransmitted.
     fn retry(&self) -> u64 {
         match self {
             Packet::Open { .. } => OPEN_RETRY,
@@ -187,7 +187,6 @@ impl World {
         self.events.add(self.clock.now() + LOCAL_DELAY, Event::Arrival(Message::new((to, from), answer)));
     }
 
-    /// Activates the fault `name` on `links`.
     pub fn break_links(&mut self, name: &str, links: &[Link], effect: Effect) {
         self.links.add_fault(name, links, effect);
     }

@@ -21,7 +21,7 @@ const NO_SUCH_HOST: u64 = 3 * SECOND;
 #[derive(Default)]
 pub struct Connection {
     pub remote_node: usize,
-    /// Whether the next `connect` returns 0, to report that the attempt in progress has succeeded.
+    /// Whether a repeated `connect` has yet to report the success of this connection attempt by returning 0.
     pub connect_is_open: bool,
     /// Whether the connection was reset or has timed out.
     pub is_aborted: bool,
@@ -35,7 +35,7 @@ pub struct Connection {
     pub last_heard: u64,
     /// The number of unanswered keepalive probes.
     pub probes: u64,
-    /// The time of the next keepalive timer. Used to ignore events from an earlier setting.
+    /// The time at which the keepalive timer next expires. Timer events for any other time are stale, and are ignored.
     keepalive_due: u64,
     /// Whether the peer's node has discarded its state for the connection, and answers any segment with a reset.
     peer_is_gone: bool,
@@ -43,7 +43,7 @@ pub struct Connection {
     has_gap: bool,
 }
 
-/// Data from one socket to another. An empty segment with `is_end` only ends the stream.
+/// A TCP segment. `is_end` marks the end of the stream, in which case `bytes` may be empty.
 pub struct Segment {
     pub from: usize,
     pub to: usize,
@@ -164,7 +164,7 @@ impl World {
         self.abandon(socket);
         self.send(link, Packet::Reset { socket });
     }
-    /// Records that the peer of `socket` has forgotten the connection.
+    /// Records that the peer's node has discarded its state for the connection of `socket`.
     fn abandon(&mut self, socket: usize) {
         if let Some(stream) = self.stream(socket) {
             stream.tcp.peer_is_gone = true;

@@ -26,18 +26,18 @@ pub enum Timer {
 /// The retransmission state of a socket with unacknowledged segments. The state can outlive the socket.
 pub struct Stall {
     link: Link,
-    /// The other socket, or `None` during the handshake.
+    /// The socket at the other end of the connection, or `None` during the handshake.
     pub(super) peer: Option<usize>,
     since: u64,
     due: u64,
-    /// The current retransmission timeout.
     pub retry: u64,
     pub retransmissions: u64,
-    /// The packets to retransmit, in order. Empty if they are in flight, or only their acknowledgement was lost.
+    /// The packets to retransmit, in order. The list is empty while the packets are in flight. It is also empty if they
+    /// arrived and only the acknowledgement was lost.
     pub waiting: Vec<Message>,
 }
 
-/// Returns the time from the first transmission until the last of `retries` retransmissions has timed out.
+/// Returns the total time that a transmission and its `retries` retransmissions take to time out.
 fn time_for(retries: u64, first: u64) -> u64 {
     (0..=retries).map(|attempt| (first << attempt.min(10)).min(RETRY_MAX)).sum()
 }
@@ -56,7 +56,7 @@ impl World {
         }
     }
 
-    /// Keeps a packet that did not get through for retransmission. Drops packets that are never retransmitted.
+    /// Queues an undelivered packet for retransmission. Only connection requests and TCP data are queued.
     pub(in crate::engine::world) fn stall(&mut self, message: Message) {
         let (socket, peer) = match message.packet {
             Packet::Open { socket, .. } if self.find(socket).is_some() => (socket, None),
@@ -84,7 +84,7 @@ impl World {
         stall.due = (now + stall.retry).min(stall.since + patience);
         self.events.add(stall.due, Event::Tcp { socket, timer: Timer::Retransmission { due: stall.due } });
     }
-    /// Acknowledges a segment from `socket` that has crossed `link`, unless the link back is cut.
+    /// Acknowledges a segment that `socket` sent over `link`. If the reverse link is cut, retransmits instead.
     pub(super) fn acknowledge(&mut self, link: Link, socket: usize, peer: usize) {
         if self.links.is_cut((link.1, link.0)) {
             return self.start_retransmitting(link, socket, Some(peer));
@@ -97,7 +97,7 @@ impl World {
             (stream.tcp.last_heard, stream.tcp.probes) = (now, 0);
         }
     }
-    /// Sends a segment without new data, which the peer's node acknowledges or resets. Returns whether it is answered.
+    /// Sends an empty segment to the peer's node. Returns whether an acknowledgement or a reset comes back.
     fn probe(&mut self, link: Link, socket: usize, peer: usize) -> bool {
         let back = (link.1, link.0);
         if self.nodes[link.1].is_off || !self.links.carries_probe(link) || !self.links.carries_probe(back) {
