@@ -30,6 +30,7 @@ from typing import Any
 from splitbrain.harness.batch.campaign.reached import never_hit
 from splitbrain.harness.batch.campaign.record import FORMAT, Failure, Record, Run
 from splitbrain.harness.batch.gate.confidence import bound, sentence
+from splitbrain.harness.contracts.observations import NO_CRASH
 from splitbrain.harness.contracts.verdict import Verdict
 
 PROBLEMS_MAX = 20
@@ -128,8 +129,13 @@ class ClaimSummary:
 def promises(runs: Iterable[Run], call: int) -> list[ClaimSummary]:
     """Returns a summary of every claim that was checked, sorted by target and claim."""
     found: dict[tuple[str, str], ClaimSummary] = {}
+    runs = list(runs)
+    exited = {run.target for run in runs if NO_CRASH in run.claims}
     for run in runs:
-        for claim, verdict in run.claims.items():
+        # A run has a verdict on `no-crash` only if a node exited. In any other run that was judged, the claim held.
+        is_judged = run.verdict in (Verdict.PASS, Verdict.FAIL)
+        implied = {NO_CRASH: Verdict.PASS if is_judged else Verdict.INCONCLUSIVE} if run.target in exited else {}
+        for claim, verdict in {**implied, **run.claims}.items():
             promise = found.setdefault((run.target, claim), ClaimSummary(run.target, claim))
             promise.count[verdict] += 1
             promise.excused += verdict is Verdict.PASS and claim in run.excused

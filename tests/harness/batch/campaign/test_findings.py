@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.batch.campaign.findings import document, findings
+from splitbrain.harness.batch.campaign.findings import document, findings, promises
 from splitbrain.harness.batch.campaign.record import Call, Failure, Record, Run
 from tests.harness.batch.campaign.runs import ERROR, FAIL, PASS, UNSURE, ran
 
@@ -74,3 +74,9 @@ def test_how_sure_and_what_was_mixed() -> None:
 def test_limits_alone_are_no_pass() -> None:
     found = document("x", Record(CALLS[:1], (ran(1, UNSURE, claims={}, limits={"limit": True}),)), 0, 1.0)
     assert (found["verdict"], PASS.value) == ("inconclusive", "pass")
+
+
+def test_runs_without_an_exit_count_for_no_crash() -> None:
+    runs = [ran(), ran(verdict=FAIL, claims={"no-crash": FAIL}), ran(), ran(target="paxos")]
+    [claim] = [one.to_json() for one in promises(runs, 0) if one.claim == "no-crash"]
+    assert claim["sure"] == "violated in 1 of 3 runs"
