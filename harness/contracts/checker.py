@@ -13,7 +13,10 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 EXCUSED = "maybe_taken"
-"""The statistic that counts the missing values which a pass attributes to indeterminate operations."""
+"""The name of the statistic that counts excused missing values.
+
+A checker excuses a missing value, and still passes, if an indeterminate operation may have removed the value.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,10 +78,13 @@ class Checker(Protocol):
 
 @runtime_checkable
 class HasFigures(Protocol):
-    """A checker that counts the damage that violations caused, so that targets can be compared. Lower is better."""
+    """A checker that counts the damage done by violations, such as units oversold.
+
+    The counts are used to compare targets. Lower is better.
+    """
 
     figures: Mapping[str, str]
-    """Maps each label shown in reports, such as "units oversold", to the key in `Result.stats` that holds its count."""
+    """Maps a label in reports, such as "units oversold", to a key of `Result.stats`."""
 
 
 @runtime_checkable
@@ -97,8 +103,9 @@ class ReadsLogs(Protocol):
     """A checker that also reads the logs of the nodes."""
 
     def with_logs(self, folder: Path) -> Checker:
-        """Returns a checker that reads the node logs in `folder`. Logs named in the checker's options take precedence.
+        """Returns a checker that reads the node logs in `folder`.
 
-        `folder` has one subdirectory per node. The folder might not exist.
+        `folder` has one subdirectory per node, and might not exist. If the checker's options name logs, those logs take
+        precedence.
         """
         ...

@@ -19,8 +19,10 @@ from splitbrain.harness.contracts.errors import UsageError
 
 @dataclass(frozen=True, slots=True)
 class Expectation:
-    """A property that a history should have. `name` is the checker or invariant that tests the property. If `negated`
-    is true, a violation is expected instead."""
+    """A property that a history should have, such as linearizability.
+
+    `name` is the checker or invariant that tests the property. If `negated` is true, a violation is expected instead.
+    """
 
     name: str
     options: Mapping[str, Any]
@@ -53,7 +55,7 @@ class Expectation:
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """A guarantee that the property `expect` holds for `workload` under the kinds of fault listed in `nemeses`."""
+    """A guarantee that a property holds for one workload under given kinds of fault."""
 
     id: str
     expect: Expectation

@@ -47,7 +47,10 @@ CAPABILITIES = (
 kernel may support packet loss but not delay."""
 
 Drops = Mapping[str, Iterable[str]]
-"""A network partition (a "grudge" in Jepsen). Maps each node to the nodes whose packets cannot reach it."""
+"""A network partition, as a map from each receiver to the senders whose packets it drops.
+
+Jepsen calls this map a grudge.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,7 +85,7 @@ def combine(shapes: Iterable[Shape]) -> Shape:
 
 @dataclass(frozen=True, slots=True)
 class Impairment:
-    """A temporary disk fault of one of these kinds:
+    """A temporary disk fault, such as a full or slow disk. `kind` is one of the following.
 
     - `full`: the disk is out of space.
     - `read-only`: the disk rejects writes, as after a media error.
@@ -119,7 +122,7 @@ class Network(Protocol):
     are combined."""
 
     async def cut(self, fault: str, drops: Drops) -> Mapping[str, Evidence]:
-        """Drops all traffic in the given directions, in one atomic change."""
+        """Drops all traffic on the links in `drops`. All links are cut in one atomic change."""
         ...
 
     async def reject(self, fault: str, drops: Drops) -> Mapping[str, Evidence]:
@@ -136,8 +139,10 @@ class Network(Protocol):
 
 
 class Processes(Protocol):
-    """The capability to kill, start and pause the service on each node. A killed node keeps its address. In the
-    simulator, a killed node also loses unsynced data."""
+    """The capability to kill, start and pause the service on each node.
+
+    A killed node keeps its address. In the simulator, a killed node also loses unsynced data.
+    """
 
     async def kill(self, nodes: Sequence[str]) -> Mapping[str, Evidence]: ...
 
@@ -169,13 +174,14 @@ class Clocks(Protocol):
     """The capability to change the wall clock of each node's service. Monotonic clocks are not affected."""
 
     async def skew(self, node: str, offset_ms: float) -> Evidence:
-        """Sets the offset of the node's clock from true time. The call is cheap enough to repeat in rapid
-        succession."""
+        """Sets the offset of the node's clock from true time. This method is cheap enough to call in a tight loop."""
         ...
 
     async def drift(self, node: str, ppm: int) -> Evidence:
-        """Makes the node's clock drift by `ppm` parts per million until `skew` is next called. For example, 100,000
-        makes the clock run 10% fast, and a negative value makes it run slow."""
+        """Makes the node's clock run fast or slow until the next call to `skew`.
+
+        `ppm` is the drift in parts per million: 100,000 is 10% fast, and a negative value is slow.
+        """
         ...
 
     async def offsets(self) -> Mapping[str, float]:
@@ -238,7 +244,7 @@ class Files(Protocol):
 
 
 class Connection(Protocol):
-    """A request channel to a node of a bundled store. Bodies follow the Maelstrom protocol: `{"type": "read", ...}`."""
+    """A connection for sending requests to a node of a bundled store, in the Maelstrom protocol."""
 
     async def call(self, body: Mapping[str, Any]) -> dict[str, Any]:
         """Sends a request and waits for the reply. There is no timeout, because the harness enforces each operation's
@@ -321,8 +327,10 @@ class Cluster(Protocol):
 
 @runtime_checkable
 class StartsClients(Protocol):
-    """A cluster that can run client programs inside the nodes' network. If a client ran outside that network, its
-    traffic to the nodes' addresses could leave the machine."""
+    """A cluster that can run client programs inside the nodes' network.
+
+    Outside that network, a client's packets to the nodes' addresses could leave the machine.
+    """
 
     def address(self, node: str) -> str:
         """Returns a node's address. Only programs started by `start_client` may use the address."""
@@ -345,7 +353,7 @@ class RunsCommands(Protocol):
     """A cluster that can run commands on its nodes, next to the nodes' programs."""
 
     def place(self, node: str) -> Place:
-        """Returns the node addresses and the data directory that `CommandService.daemons` received for `node`."""
+        """Returns the addresses and the data directory with which the programs of `node` were configured."""
         ...
 
     async def execute(self, node: str, command: Command) -> Finished:
@@ -362,25 +370,27 @@ class ReportsExits(Protocol):
     """A cluster that notices when the programs of its nodes exit."""
 
     async def exits(self, since: int = 0) -> Sequence[Exit]:
-        """Returns the program exits that splitbrain did not cause, oldest first. Skips the first `since` such exits.
+        """Returns the program exits that splitbrain did not cause, oldest first.
 
-        Exits during startup are included, as are those of programs that were later restarted. The call is cheap enough
-        for polling.
+        The first `since` exits are skipped. Exits during startup are included, as are exits of programs that were later
+        restarted. The call is cheap enough for polling.
         """
         ...
 
 
 @runtime_checkable
 class HasKinds(Protocol):
-    """A cluster class that selects another cluster class to run the target, depending on the kind of target."""
+    """A cluster class that delegates to one of several other cluster classes, depending on the target."""
 
     def kind_for(self, target: Deployable, options: Mapping[str, Any]) -> type[Cluster]:
         """Returns the cluster class that runs `target`. Implemented as a class method."""
         ...
 
     def kinds(self) -> Mapping[str, type[Cluster]]:
-        """Returns the cluster classes to which this class delegates. Each key is the label that `splitbrain doctor`
-        shows. Implemented as a class method."""
+        """Returns the delegate cluster classes, keyed by their labels in `splitbrain doctor`.
+
+        This is a class method.
+        """
         ...
 
 
@@ -389,7 +399,7 @@ class GuessesLeader(Protocol):
     """A cluster that can guess the current leader from the messages between its nodes."""
 
     def likely_leader(self) -> str | None:
-        """Guesses the leader: returns the last node whose messages looked like a leader's, or None if there is none."""
+        """Returns the node that most recently sent messages typical of a leader, or None."""
         ...
 
 
@@ -418,8 +428,8 @@ class SupervisedCluster(Protocol):
 
 @runtime_checkable
 class ChecksOptions(Protocol):
-    """A cluster class that validates its options before they are written to a run directory."""
+    """A cluster class that validates its options before the harness saves them in a run directory."""
 
     def check_options(self, nodes: Sequence[str], options: Mapping[str, Any]) -> None:
-        """Raises `UsageError` if an option is invalid. Implemented as a class method."""
+        """Raises `UsageError` if a cluster option is invalid. This is a class method."""
         ...

@@ -14,7 +14,7 @@ WORKLOAD = "commands"
 TIMEOUT_S = 120.0
 
 Kind = Literal["first", "parallel", "serial", "singleton", "anytime", "eventually", "finally", "check"]
-"""The scheduling rule of a test command.
+"""The kind of a test command, which determines when the command runs.
 
 `check` commands run after the final reads of any workload. The other kinds run only in the `commands` workload, and
 follow the rules of Antithesis test templates (docs/test-commands.md).
@@ -25,7 +25,7 @@ DRIVERS: tuple[Kind, ...] = ("parallel", "serial", "singleton")
 
 @dataclass(frozen=True, slots=True)
 class SuiteCommand:
-    """A test command.
+    """An executable that a target supplies to generate load or to check the system.
 
     Each execution takes place on one of `nodes`. `template` names the test template to which the command belongs, if
     any. An exit with a status in `indeterminate` is neither a success nor a violation.

@@ -29,8 +29,10 @@ class SplitbrainError(Exception):
 
 
 class UsageError(SplitbrainError):
-    """An invalid request that is detected before anything starts. `fields` names the plan fields that may be wrong, if
-    known. The most likely field comes first."""
+    """An invalid request, detected before anything starts.
+
+    `fields` names the plan fields that may be wrong, if known. The most likely field comes first.
+    """
 
     exit_code = 2
     fields: tuple[str, ...] = ()

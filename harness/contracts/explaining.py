@@ -1,4 +1,4 @@
-"""A context manager that keeps a bug in reporting code from changing a verdict."""
+"""A context manager that catches exceptions in reporting code, so that they cannot change a verdict."""
 
 from __future__ import annotations
 

@@ -8,8 +8,9 @@ import unicodedata
 _NOT_ASCII = re.compile(r"[^ -~]")
 
 _COMMAND = re.compile(r"(?<!\S):(?=:[A-Za-z][\w-]*(?:::| .*?::))|(?<=#)#(?=(?:vso|teamcity)?\[)")
-"""A pattern that finds text which a CI runner would execute as a command. It matches one character of each command, and
-escaping that character disables the command.
+"""A pattern that finds CI runner commands, such as `::error::`, in text.
+
+The pattern matches one character of each command. Escaping that character disables the command.
 
 GitHub interprets `##[name]` anywhere, and `::name::` at the start of a line. The pattern matches `::name::` at the
 start of any word, because line wrapping can move a word to the start of a line. Azure Pipelines uses `##vso[`, and

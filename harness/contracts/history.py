@@ -71,17 +71,17 @@ class Ordered:
 
 
 class History:
-    """An immutable sequence of events. Row `i` is the event with index `i`, except in a selection (see `select`).
+    """An immutable sequence of events: the invocations and completions of a run's operations.
 
-    `has_times` is false if all events have the same time or the file has no times. Without times, each event's `time`
-    is its index. `truncated` is true if the file was incomplete and was read up to its last whole event or batch.
-    `notes` lists the corrections that the reader made.
+    Row `i` is the event with index `i`, except in a history returned by `select`. `has_times` is false if all events
+    have the same time or the file has no times. Without times, each event's `time` is its index. `truncated` is true if
+    the file was incomplete and was read up to its last whole event or batch. `notes` lists the corrections that the
+    reader made.
     """
 
     __slots__ = ("core",)
 
     def __init__(self, core: _core.History) -> None:
-        """Wraps the columns produced by a `_core.Recorder` or a reader."""
         self.core = core
 
     @classmethod
@@ -120,8 +120,7 @@ class History:
 
     @property
     def is_answered(self) -> bool:
-        """Returns whether any client operation completed with `ok` or `fail`. A history without such an operation
-        proves nothing."""
+        """Returns whether any client operation completed with `ok` or `fail`. If not, the history proves nothing."""
         processes = self.column("process")
         for row, kind in enumerate(self.types()):  # noqa: SIM110 - a generator expression would more than double the cost
             if kind in _ANSWERS and processes[row] >= 0:
@@ -154,11 +153,11 @@ class History:
                 yield self[row], None if completion < 0 else self[completion]
 
     def completion(self, row: int) -> int | None:
-        """Returns the row that completes the invocation in `row`, or None."""
+        """Given the row of an invocation, returns the row of its completion, or None."""
         return self.core.completion(row)
 
     def invocation(self, row: int) -> int | None:
-        """Returns the row of the invocation that belongs to the completion in `row`, or None."""
+        """Given the row of a completion, returns the row of its invocation, or None."""
         return self.core.invocation(row)
 
     def types(self) -> memoryview[int]:
@@ -231,8 +230,9 @@ class History:
         return Ordered(History(core) if core else self, note, _problem(*problem) if problem else None)
 
     def mended(self) -> tuple[History, list[int], list[int]]:
-        """Repairs unmatched events. Returns the repaired history, the dropped events, and the invocations whose
-        completions were discarded.
+        """Repairs a history whose invocations and completions do not match up.
+
+        Returns the repaired history, the dropped events, and the invocations whose completions were discarded.
 
         A completion without an invocation is omitted. If a process invokes a second operation while the first is open,
         the completions of that process cannot be matched. The open operation and all later operations of the process

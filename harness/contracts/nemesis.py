@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.target import Target
 
 ROLES = "roles"
-"""The key in a fault's parameters that lists the nodes of each role.
+"""The name of the fault parameter that lists the nodes of each role.
 
 The key is present only if the target has roles, or has nodes that are exempt from faults.
 """
@@ -40,7 +40,7 @@ class FaultImpact:
 
     @classmethod
     def holding(cls, nodes: Iterable[str]) -> FaultImpact:
-        """Returns the impact of a fault that takes `nodes` down and keeps them down."""
+        """Returns the impact of a fault that keeps `nodes` down until the fault is healed."""
         return cls(down=frozenset(nodes), held=frozenset(nodes))
 
     @property
@@ -76,9 +76,9 @@ class Nemesis(Protocol):
         ...
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        """Returns the nodes and links that a fault with the parameters `draw` may take down in the worst case.
+        """Returns the nodes and links that a fault may take down in the worst case.
 
-        `draw` has the same form as in `inject`. This method must have no side effects.
+        `draw` holds the fault's parameters, as in `inject`. This method must have no side effects.
         """
         ...
 
@@ -105,8 +105,10 @@ class Nemesis(Protocol):
 
 
 class TooFewNodes(UsageError):
-    """The error raised if a cluster has too few nodes for a kind of fault. If a plan requests `all` nemeses, such a
-    nemesis is omitted instead."""
+    """The error raised if a cluster has too few nodes for a kind of fault.
+
+    If a plan requests `all` nemeses, the nemesis is omitted and the run goes ahead.
+    """
 
 
 class AlwaysSkipped(TooFewNodes):
@@ -138,7 +140,7 @@ class CutsLinks(Protocol):
     """A nemesis that can cut off the nodes of one role from the nodes of other roles."""
 
     def isolate_from(self, others: Sequence[str]) -> None:
-        """Sets the nodes from which the targeted nodes are cut off. Called before the run starts.
+        """Sets the nodes to cut off from the nemesis's targets. Called before the run starts.
 
         `others` excludes the nodes that are exempt from faults.
         """

@@ -1,4 +1,4 @@
-"""History events for program exits that splitbrain did not cause, and for assertions in the nodes' code.
+"""History events that record assertions and program exits. Exits that splitbrain caused are not recorded.
 
 Each of these events is a marker of type `info` on a negative process, without an invocation. Its `node` is the node
 concerned, and its value is one of these JSON objects:
@@ -34,13 +34,16 @@ EXIT, ASSERTION, SDK, COMMANDS, COMMAND = "exit", "assertion", "sdk", "commands"
 
 NO_CRASH, ASSERTIONS, EXIT_CODES = "no-crash", "assertions", "exit-codes"
 DEFAULT_CLAIMS = (NO_CRASH, ASSERTIONS, EXIT_CODES)
-"""The claims that apply to every target unless the target disables them. Each claim has the name of its checker."""
+"""The claims that are checked by default for every target.
+
+A target may disable them. Each claim has the name of its checker.
+"""
 
 CRASH, FAILED_RESTART = "crash", "failed-restart"
 """The anomaly types that the `no-crash` checker reports."""
 
 MUST_BE_HIT = ("always", "sometimes", "reachable", COMMAND)
-"""The kinds of assertion and test command that must be satisfied in at least one run of a campaign or gate."""
+"""The kinds of property that at least one run of a campaign or gate must satisfy."""
 
 
 def markers(history: History, f: str) -> Iterator[Operation]:
@@ -83,16 +86,15 @@ class Property:
 
     @property
     def is_missed(self) -> bool:
-        """Whether the property must be satisfied at least once but never was."""
+        """Whether the property was required to hold at least once, but never held."""
         return self.kind in MUST_BE_HIT and not self.hit
 
     def merged(self, other: Property) -> Property:
-        """Combines two observations of the same property. The result is hit or violated if either observation is."""
+        """Combines two observations of the same property. The flags `hit` and `violated` are combined with OR."""
         location = self.location or other.location
         return replace(self, location=location, hit=self.hit or other.hit, violated=self.violated or other.violated)
 
     def to_json(self) -> dict[str, str]:
-        """Returns the fields that identify the property."""
         return {"kind": self.kind, "message": self.message, "location": self.location}
 
     def __str__(self) -> str:

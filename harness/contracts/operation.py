@@ -13,7 +13,10 @@ from enum import IntEnum
 from typing import Any, NamedTuple
 
 NEMESIS = -1
-"""The process number of the first nemesis, and of the events that mark phases. All nemeses have negative numbers."""
+"""The process number of the first nemesis. Further nemeses count down from this number.
+
+The events that mark the phases of a run also use this number.
+"""
 
 PHASE = "phase"
 """The function name (`f`) of the events that mark the phases of a run. The value of such an event is "load", "heal",

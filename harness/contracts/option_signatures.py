@@ -29,7 +29,7 @@ R = TypeVar("R")
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """The set of values that an option accepts, and the wording of the error for any other value.
+    """The type of an option: a test for valid values, and a description for error messages.
 
     Error messages read "<option> <verb> <expected>, not <value>". `fits` returns whether a value is valid. To give a
     more specific message, `fits` may instead raise `UsageError`.
@@ -42,8 +42,10 @@ class Kind:
 
 @dataclass(frozen=True, slots=True)
 class Takes:
-    """An option declaration, as in `Annotated[int, Takes(WHOLE, "the meaning")]`. `meaning` may be omitted if the
-    `Args:` section of the plugin's docstring describes the option."""
+    """An annotation that declares a plugin option, as in `Annotated[int, Takes(WHOLE, "number of keys")]`.
+
+    `meaning` may be omitted if the `Args:` section of the plugin's docstring describes the option.
+    """
 
     kind: Kind
     meaning: str = ""
@@ -53,12 +55,15 @@ REQUIRED: Final = inspect.Parameter.empty
 """The value of `default` that marks an option as required."""
 
 _TYPE_BY_DEFAULT: Mapping[type, Any] = {bool: bool, int: int, float: float, str: str | float}
-"""The accepted values of an option that has no annotation, looked up by the type of the option's default."""
+"""Maps the type of an option's default value to the option's type. Used for options without an annotation."""
 
 
 @dataclass(frozen=True, slots=True)
 class Option:
-    """An option of a plugin. `kind` is None and `meaning` is empty if only the name was declared."""
+    """An option of a plugin.
+
+    If only the option's name was declared, `kind` is None and `meaning` is empty.
+    """
 
     name: str
     default: Any
@@ -171,8 +176,10 @@ def one_of(*words: str) -> Kind:
 
 
 def list_of(items: str, fits: Callable[[Any], bool]) -> Kind:
-    """Returns a `Kind` for a list whose items must satisfy `fits`. `items` describes the valid items for error
-    messages, and should include an example."""
+    """Returns the `Kind` of a list in which every item satisfies `fits`.
+
+    `items` describes the valid items in error messages, and should include an example.
+    """
     return Kind(f"a list of {items}", lambda value: isinstance(value, list | tuple) and all(map(fits, value)))
 
 

@@ -28,7 +28,7 @@ def duration(owner: str, name: str, value: Any, *, min_s: float, max_s: float) -
 
 
 def interval(owner: str, value: Any) -> float:
-    """Returns the `interval` option of a nemesis in seconds. It must be between 10 ms and one day."""
+    """Validates a nemesis's `interval` option (10 ms to one day), and returns the interval in seconds."""
     return duration(owner, "interval", value, min_s=0.01, max_s=86_400)
 
 

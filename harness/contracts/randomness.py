@@ -31,10 +31,10 @@ class Streams:
 
 
 def dealt(name: str, cards: Sequence[T], turn: int) -> T:
-    """Returns item number `turn` (counted from 1) of an endless sequence of shuffles of `cards`.
+    """Deals one card from a deck that is reshuffled whenever it runs out. `turn` counts from 1.
 
-    Consecutive turns thus get every item equally often, which independent random choices do not guarantee. Each `name`
-    has its own independent sequence.
+    Consecutive turns thus get every card equally often, which independent random choices do not guarantee. Each `name`
+    has its own deck.
     """
     deck, place = divmod(turn - 1, len(cards))
     return Streams(deck).stream(f"deck/{name}").sample(cards, len(cards))[place]

@@ -33,8 +33,10 @@ def renamed_arguments(**now: str) -> Callable[[Callable[P, R]], Callable[P, R]]:
 
 
 def renamed_attributes(**now: str) -> Callable[[C], C]:
-    """Makes a class accept the former names of its attributes, methods and constructor keywords. Write
-    `@renamed_attributes(old="new")` above `@dataclass`."""
+    """Makes a class accept the former names of its attributes, methods and constructor keywords.
+
+    Write `@renamed_attributes(old="new")` above `@dataclass`.
+    """
 
     def decorate(cls: C) -> C:
         for old, new in now.items():

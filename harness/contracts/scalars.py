@@ -24,7 +24,7 @@ _JSON_NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][-+]?[0-9]+)?")
 
 @dataclass(frozen=True, slots=True)
 class Scalar:
-    """A YAML scalar that is not a string, stored both as its source text and as the value that YAML inferred."""
+    """A YAML scalar such as `1.10` or `yes`, with both its source text and its parsed value. Not used for strings."""
 
     text: str
     value: Any = field(compare=False)
@@ -54,8 +54,7 @@ class _Float(Numeral, float):
 
 @dataclass(frozen=True, slots=True)
 class ReadAs:
-    """An `Annotated` marker for a field that accepts several types. A function chooses the type from the given
-    value."""
+    """An `Annotated` marker for a field that accepts several types. `choose(value)` returns the type to use."""
 
     choose: Callable[[Any], Any]
 
@@ -68,13 +67,14 @@ class Record:
 
 
 class JsonText:
-    """An `Annotated` marker for a value that is sent as JSON text (see `json_text`). In such a value, words like `yes`
-    and `off` remain strings."""
+    """An `Annotated` marker for a value that is sent as JSON. YAML words such as `yes` stay strings in the value."""
 
 
 class DuplicateKey(ValueError):
-    """The error raised if two keys of a mapping are spelled differently but convert to the same value. `location` is
-    the path to the second key."""
+    """The error raised if two differently spelled keys of a mapping convert to the same value.
+
+    `location` is the path to the second key.
+    """
 
     def __init__(self, first: object, second: object, location: tuple[str | int, ...]) -> None:
         super().__init__(f"{_text(second)!r} is given twice: it is the same key as {_text(first)!r}")
@@ -100,8 +100,10 @@ def conform(value: Any, expected: Any = Any, location: tuple[str | int, ...] = (
 
 
 def json_text(value: Any) -> str:
-    """Serializes like `json.dumps`, but keeps the spelling of each `Numeral`. A spelling that is not valid JSON, such
-    as `027`, is quoted."""
+    """Serializes like `json.dumps`, but writes numbers as the user spelled them, such as `1.10`.
+
+    A spelling that is not valid JSON, such as `027`, is quoted.
+    """
     if isinstance(value, Numeral):
         return value.text if _JSON_NUMBER.fullmatch(value.text) else json.dumps(value.text)
     if isinstance(value, Mapping):
@@ -112,8 +114,10 @@ def json_text(value: Any) -> str:
 
 
 def _alternatives(expected: Any, value: Any) -> Iterator[Any]:
-    """Yields each type that `expected` allows for `value`, with unions and annotations resolved. If a list is expected
-    but `value` is a single item, yields the item type."""
+    """Yields the types to try for `value`, by expanding the unions and annotations in `expected`.
+
+    If a list is expected but `value` is a single item, yields the item type.
+    """
     origin, arguments = get_origin(expected), get_args(expected)
     if origin is Annotated:
         chosen = [note.choose(value) for note in arguments[1:] if isinstance(note, ReadAs)]
@@ -140,7 +144,7 @@ def _is_sequence(expected: Any) -> bool:
 
 
 def _unlisted(types: list[Any]) -> Any:
-    """Returns the default type for the items of a container, used if `types` specifies no item type."""
+    """Returns the item type to assume for a container whose type does not specify one."""
     return JsonText if JsonText in types else str if types == [str] else Any
 
 

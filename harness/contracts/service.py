@@ -118,7 +118,10 @@ class Deployable(Protocol):
 
 
 def has_system(target: Deployable) -> bool:
-    """Returns whether the target describes a `System`. If so, the harness starts the nodes instead of the cluster."""
+    """Returns whether the target describes a `System`.
+
+    The nodes of such a target are started by the harness, not by the cluster.
+    """
     return getattr(getattr(target, "service", None), "system", None) is not None
 
 

@@ -1,4 +1,4 @@
-"""Faults that only the simulator for real programs can inject, because they need to intercept system calls.
+"""Faults that require intercepting system calls. Only the simulator for real programs can inject these faults.
 
 One fault discards all unsynced data. The others are triggered by an event, such as a sync.
 """
@@ -23,12 +23,12 @@ EVENTS = {
     "unsynced-send": "just after {node} sent a message to another node, with unsynced data in {file}",
     "unsynced-reply": "just after {node} replied to a client, with unsynced data in {file}",
 }
-"""The events that can trigger a fault. Each value is a template that describes one occurrence of the event."""
+"""Maps each event that can trigger a fault to a message template for that event."""
 
 
 @dataclass(frozen=True, slots=True)
 class Aim:
-    """The event that triggers a fault, and the timing of the wait for that event.
+    """The trigger of a fault: an event to wait for, and how long to wait.
 
     Attributes:
         event: One of `EVENTS`.
@@ -54,7 +54,7 @@ class SimulatedDisks(Protocol):
         ...
 
     async def pause_at(self, fault: str, nodes: Sequence[str], aim: Aim) -> Mapping[str, str]:
-        """Waits for the event in `aim`, and pauses each of `nodes` at the moment when the event occurs on that node.
+        """Pauses each of `nodes` at the moment when the event `aim.event` occurs on that node.
 
         Returns the file involved in the event for each paused node. The result is empty if the wait timed out.
         """

@@ -1,4 +1,4 @@
-"""A description of a system whose nodes have roles. Both target files and compose files are converted to it.
+"""A description of a system whose nodes have roles. Target files and compose files both produce this description.
 
 A `System` describes the nodes: their names, files, start order, and the faults from which they are exempt. The programs
 of each node come from `CommandService.daemons`, because they depend on addresses and paths that the cluster chooses.
@@ -42,7 +42,10 @@ class Place:
     data: str
 
     def data_of(self, node: str) -> str:
-        """Returns another node's data directory. The path is either the same on all nodes or ends in `/NODE/data`."""
+        """Returns another node's data directory.
+
+        The path is either the same on all nodes or ends in `/NODE/data`.
+        """
         own = f"/{self.node}/data"
         return f"{self.data.removesuffix(own)}/{node}/data" if self.data.endswith(own) else self.data
 
@@ -65,7 +68,7 @@ class Command:
 
 
 PlacedCommand = Command | Callable[[Place], Command]
-"""A command, or a function that builds a command once the cluster has assigned addresses and paths."""
+"""A command, or a function that builds the command from the node's addresses and paths."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,7 +216,7 @@ class SystemNode:
         return status == 0 and (self.one_shot or self.may_finish)
 
     def expects(self, status: int | None) -> bool:
-        """Returns whether an exit with `status` is expected: a normal finish, or one that triggers a restart."""
+        """Returns whether an exit with `status` is expected, because it is a normal finish or triggers a restart."""
         return self.finishes(status) or self.restart.follows(status)
 
 
@@ -254,7 +257,7 @@ class System:
 
     @property
     def serving(self) -> list[str]:
-        """The nodes that accept client requests. If no node is marked as serving clients, all nodes are used."""
+        """The nodes that accept client requests, or all nodes if none is marked with `serves_clients`."""
         return [node.name for node in self.nodes if node.serves_clients and not node.one_shot] or self.names
 
     @property

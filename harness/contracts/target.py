@@ -112,8 +112,7 @@ class Trial:
         return seed % self.turns == self.turn
 
     def plan(self, target: str, seed: int, **options: Any) -> dict[str, Any]:
-        """Returns the plan fields for one seed. `options` holds target options that override the trial's own
-        options."""
+        """Returns the plan fields for one seed. `options` overrides the trial's target options."""
         options = {**self.options, **options}
         entry: Any = {"name": target, **options} if options else target
         return {
@@ -177,6 +176,8 @@ class Target(Protocol):
         timeout."""
 
     async def primaries(self, cluster: Cluster) -> Sequence[str]:
-        """Returns the nodes that currently have a special role, such as leader. The result is empty if the target has
-        no such role, or if the nodes with that role are unknown."""
+        """Returns the nodes that currently have a special role, such as leader.
+
+        The result is empty if the target has no such role, or if the role's holders are unknown.
+        """
         ...

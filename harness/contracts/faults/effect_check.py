@@ -28,7 +28,7 @@ RESTARTS = frozenset({"kill", "power", "corruption"})
 
 
 def why_never_bit(family: str, resolved: Mapping[str, Any], healed: Mapping[str, Evidence]) -> str:
-    """Returns a message if the counters in `healed` show that a fault had no effect.
+    """Returns a message if the counters of a healed fault show that the fault had no effect.
 
     `healed` is the evidence that was collected when the fault was healed. Returns an empty string if the fault had an
     effect or the evidence has no counters.
@@ -47,8 +47,7 @@ def why_never_bit(family: str, resolved: Mapping[str, Any], healed: Mapping[str,
 
 
 def _dropped(healed: Mapping[str, Evidence]) -> float | None:
-    """Returns the total number of packets that a partition dropped or rejected, or None if the evidence has no such
-    counter."""
+    """Returns how many packets a partition dropped or rejected, or None if the packets were not counted."""
     return _counted(healed, lambda name: name.startswith(("dropped", "rejected")))
 
 

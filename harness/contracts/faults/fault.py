@@ -25,8 +25,10 @@ class Fault:
 
 @dataclass(frozen=True, slots=True)
 class Injection:
-    """The result of injecting a fault. `resolved` names the affected nodes (see `harness.contracts.faults`), and
-    `nodes` holds the evidence from each node."""
+    """The result of injecting a fault: the affected nodes, and the evidence from each node.
+
+    `harness.contracts.faults` describes the format of `resolved`.
+    """
 
     resolved: Mapping[str, Any]
     nodes: Mapping[str, Evidence]
@@ -61,7 +63,7 @@ class FaultSpan:
 
     @property
     def applied(self) -> bool:
-        """Returns whether the fault took effect. A fault that did not is ignored when coverage is computed."""
+        """Returns whether the fault took effect. Only such faults count towards coverage."""
         return self.status is Status.APPLIED
 
     def may_hold_at(self, time_ns: int) -> bool:

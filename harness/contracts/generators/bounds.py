@@ -88,8 +88,10 @@ class Limit(Generator):
 
 @node
 class Repeat(Generator):
-    """The generator that implements `repeat`. `origin` is the generator to repeat, and `child` is the generator to poll
-    next. They differ only while `child` is waiting."""
+    """The generator that implements `repeat`.
+
+    `origin` is the generator to repeat, and `child` is polled next. The two differ only while `child` is waiting.
+    """
 
     origin: Generator
     child: Generator
@@ -168,7 +170,7 @@ class TimeLimit(Generator):
 
 @node
 class UntilOk(Generator):
-    """The generator that implements `until_ok`. `mine` holds the processes that are busy with `child`'s operations."""
+    """The generator that implements `until_ok`. `mine` is the set of processes with an operation in flight."""
 
     child: Generator
     mine: frozenset[int]

@@ -26,7 +26,7 @@ from splitbrain.harness.contracts.generators.routing import On
 from splitbrain.harness.contracts.operation import Operation
 
 EVERYONE = -1
-"""The thread mask with all bits set."""
+"""The bit mask that selects every thread."""
 
 
 def mix(*generators: Liftable) -> Generator:
@@ -53,7 +53,7 @@ def any(*generators: Liftable) -> Generator:
 
 
 def flip_flop(first: Liftable, second: Liftable) -> Generator:
-    """Takes operations alternately from `first` and `second`. Ends as soon as either is exhausted on its turn."""
+    """Alternates between two generators. Ends when the generator whose turn it is has no more operations."""
     return FlipFlop(lift(first), lift(second))
 
 
@@ -140,7 +140,7 @@ class Mix(Generator):
         return [after - before for before, after in pairwise((0, *self.sums))]
 
     def _ask_others(self, ctx: Context, place: int, op: Operation | Pending | None, child: Generator | None) -> Answer:
-        """Polls the remaining child generators in random order, after the first choice has yielded no operation."""
+        """Polls the other child generators in random order. Called when the chosen child has no operation ready."""
         states: list[Generator | None] = [*self.children]
         states[place] = child
         weights = self._weights()

@@ -1,4 +1,4 @@
-"""The context passed to a generator: the time, the free threads, the process on each thread, and a random stream.
+"""The state that a generator sees when it is polled, such as the current time and the free threads.
 
 A *thread* is a worker slot, numbered from 0. Client threads come first, followed by one thread per nemesis. A *process*
 is the logical client that currently runs on a thread. A process *crashes* when an operation is indeterminate, and the
@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Operation, Type
 
 NEVER = (1 << 63) - 1
-"""A timestamp in nanoseconds that is so large that no run reaches it."""
+"""A timestamp, in nanoseconds, that no run ever reaches."""
 
 _INVOKE = Type.INVOKE
 _new = tuple.__new__
@@ -27,8 +27,10 @@ _new = tuple.__new__
 
 @dataclass(frozen=True, slots=True)
 class Crew:
-    """The threads of a run: `concurrency` client threads, followed by one thread per name in `nemeses`.
-    `processes[thread]` is the current process of each thread."""
+    """The threads of a run: first the client threads, then one thread per nemesis.
+
+    `concurrency` is the number of client threads. `processes[thread]` is the current process of each thread.
+    """
 
     concurrency: int
     nemeses: tuple[str, ...]
@@ -36,7 +38,7 @@ class Crew:
 
     @classmethod
     def of(cls, concurrency: int, nemeses: Iterable[str] = (), processes: Sequence[int] | None = None) -> Crew:
-        """Creates the threads of a run. The client threads run `processes`, by default 0, 1, 2 and so on."""
+        """Creates the threads of a run. By default, client thread i starts with process i."""
         names = tuple(nemeses)
         if concurrency < 0:
             raise UsageError(f"concurrency must not be negative, got {concurrency}")
@@ -66,18 +68,17 @@ class Crew:
         return process % self.concurrency if process >= 0 else self.concurrency - 1 - process
 
     def reincarnate(self, thread: int) -> Crew:
-        """Returns a copy in which `thread` has a new process number, as required after an indeterminate operation."""
+        """Returns a copy in which `thread` has a new process number. Used after an indeterminate operation."""
         running = self.processes
         successor = running[thread] + self.concurrency
         return Crew(self.concurrency, self.nemeses, (*running[:thread], successor, *running[thread + 1 :]))
 
 
 class Context:
-    """The state of the run, as passed to a generator. The caller mutates the context, so a generator must not keep it
-    after the call.
+    """The state of the run, as passed to a generator.
 
-    `time` is in nanoseconds. `threads` is the bit mask of the threads that the generator may use. `free` is the mask of
-    the idle threads among them.
+    The harness mutates the context, so a generator must not store it. `time` is in nanoseconds. `threads` is the bit
+    mask of the threads that the generator may use. `free` is the mask of the idle threads among them.
     """
 
     __slots__ = ("crew", "free", "random", "threads", "time")
@@ -115,16 +116,20 @@ class Context:
         return self.crew.thread(process)
 
     def is_free(self, process: int) -> bool:
-        """Returns whether the thread of `process` is idle and available to the generator. Raises `UsageError` if no
-        thread runs `process`."""
+        """Returns whether the generator can assign an operation to `process` now.
+
+        Raises `UsageError` if no thread runs `process`.
+        """
         thread, running = self.crew.thread(process), self.crew.processes
         if thread >= len(running) or running[thread] != process:
             raise UsageError(f"an operation is assigned to process {process}, but no thread runs that process")
         return bool(self.free >> thread & 1)
 
     def assign(self, op: Operation) -> Operation:
-        """Returns `op` with `process` set to the process of a random free thread. An operation that already has a
-        process is returned unchanged. The caller must ensure that a thread is free."""
+        """Assigns `op` to the process of a random free thread. At least one thread must be free.
+
+        An operation that already has a process is returned unchanged.
+        """
         f, key, value, process, type, time, node, error, index = op
         if process is not None or type is not _INVOKE:
             return op

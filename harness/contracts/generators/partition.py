@@ -19,13 +19,15 @@ from splitbrain.harness.contracts.generators.table import Table
 from splitbrain.harness.contracts.operation import Operation
 
 Naps: TypeAlias = "tuple[tuple[int, int], ...]"
-"""The thread groups that are waiting, as a sorted sequence of (wake-up time, group) pairs."""
+"""The waiting thread groups, as (wake-up time, group) pairs sorted by time."""
 
 
 @dataclass(frozen=True, slots=True)
 class Layout:
-    """Disjoint groups of threads. `masks[group]` is the thread mask of a group. `groups[thread]` is the group of a
-    thread, or -1 for a thread outside all groups."""
+    """A division of threads into disjoint groups.
+
+    `masks[group]` is the thread mask of a group. `groups[thread]` is the group of a thread, or -1 for no group.
+    """
 
     masks: tuple[int, ...]
     groups: tuple[int, ...]
@@ -33,7 +35,7 @@ class Layout:
 
 @dataclass(frozen=True, slots=True)
 class Supply:
-    """A source of replacement generators, used when a thread group has exhausted its generator.
+    """A source of new generators for thread groups that have finished their work.
 
     The next generator is `make(keys[place])`. The default supply is empty.
     """
@@ -51,7 +53,7 @@ class Supply:
 
 @node
 class Divided(Generator):
-    """A `Partition` that has not been polled yet. Its threads are divided into groups at the first poll."""
+    """A generator that divides its threads into groups when it is first polled, and then becomes a `Partition`."""
 
     divide: Callable[[int, int], Layout]
     populate: Callable[[Layout], Sequence[Generator]]
@@ -65,7 +67,7 @@ class Divided(Generator):
 
 @node
 class Partition(Generator):
-    """Thread groups with one generator each.
+    """A generator that runs a separate child generator for each group of threads.
 
     `live` is the thread mask of the groups whose generators are not exhausted. `asleep` is the thread mask of the
     groups whose generators are waiting. `naps` holds the time at which to poll each waiting group again.
@@ -109,7 +111,7 @@ class Partition(Generator):
         return Pending(naps[0][0]) if naps else PENDING, Partition(layout, children, live, naps, asleep, supply)
 
     def _woken(self, time: int) -> tuple[Naps, int]:
-        """Returns the wake-up times and the thread mask of the groups that are still waiting at `time`."""
+        """Wakes the groups that are due at `time`. Returns the new values of `naps` and `asleep`."""
         naps, asleep = self.naps, self.asleep
         if naps and naps[0][0] <= time:
             over = bisect(naps, time, key=lambda nap: nap[0])

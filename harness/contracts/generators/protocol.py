@@ -15,11 +15,11 @@ _T = TypeVar("_T")
 
 @dataclass_transform(frozen_default=True)
 def node(cls: type[_T]) -> type[_T]:
-    """Declares a generator class as a dataclass with slots. Only the type checker treats the class as frozen.
+    """Makes a generator class a dataclass with slots.
 
-    Each operation creates one object per combinator. A dataclass frozen at run time assigns its fields through
-    `object.__setattr__`, which triples the cost of construction. Construction would then take a third of the time of an
-    operation.
+    The class is frozen for the type checker, but not at run time. A frozen dataclass assigns its fields through
+    `object.__setattr__`, which triples the cost of construction. Each operation creates one object per combinator, so
+    construction would then take a third of the time of an operation.
     """
     return dataclass(slots=True, eq=False)(cls)
 
@@ -35,8 +35,10 @@ PENDING = Pending()
 """A generator's request to be polled again after the next invocation or completion."""
 
 Answer: TypeAlias = "tuple[Operation | Pending | None, Generator | None]"
-"""The result of polling a generator: the action to take and the generator to continue with. If either element is None,
-the generator is exhausted."""
+"""The result of polling a generator: a pair of (action, next generator).
+
+If either element is None, the generator is exhausted.
+"""
 
 
 class Generator(Protocol):
@@ -45,7 +47,7 @@ class Generator(Protocol):
     __slots__ = ()
 
     def op(self, ctx: Context) -> Answer:
-        """Returns the action to take now and the generator to continue with.
+        """Polls the generator. Returns an action, such as an operation to invoke, and the generator's next state.
 
         A returned operation is invoked immediately by the process in its `process` field. If that field is None, any
         free thread in `ctx` may invoke the operation.
@@ -77,8 +79,11 @@ NOTHING = Nothing()
 
 @node
 class Single(Generator):
-    """A generator that yields a single operation as soon as the operation's `time` is reached and a thread is free. If
-    the operation names a process, that process must be free."""
+    """A generator that yields exactly one operation.
+
+    The generator waits for the operation's `time` and for a free thread. If the operation names a process, the
+    generator waits until that process is free.
+    """
 
     operation: Operation
 
@@ -95,8 +100,10 @@ class Single(Generator):
 
 @node
 class Function(Generator):
-    """A generator that calls `function` for more operations whenever a thread is free. The generator ends when
-    `function` returns None or an empty generator."""
+    """A generator that gets its operations by calling `function` whenever a thread is free.
+
+    The generator ends when `function` returns None or an empty generator.
+    """
 
     function: Callable[[Context], Any]
 

@@ -20,7 +20,7 @@ from splitbrain.harness.contracts.generators.protocol import (
 from splitbrain.harness.contracts.operation import Operation, Type
 
 AWAKE = Pending(-1)
-"""The placeholder in `On.rest` that means the child generator is not waiting."""
+"""The value of `On.rest` while the child generator is not waiting."""
 
 Selector = Callable[[Crew], int]
 """A function that selects some of the threads of a run and returns their mask."""
@@ -74,8 +74,10 @@ def each_thread(generator: Liftable) -> Generator:
 
 
 def each_process(generator: Liftable) -> Generator:
-    """Runs an independent copy of `generator` for each process. An indeterminate operation ends a process, so the
-    thread then starts `generator` from the beginning."""
+    """Runs an independent copy of `generator` for each process.
+
+    After an indeterminate operation, the thread has a new process and starts `generator` from the beginning.
+    """
     child = lift(generator)
     return each_thread(PerProcess(child, child, None))
 
@@ -105,7 +107,7 @@ def keyed(
 
 @node
 class Route(Generator):
-    """The generator that `clients`, `nemesis` and `on` return. It selects its threads when it is first polled."""
+    """A generator that selects its threads when it is first polled. It implements `clients`, `nemesis` and `on`."""
 
     name: str
     select: Selector
@@ -120,7 +122,7 @@ class Route(Generator):
 
 @node
 class On(Generator):
-    """A generator that runs `child` on a subset of the threads, and passes it only the events of those threads.
+    """A generator that restricts `child` to some of the threads. `child` sees only the events of those threads.
 
     `rest` caches the `Pending` result of a waiting `child`. That result stays valid until the requested time or the
     next event on `threads`. With half a dozen waiting nemeses and a busy load, the cache halves the cost of an

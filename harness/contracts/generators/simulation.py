@@ -17,7 +17,7 @@ from splitbrain.harness.contracts.generators.protocol import Generator, Liftable
 from splitbrain.harness.contracts.operation import Operation, Type
 
 LATENCY_NS = 10
-"""The duration of each operation that `perfect`, `perfect_info` or `imperfect` completes."""
+"""The simulated duration of an operation."""
 
 EVENTS_MAX = 1_000_000
 """The number of events after which `simulate` treats a generator as endless and raises an error."""
@@ -37,7 +37,7 @@ def perfect(op: Operation) -> Operation:
 
 
 def perfect_info(op: Operation) -> Operation:
-    """Completes an operation as indeterminate (`info`) after `LATENCY_NS`. Every process thus runs one operation."""
+    """Completes an operation as indeterminate (`info`) after `LATENCY_NS`, which ends the operation's process."""
     return op._replace(type=Type.INFO, time=op.time + LATENCY_NS)
 
 
@@ -55,8 +55,9 @@ def simulate(
     seed: int = 0,
     events: int | None = None,
 ) -> list[Operation]:
-    """Returns the invocations and completions that `generator` produces, each with its index. If `events` is given,
-    returns at most that many.
+    """Runs `generator` without a cluster, and returns the resulting invocations and completions.
+
+    Each event has its index. `events` limits the number of events returned.
 
     The rules of a real run apply. Completions that are due are handled before new invocations. A client thread starts a
     new process after an `info` completion. Nemesis operations always complete with `info`. Raises `HarnessError` if the

@@ -9,7 +9,7 @@ from splitbrain.harness.contracts.generators.protocol import Answer, Generator, 
 from splitbrain.harness.contracts.operation import Operation
 
 CATCH_UP_NS = 10_000_000
-"""The largest lag that `stagger` and `delay` compensate for by shortening the next pause.
+"""The maximum lateness to make up for. If an operation is this late or less, the next pause is shortened.
 
 A busy event loop always polls slightly late, and uncorrected lateness would lower the rate. The limit prevents a burst
 of overdue operations after a long stall.
@@ -95,6 +95,8 @@ class Sleep(Generator):
 
 
 def _base(due: int, time: int) -> int:
-    """Returns the start time of the next pause. The pause normally starts at `due`, when the operation was due. If the
-    operation is more than `CATCH_UP_NS` late, the pause starts at the current `time`."""
+    """Returns the time from which the next pause is measured.
+
+    That time is normally `due`. If the operation is more than `CATCH_UP_NS` late, it is the current `time`.
+    """
     return due if due >= 0 and time - due <= CATCH_UP_NS else time
