@@ -29,7 +29,7 @@ KINDS = ("bump", "strobe", "reset", "drift")
 TARGETS = ("one", "minority", "majority", "primaries", "all")
 HALVINGS_MAX = 10
 PERIODS_MS = (10, 20, 50, 100, 200, 500)
-"""The possible intervals between the flips of a strobing clock."""
+"""The possible intervals at which a strobe fault flips a clock between the true time and a wrong time."""
 
 
 @dataclass(slots=True)

@@ -77,7 +77,6 @@ class Corruption(Targeted):
         self._ever: tuple[str, ...] = ()
 
     def draw(self, random: _random.Random) -> Mapping[str, Any]:
-        """Returns the random parameters of one fault: `kind`, `targets` and `seed`."""
         return {"kind": self.kinds[random.randrange(len(self.kinds))]} | self.victims.draw(random)
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
@@ -110,7 +109,7 @@ class Corruption(Targeted):
         await down.release_all(cluster, self.family)
 
     def _victim(self, draw: Mapping[str, Any], nodes: Sequence[str]) -> str:
-        """Returns the node whose files to damage. All faults of a run choose from the same set of nodes."""
+        """Returns the node whose files are to be damaged. The set of candidate nodes is fixed for the whole run."""
         ever, seed = self._ever or resolve(draw, nodes), int(draw["seed"])
         return ever[seed % len(ever)]
 

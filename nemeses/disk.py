@@ -91,7 +91,6 @@ class Disk(Targeted):
         return evidence
 
     async def teardown(self, cluster: Cluster) -> None:
-        """Restarts the nodes that are still down."""
         self._hit.clear()
         await down.start_unheld(cluster, cluster.nodes)
 

@@ -17,7 +17,10 @@ _wanted: WeakKeyDictionary[Cluster, dict[str, list[str]]] = WeakKeyDictionary()
 
 
 def _record(cluster: Cluster) -> dict[str, list[str]]:
-    """Returns a map from each fault's ID to the nodes that it keeps down. All views of a cluster share one map."""
+    """Returns a map from each fault's ID to the nodes that the fault keeps down.
+
+    All views of a cluster share one map.
+    """
     return _wanted.setdefault(getattr(cluster, "whole", cluster), {})
 
 
@@ -30,14 +33,14 @@ def want(cluster: Cluster, fault: str, nodes: Sequence[str]) -> None:
 
 
 def settle(cluster: Cluster, fault: str, evidence: Mapping[str, Evidence]) -> None:
-    """Records that `fault` does not keep down the nodes whose `evidence` has the status `skipped`."""
+    """Removes the nodes on which `fault` was skipped from the list of nodes that it keeps down."""
     wanted = _record(cluster)
     nodes = wanted.get(fault, [])
     wanted[fault] = [node for node in nodes if node not in evidence or evidence[node].status is not Status.SKIPPED]
 
 
 def held(cluster: Cluster, *, but: str = "") -> set[str]:
-    """Returns the nodes that faults are keeping down, ignoring the fault whose ID is `but`."""
+    """Returns the nodes that active faults keep down. `but` is the ID of a fault to ignore."""
     return {node for fault, nodes in _record(cluster).items() if fault != but for node in nodes}
 
 
@@ -69,6 +72,5 @@ async def start_unheld(cluster: Cluster, nodes: Collection[str]) -> Mapping[str,
 
 
 def processes(cluster: Cluster) -> Processes:
-    """Returns the cluster's interface for killing and starting services."""
     assert cluster.processes is not None, "a run is refused before it starts on a cluster that cannot kill"
     return cluster.processes

@@ -123,7 +123,7 @@ def split(nodes: Sequence[str], groups: Sequence[Collection[str]]) -> Grudge:
 
 
 def _plain(nodes: Sequence[str], drops: Mapping[str, Collection[str]]) -> Grudge:
-    """Returns a copy of the map `drops` in the order of `nodes`, omitting the nodes that drop no messages."""
+    """Returns `drops` sorted in the order of `nodes`, without its empty entries."""
     return {node: [other for other in nodes if other in drops[node]] for node in nodes if drops.get(node)}
 
 

@@ -36,5 +36,4 @@ class Kill(Stopping):
         return await down.release(cluster, fault.id)
 
     async def teardown(self, cluster: Cluster) -> None:
-        """Restarts the nodes that are still down."""
         await down.release_all(cluster, self.family)

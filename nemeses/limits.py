@@ -57,7 +57,6 @@ class Limit(Targeted):
         self.cpus = tuple(options.number(own, "cpus", one, min=0.01, max=1024) for one in _several("cpus", cpus))
 
     def draw(self, random: _random.Random) -> Mapping[str, Any]:
-        """Returns the random parameters of one fault: `kind`, `targets`, `seed`, and `memory_bytes` or `cpus`."""
         kind = self.kinds[random.randrange(len(self.kinds))]
         amounts: Sequence[float] = self.memory if kind == "memory" else self.cpus
         amount = amounts[random.randrange(len(amounts))]

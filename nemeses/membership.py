@@ -119,7 +119,7 @@ class Members(Targeted):
     async def _change(
         self, cluster: Cluster, node: str, act: Callable[[Cluster, str], Awaitable[None]], *, belongs: bool
     ) -> Evidence:
-        """Requests one membership change by calling `act`, and polls the member list until the change appears.
+        """Requests one membership change, and polls the member list until the change appears.
 
         `belongs` is true if `node` should be a member afterwards. Polling ends when the `patience` timeout expires.
         """
@@ -145,7 +145,7 @@ class Members(Targeted):
             await asyncio.sleep(LOOK_S)
 
     async def _members_soon(self, cluster: Cluster) -> set[str]:
-        """Returns the members, retrying until the `patience` timeout expires, because there may be no leader."""
+        """Returns the members. Retries until `patience` expires, because the cluster may have no leader yet."""
         deadline = asyncio.get_running_loop().time() + self.patience_s
         while asyncio.get_running_loop().time() < deadline:
             with suppress(HarnessError):

@@ -25,7 +25,7 @@ election ("Omni-Paxos: Breaking the Barriers of Partial Connectivity", EuroSys 2
 """
 
 MANNERS = {"drop": "partition", "reject": "reject"}
-"""The cluster capability that each value of the option `manner` (`drop` or `reject`) requires."""
+"""Maps each value of the option `manner` to the cluster capability that it requires."""
 
 
 class Partition:
@@ -69,7 +69,7 @@ class Partition:
         self._others: Sequence[str] = ()
 
     def isolate_from(self, others: Sequence[str]) -> None:
-        """Records the nodes of other roles, from which a partition also isolates its targets.
+        """Records the nodes of other roles. A partition also cuts the targeted nodes off from these nodes.
 
         If there are such nodes, the default changes from partition shapes to isolating nodes, because a shape cuts
         only the links within the targeted roles.
@@ -113,7 +113,7 @@ class Partition:
                 )
 
     async def setup(self, cluster: Cluster) -> None:
-        """Calls `check_nodes`, and discards the default partition shapes that need a larger cluster."""
+        """Validates the nodes, and discards any default partition shape that needs a larger cluster."""
         self.check_nodes(cluster.nodes)
         if self._by_default:
             self.grudges = tuple(grudge for grudge in self.grudges if _fits(grudge, cluster.nodes))

@@ -50,7 +50,6 @@ class Pause(Stopping):
         return evidence
 
     async def teardown(self, cluster: Cluster) -> None:
-        """Resumes the nodes that are still paused."""
         self._held.clear()
         await _processes(cluster).resume(cluster.nodes)
 

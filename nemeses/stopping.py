@@ -26,24 +26,29 @@ PATIENCE_S_MAX = 5.0
 """The maximum time that a fault waits for its trigger event. The option `interval` also limits the wait."""
 
 GRACES_S = (0.0, 0.01, 0.05)
-"""The possible grace periods for which the other affected nodes keep running after one node triggers a fault.
+"""The possible grace periods. After one node triggers a fault, the other affected nodes run for this much longer.
 
 A grace period lets the other nodes process the first node's last messages.
 """
 
 SYNC_DELAYS_S = (0.0, 0.005, 0.03)
-"""The possible delays added to each sync while a fault awaits its trigger, so that data stay unsynced for longer."""
+"""The possible extra delays of each sync while a fault waits for its trigger.
+
+Slower syncs keep data unsynced for longer.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Hits:
-    """The event that triggered a fault, and the file involved on each node. `event` is None without `aim`."""
+    """The event that triggered a fault, and the file involved on each node.
+
+    `event` is None if the option `aim` is not set.
+    """
 
     event: str | None = None
     files: Mapping[str, str] = field(default_factory=dict)
 
     def injection(self, nodes: Sequence[str], evidence: Mapping[str, Evidence]) -> Injection:
-        """Returns the `Injection` record of a fault, including the event and the files that triggered the fault."""
         if self.event is None:
             return Injection({"nodes": nodes}, evidence)
         met = {
@@ -89,7 +94,7 @@ class Stopping(Targeted):
         return {**draw, "aim": random.choice(self.events)} if self.events else draw
 
     async def await_event(self, cluster: Cluster, fault: Fault, nodes: Sequence[str]) -> Hits:
-        """Waits for the fault's trigger event, if it has one, and pauses the nodes on which the event occurred."""
+        """Waits for the fault's trigger event, if any. Each node is paused when the event occurs on it."""
         event = fault.draw.get("aim")
         if event is None:
             return Hits()

@@ -24,7 +24,7 @@ class Targeted:
     family: ClassVar[str]
     nodes_min: ClassVar[int] = 1
     usual_targets: ClassVar[Sequence[str]] = ("one", "minority", "primaries")
-    """The default value of the option `targets`.
+    """The default for the option `targets`, which selects the nodes that a fault affects.
 
     These choices leave a majority running, so the store can still respond during a single fault.
     """
@@ -34,7 +34,6 @@ class Targeted:
         self.victims = Victims.of(self.family, targets, self.usual_targets)
 
     def draw(self, random: _random.Random) -> Mapping[str, Any]:
-        """Returns the random parameters of one fault: `targets`, such as `minority`, and a `seed`."""
         return self.victims.draw(random)
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:

@@ -28,7 +28,7 @@ _SIZES: Mapping[str, Callable[[int], int]] = {
 LED = ("primaries", "followers")
 
 SPECS = (*_SIZES, *LED)
-"""The names that `targets` accepts.
+"""The names of node groups, such as `minority`, that the option `targets` accepts.
 
 `minority` is the largest minority, and `minority_third` is the largest group that is smaller than a third of the
 cluster. Both contain at least one node. `majority` is the smallest majority. `primaries` selects the current leaders,
@@ -38,12 +38,12 @@ or one node if there is no leader. `followers` selects all other nodes, if there
 SEED_BITS = 32
 
 Spec = str | tuple[str, ...]
-"""A specification of nodes: one of `SPECS`, or a tuple of node names."""
+"""A selection of nodes: either a group name such as `minority`, or a tuple of node names."""
 
 
 @dataclass(frozen=True, slots=True)
 class Victims:
-    """The node specifications, such as `minority`, that a nemesis may use. Each fault picks one at random."""
+    """The node selections, such as `minority`, that a nemesis may target. Each fault uses one, chosen at random."""
 
     owner: str
     specs: tuple[Spec, ...]
@@ -79,7 +79,7 @@ class Victims:
 
 
 def require_nodes(family: str, least: int, nodes: Sequence[str], error: type[TooFewNodes] = TooFewNodes) -> None:
-    """Raises `error` if the cluster has fewer than `least` nodes. `family` names the fault in the message."""
+    """Raises `error` if the cluster has fewer than `least` nodes."""
     if len(nodes) < least:
         raise error(
             f"{family} needs at least {least} nodes, this cluster has {len(nodes)}: add nodes, or choose another fault"

@@ -41,7 +41,6 @@ class Append(Transactions):
         return Load(self.keys, self.length, reads, 1)
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
-        """Returns the checker option `model`, which selects the list model for the isolation checkers."""
         return {"model": self.model} if expectation in NAMED else {}
 
 

@@ -1,4 +1,4 @@
-"""Bank: transfers between accounts that must not be overdrawn, and audits that read all accounts at once.
+"""Bank: clients transfer money between accounts and read all balances at once. No account may be overdrawn.
 
 Transfers preserve the total balance. An audit that finds a different total shows that money was created or lost, and a
 negative balance shows that money was spent twice (`checkers.bank`). Rejecting a transfer for insufficient funds is a
@@ -29,7 +29,7 @@ ACCOUNTS_MAX = 400
 
 
 class Bank(BaseWorkload):
-    """Bank: transfers between accounts that must not be overdrawn, and audits that read all accounts at once.
+    """Bank: clients transfer money between accounts and read all balances at once. No account may be overdrawn.
 
     Operations are `transfer` of `{"from", "to", "amount"}`, and `read` of `{account: balance}` for all accounts.
 
@@ -67,11 +67,9 @@ class Bank(BaseWorkload):
         return Operation("read", None, list(range(self.accounts)))
 
     def reads(self) -> Iterable[Operation]:
-        """Returns one operation that reads all accounts."""
         return [self._read()]
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
-        """Returns the accounts and their total balance as options for the `bank` checker."""
         if expectation != "bank":
             return {}
         return {"accounts": list(range(self.accounts)), "total": self.accounts * OPENING}

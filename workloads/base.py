@@ -64,7 +64,6 @@ class BaseWorkload:
         raise NotImplementedError(f"workload {self.name} must override draw() or operations()")
 
     def pick(self, random: Random) -> str:
-        """Returns a random operation name, weighted by `mix`."""
         at = random.random() * sum(self.mix.values())
         ends = zip(self.mix, accumulate(self.mix.values()), strict=True)
         return next((f for f, end in ends if at < end), list(self.mix)[-1])

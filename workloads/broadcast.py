@@ -16,7 +16,7 @@ from splitbrain.workloads.base import BaseWorkload
 
 
 class Broadcast(BaseWorkload):
-    """Broadcast: clients send values to one node each, and read which values have reached it.
+    """Broadcast: each client sends values to one node, and reads which values have reached that node.
 
     Operations are `add` of an integer, and `read`, which returns all values that have reached the node, in any order.
 

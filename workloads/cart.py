@@ -18,7 +18,7 @@ from splitbrain.workloads.connected import Connected
 FUNCTIONS = ("add", "remove", "read")
 
 RECENT = 100
-"""The number of recent operations whose items a `remove` may pick."""
+"""A `remove` picks its item from this many of the most recent operations."""
 
 
 class Cart(BaseWorkload):
@@ -63,7 +63,6 @@ class CartClient(Connected):
     """The `cart` client for bundled stores that support transactions."""
 
     async def invoke(self, op: Operation) -> Operation:
-        """Executes an `add`, `remove` or `read`. Raises `Failed` or `Indeterminate` on error."""
         match op.f:
             case "add":
                 await self.transact(["put", op.key, op.value])

@@ -1,4 +1,4 @@
-"""Product catalog: many reads, few updates, and some products far more popular than others.
+"""Product catalog: clients read products often and update them rarely. Some products are far more popular.
 
 A visitor needs a response, but tolerates a price that is a few seconds old. `{availability: {of: read}}` checks that
 reads succeed, and `staleness` checks the age of the values read. Every update writes a unique revision, so each read
@@ -19,7 +19,7 @@ FUNCTIONS = ("read", "write")
 
 
 class Catalog(BaseWorkload):
-    """Product catalog: many reads, few updates, and some products far more popular than others.
+    """Product catalog: clients read products often and update them rarely. Some products are far more popular.
 
     Operations are `read` of a product, and `write` of its next revision (an integer). Half of all operations go to a
     quarter of the products.

@@ -1,4 +1,4 @@
-"""Shop checkout: customers order from a stock that runs out.
+"""Shop checkout: customers order items whose stock is limited.
 
 During a partition, a store must either reject orders or risk overselling. A consistent store rejects orders while it
 cannot reach a majority, whereas an always available store sells the same stock on both sides (`checkers.checkout`).
@@ -36,11 +36,11 @@ ON_SALE = 5
 """Number of items on sale at a time."""
 
 PER_ITEM = 20
-"""Number of operations after which the next item goes on sale, chosen so that demand is 1.5 times the stock."""
+"""The number of operations before the next item goes on sale. This value makes demand 1.5 times the stock."""
 
 
 class Checkout(BaseWorkload):
-    """Shop checkout: customers order from a stock that runs out.
+    """Shop checkout: customers order items whose stock is limited.
 
     `order` takes `{"id", "units"}` and buys units of one item. `read` returns an item's `{"left", "orders"}`.
 
@@ -77,7 +77,6 @@ class Checkout(BaseWorkload):
         return (Operation("read", item) for item in range(self.items))
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
-        """Returns the initial stock as an option for the `no_oversell` checker."""
         return {"stock": STOCK} if expectation == "no_oversell" else {}
 
 

@@ -30,7 +30,7 @@ def list_committed(keys: int) -> Operation:
 
 @node
 class Committing(Generator):
-    """A generator that inserts offset commits into the generator `load`. `due` holds each thread's pending commit."""
+    """A generator that adds offset commits to the operations of `load`. `due` holds each thread's pending commit."""
 
     load: Generator
     listing: Operation

@@ -18,7 +18,6 @@ class Connected:
         self._connection: Connection | None = None
 
     async def open(self) -> None:
-        """Connects to the node. Raises `ConnectionError` if the node is down."""
         self._connection = await self._connect()
 
     async def close(self) -> None:
@@ -48,8 +47,10 @@ class Connected:
 
 
 def part(answer: Mapping[str, Any], name: str) -> Any:
-    """Returns the field `name` of a response. Raises `Indeterminate` if the field is missing, because a malformed
-    response does not show whether the request took effect."""
+    """Returns the field `name` of a response. Raises `Indeterminate` if the field is missing.
+
+    A malformed response does not show whether the request took effect.
+    """
     if name not in answer:
         raise Indeterminate({"type": "malformed answer", "text": f"the response lacks the field {name!r}"})
     return answer[name]

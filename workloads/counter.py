@@ -67,7 +67,6 @@ class CounterClient(Connected):
     """The `counter` client for bundled stores that support transactions."""
 
     async def invoke(self, op: Operation) -> Operation:
-        """Executes an `add` or `read`. Raises `Failed` or `Indeterminate` on error."""
         if op.f == "add":
             await self.transact(["add", op.key, op.value])
             return op.ok(op.value)

@@ -1,4 +1,4 @@
-"""Exclusive inserts: transactions that insert a row only if no other row has its key.
+"""Exclusive inserts: each transaction inserts a row only if the row's key is still unused.
 
 At most one insert per key may succeed. Rows alternate between two tables, and each transaction queries both. No two
 transactions write the same row, so only a database that protects predicate reads detects the conflict
@@ -18,7 +18,7 @@ from splitbrain.workloads.base import BaseWorkload
 
 
 class ExclusiveInserts(BaseWorkload):
-    """Exclusive inserts: transactions that insert a row only if no other row has its key.
+    """Exclusive inserts: each transaction inserts a row only if the row's key is still unused.
 
     The operation is `insert` of `[row, null]` into the first of two tables, or of `[null, row]` into the second.
 

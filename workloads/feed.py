@@ -17,7 +17,9 @@ from splitbrain.workloads.connected import Connected
 
 
 class Feeds(BaseWorkload):
-    """Feeds: clients add entries one by one, and read whole feeds. A subclass names the add operation in `add`.
+    """Feeds: clients add entries one by one, and read whole feeds.
+
+    A subclass sets `add` to the name of its add operation.
 
     Args:
         keys: number of feeds.

@@ -1,4 +1,4 @@
-"""Locks with fencing tokens: holders write to a resource with the token of their lock.
+"""Locks with fencing tokens: a client acquires a lock, and sends the lock's token with each write to a resource.
 
 An expiring lock cannot protect a resource by itself, because a delayed holder may keep writing after another client has
 acquired the lock. Every acquire therefore returns a token that is higher than all earlier tokens. Every write carries
@@ -31,7 +31,7 @@ Held = tuple[int, int] | None
 
 
 class FencedLock(BaseWorkload):
-    """Locks with fencing tokens: holders write to a resource with the token of their lock.
+    """Locks with fencing tokens: a client acquires a lock, and sends the lock's token with each write to a resource.
 
     Operations are `acquire`, which takes an attempt number and returns the token; `write` of `[token, number]`; `read`,
     which returns the last such pair; and `release` of the token.

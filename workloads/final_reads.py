@@ -16,12 +16,14 @@ FINAL_TRIES = 20
 FINAL_PAUSE_S = 0.25
 
 SILENCE_S_MAX = 30.0
-"""Time without a successful read after which a worker abandons its final reads."""
+"""A worker abandons its final reads if no read succeeds for this many seconds."""
 
 
 def final_reads(reads: Iterable[Operation]) -> Generator:
-    """Returns a generator in which every worker attempts each read up to `FINAL_TRIES` times. A worker stops after
-    `SILENCE_S_MAX` without a success."""
+    """Returns a generator in which every worker performs each of `reads`.
+
+    Each read gets up to `FINAL_TRIES` attempts. A worker stops after `SILENCE_S_MAX` without a success.
+    """
     return each_thread(Unless(-1, lift([tried(read) for read in reads])))
 
 
@@ -32,7 +34,7 @@ def tried(operation: Operation) -> Generator:
 
 @node
 class Unless(Generator):
-    """A single-thread generator that runs `child`, and stops after `SILENCE_S_MAX` seconds without a success.
+    """A generator for one thread that runs `child` until nothing has succeeded for `SILENCE_S_MAX` seconds.
 
     `heard` is the time of the last success, or of the first call to `op` if nothing has succeeded yet. Before that
     call, `heard` is -1.

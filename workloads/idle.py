@@ -1,4 +1,4 @@
-"""No requests at all: the nodes only communicate with each other."""
+"""Idle: clients send no requests, so the nodes communicate only with each other."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ FOREVER_S = 1e9
 
 
 class Idle:
-    """No requests at all: the nodes only communicate with each other.
+    """Idle: clients send no requests, so the nodes communicate only with each other.
 
     `splitbrain maelstrom test --rate 0` uses this workload, so that you can inspect the logs of idle nodes. Such a run
     can fail, but never passes.
@@ -32,7 +32,6 @@ class Idle:
         return sleep(FOREVER_S)
 
     def final(self) -> Generator:
-        """Returns no final operations."""
         return lift(None)
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:

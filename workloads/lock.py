@@ -25,7 +25,7 @@ from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
 from splitbrain.workloads.connected import Connected
 
 Held = tuple[int, int] | None
-"""The key and token of the lock that a worker may be holding, or None if the worker holds no lock."""
+"""The key and token of the lock that a worker may be holding, or None."""
 
 
 class Lock(BaseWorkload):
@@ -56,8 +56,10 @@ class Lock(BaseWorkload):
 
 @node
 class Load(Generator):
-    """A generator of lock operations. `fresh` is the next unused token, and `held` is the lock that each thread must
-    release."""
+    """A generator of `acquire` and `release` operations.
+
+    `fresh` is the next unused token, and `held` is the lock that each thread must release.
+    """
 
     keys: int
     fresh: int

@@ -75,8 +75,11 @@ def _poll() -> Operation:
 
 @node
 class Load(Generator):
-    """A generator of sends and polls. `sends` is the fraction of sends, and `fresh` is the next unused message. For
-    each thread, `assigned` holds the last process that completed an `assign`."""
+    """A generator of `send` and `poll` operations.
+
+    `sends` is the fraction of sends, and `fresh` is the next unused message. For each thread, `assigned` holds the last
+    process that completed an `assign`.
+    """
 
     keys: int
     sends: float
@@ -110,7 +113,6 @@ class LogClient(Connected):
     _places: dict[int, int] | None = None
 
     async def invoke(self, op: Operation) -> Operation:
-        """Executes an `assign`, `send` or `poll`. Raises `Failed` or `Indeterminate` on error."""
         places = self._places or {}
         if op.f == "assign":
             self._places = {key: places.get(key, 0) for key in op.value}

@@ -43,5 +43,5 @@ class LongFork(BaseWorkload):
         return Operation("txn", None, [["r", key, None] for key in range(first, first + self.group)])
 
     def final(self) -> Generator:
-        """Returns no final operations, because a read that sees all writes reveals nothing about their order."""
+        """Returns no final operations. A final read would see all writes, which reveals nothing about their order."""
         return lift(None)

@@ -1,4 +1,4 @@
-"""Food delivery: branches in several cities take orders, which a head office counts later.
+"""Food delivery: branches in several cities take orders, and a head office counts the orders later.
 
 A customer does not wait for the head office. The store must accept orders at every branch, even during a partition
 (`availability` of `order`). The head office must eventually have each accepted order exactly once, despite lost and
@@ -17,7 +17,7 @@ from splitbrain.workloads.feed import Feeds
 
 
 class Orders(Feeds):
-    """Food delivery: branches in several cities take orders, which a head office counts later.
+    """Food delivery: branches in several cities take orders, and a head office counts the orders later.
 
     `order` places an order ID in a city. `read` returns the IDs that the head office has received from a city.
 

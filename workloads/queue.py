@@ -44,7 +44,7 @@ class Queue(BaseWorkload):
         "replicas-agree",
     )
     revealing: ClassVar[Sequence[Mapping[str, Any]]] = ({"mix": {"enqueue": 1, "dequeue": 0}},)
-    """The workload options that campaigns try in order to expose lost elements: no dequeues before the final drain.
+    """Options that campaigns try in order to expose lost elements. They postpone all dequeues until the end.
 
     Faults cause dozens of indeterminate dequeues, and the checker must tolerate one missing element for each.
     """
@@ -107,7 +107,6 @@ class QueueClient(Connected):
     """The `queue` client for bundled stores that support transactions. Each queue is stored as a list."""
 
     async def invoke(self, op: Operation) -> Operation:
-        """Executes an `enqueue` or `dequeue`. Raises `Failed` or `Indeterminate` on error."""
         if op.f == "enqueue":
             await self.transact(["append", op.key, op.value])
             return op.ok(op.value)

@@ -31,7 +31,7 @@ from splitbrain.workloads.connected import Connected, part
 FUNCTIONS = ("read", "write", "cas", "delete")
 
 Seen = Table[Table[int | None]]
-"""The last known value of each key, per thread. None means that the thread has not seen a value yet."""
+"""For each thread and key, the last value that the thread saw, or None."""
 
 
 class Register(BaseWorkload):
@@ -91,8 +91,10 @@ class Register(BaseWorkload):
 
 @node
 class Load(Generator):
-    """A generator of register operations. `shares` holds the cumulative weights of `FUNCTIONS`, and `fresh` is the next
-    unused value."""
+    """A generator of `read`, `write` and `cas` operations on registers.
+
+    `shares` holds the cumulative weights of `FUNCTIONS`, and `fresh` is the next unused value.
+    """
 
     shares: tuple[int, ...]
     keys: int
@@ -151,8 +153,10 @@ class RegisterClient(Connected):
     """The `register` client for stores that use the bundled protocol."""
 
     async def invoke(self, op: Operation) -> Operation:
-        """Executes a `read`, a `write`, or a `cas` of `[from, to]`. Raises `Failed` or `Indeterminate` on error. The
-        error of a rejected `cas` has the actual value in `current`."""
+        """Executes a `read`, a `write`, or a `cas` of `[from, to]`.
+
+        If a `cas` is rejected, the field `current` of the error holds the actual value.
+        """
         if op.f == "read":
             answer = await self.ask({"type": "read", "key": op.key})
             return op.ok(part(answer, "value"))

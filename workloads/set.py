@@ -51,7 +51,10 @@ class Set(BaseWorkload):
 
     @property
     def keys_to_write(self) -> int:
-        """The number of keys that need a successful add, because the check of an empty set is inconclusive."""
+        """The number of keys that need at least one successful add.
+
+        The check of an empty set is inconclusive.
+        """
         return self.keys if self.mix["add"] else 0
 
     def operations(self) -> Generator:
@@ -76,11 +79,12 @@ class Load(Generator):
 
 
 class SetClient(Connected):
-    """The `set` client for bundled stores that support transactions. Each set is stored as a list. Reads are sorted, so
-    that equal sets compare equal for `converges`."""
+    """The `set` client for bundled stores that support transactions. Each set is stored as a list.
+
+    Reads are sorted, so that the `converges` checker sees equal sets as equal.
+    """
 
     async def invoke(self, op: Operation) -> Operation:
-        """Executes an `add` or `read`. Raises `Failed` or `Indeterminate` on error."""
         if op.f == "add":
             await self.transact(["append", op.key, op.value])
             return op.ok(op.value)

@@ -1,4 +1,4 @@
-"""Shop: visitors browse a catalog, and some of them order.
+"""Shop: visitors browse a catalog, and some visitors place orders.
 
 The two uses need different guarantees. A visitor who browses needs a response and tolerates stale data, whereas a
 customer who orders relies on the confirmation. A shop can therefore keep its catalog available and its stock consistent
@@ -33,7 +33,7 @@ BROWSE, CHECKOUT = "browse", "checkout"
 
 
 class Shop:
-    """Shop: visitors browse a catalog, and some of them order.
+    """Shop: visitors browse a catalog, and some visitors place orders.
 
     It combines the workloads `catalog` and `checkout`.
 
@@ -98,7 +98,7 @@ class Shop:
 
 @node
 class InFlow(Generator):
-    """A generator that wraps the generator `child`, and prefixes every key with a flow name such as `browse`.
+    """A generator that prefixes the key of each of `child`'s operations with a flow name, such as `browse/`.
 
     `child` receives only the events whose keys have that prefix.
     """
@@ -132,7 +132,6 @@ class ShopClient:
         self._clients: Mapping[str, Client] = {BROWSE: RegisterClient(connect), CHECKOUT: CheckoutClient(connect)}
 
     async def open(self) -> None:
-        """Connects to the node. Raises `ConnectionError` if the node is down."""
         for client in self._clients.values():
             await client.open()
 

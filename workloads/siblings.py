@@ -30,7 +30,7 @@ FUNCTIONS = ("read", "write", "blind", "remove")
 UNREAD: Mapping[str, Any] = {"values": [], "context": {}}
 
 Seen = Table[Table[Mapping[str, Any]]]
-"""The result of each thread's last read of each key."""
+"""For each thread and key, the result of the thread's last read."""
 
 
 class Siblings(BaseWorkload):
@@ -70,8 +70,10 @@ class Siblings(BaseWorkload):
 
 @node
 class Load(Generator):
-    """A generator of sibling operations. `shares` holds the cumulative weights of `FUNCTIONS`, and `fresh` is the next
-    unused value."""
+    """A generator of operations for the `siblings` workload.
+
+    `shares` holds the cumulative weights of `FUNCTIONS`, and `fresh` is the next unused value.
+    """
 
     shares: tuple[int, ...]
     keys: int
@@ -107,10 +109,9 @@ class Load(Generator):
 
 
 class SiblingsClient(Connected):
-    """The `siblings` client for bundled stores. It treats contexts as opaque values."""
+    """The `siblings` client for bundled stores. The client treats the context of a read as an opaque value."""
 
     async def invoke(self, op: Operation) -> Operation:
-        """Executes a `read`, `write` or `remove`. Raises `Failed` or `Indeterminate` on error."""
         if op.f == "read":
             answer = await self.ask({"type": "read", "key": op.key})
             return op.ok({"values": part(answer, "values"), "context": part(answer, "context")})

@@ -1,4 +1,4 @@
-"""Stateless generators, in which each operation is independent of earlier ones and may carry a unique number."""
+"""Stateless generators, in which no operation depends on an earlier one."""
 
 from __future__ import annotations
 
@@ -18,8 +18,7 @@ The function must have no side effects other than drawing random numbers.
 
 @node
 class Drawn(Generator):
-    """An endless generator that assigns operations from `draw` to any free thread. `fresh` is the next unused
-    number."""
+    """An endless generator that calls `draw` to create each operation. `fresh` is the next unused number."""
 
     draw: Draw
     fresh: int = 1

@@ -32,7 +32,7 @@ class Transactions(BaseWorkload, ABC):
     writing: ClassVar[str]
     """The name of the write step, such as `w` or `append`."""
     revealing: ClassVar[Sequence[Mapping[str, Any]]] = ({"writes_per_key": 4},)
-    """The workload options that campaigns try in order to expose races between inserts, which need new keys."""
+    """Options that campaigns try in order to expose races between inserts. Such races occur only on new keys."""
 
     def __init__(
         self,
@@ -56,7 +56,7 @@ class Transactions(BaseWorkload, ABC):
 
     @abstractmethod
     def load(self, reads: float) -> Generator:
-        """Returns the generator of transactions, without a rate limit. `reads` is the fraction of read steps."""
+        """Returns the generator of transactions, without a rate limit. `reads` is the fraction of steps that read."""
 
     def operations(self) -> Generator:
         load = self.load(self.mix["r"] / sum(self.mix.values()))

@@ -51,8 +51,10 @@ class Txn(Transactions):
 
 @node
 class Load(Generator):
-    """A generator of register transactions. `reads` is the fraction of read steps, and `fresh` is the next unused
-    value."""
+    """A generator of register transactions. `reads` is the fraction of steps that read.
+
+    `fresh` is the next unused value.
+    """
 
     keys: int
     length: int

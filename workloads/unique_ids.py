@@ -1,4 +1,4 @@
-"""Unique identifiers: clients ask for identifiers, and no two of them may be equal."""
+"""Unique identifiers: clients request identifiers, and the store must never return the same identifier twice."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from splitbrain.workloads.connected import Connected
 
 
 class UniqueIds(BaseWorkload):
-    """Unique identifiers: clients ask for identifiers, and no two of them may be equal.
+    """Unique identifiers: clients request identifiers, and the store must never return the same identifier twice.
 
     The operation is `generate`, which returns an identifier. Any value except null is valid.
     """
@@ -36,6 +36,5 @@ class UniqueIdsClient(Connected):
     """The `unique-ids` client for bundled stores that support transactions. It increments one shared counter."""
 
     async def invoke(self, op: Operation) -> Operation:
-        """Executes a `generate`. Raises `Failed` or `Indeterminate` on error."""
         [number] = await self.transact(["add", "identifiers", 1])
         return op.ok(number)

@@ -36,7 +36,7 @@ from splitbrain.workloads.final_reads import FINAL_PAUSE_S, FINAL_TRIES, tried
 from splitbrain.workloads.stateless import Drawn
 
 ANEW = 0.01
-"""Probability that a watcher restarts its watch instead of polling. A watch lasts about ten seconds."""
+"""The probability that a watcher restarts its watch instead of polling. At this rate, a watch lasts about 10 s."""
 
 QUIET_POLLS = 3
 """Number of consecutive empty polls after which a worker assumes that no more changes will arrive."""
@@ -69,7 +69,7 @@ class Watch(BaseWorkload):
         return Operation("write", random.randrange(self.keys), fresh)
 
     def final(self) -> Generator:
-        """Returns the final operations: each watcher polls once more, then every worker watches from revision 1."""
+        """Returns the final operations. Each watcher polls once more, and then every worker watches from revision 1."""
         rest = reserve((self.writers, None), default=each_thread(limit(1, repeat(Operation("poll")))))
         everything = concat(tried(Operation("watch", None, 1)), Rest(QUIET_POLLS, FINAL_TRIES, 0))
         return concat(rest, each_thread(everything))
@@ -126,8 +126,10 @@ def _after(event: Operation, place: Place) -> Place:
 
 @node
 class Rest(Generator):
-    """A generator that polls until `quiet` consecutive polls are empty or `tries` polls have failed. `not_before` is
-    the time of the next poll."""
+    """A generator that polls for the remaining changes at the end of a run.
+
+    It stops after `quiet` consecutive empty polls or `tries` failed polls. `not_before` is the time of the next poll.
+    """
 
     quiet: int
     tries: int
