@@ -31,7 +31,10 @@ _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._+-]{0,99}")
 
 
 def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given: Any) -> int:
-    """Runs or continues a campaign, and returns the exit code. `given` holds the command-line options."""
+    """Runs or continues a campaign, and returns the exit code.
+
+    `given` holds the command-line options.
+    """
     budget_s = float("inf") if given["budget"] is None else duration_s(given["budget"])
     runs_max = given["runs_max"] or (CAMPAIGN_RUNS if given["budget"] is None else float("inf"))
     name = _name(targets, given)

@@ -16,7 +16,7 @@ EARLIER_MAX = 20
 
 
 def show_answer(found: dict[str, Any], runs_root: Path) -> None:
-    """Prints a campaign's results and totals. `found` is the summary built by `harness.batch.campaign.findings`."""
+    """Prints a campaign's results and totals, as summarized by `harness.batch.campaign.findings`."""
     out = show.console()
     if not out.is_terminal:
         out.width = 200  # wrapped columns would be hard to search in a log

@@ -53,7 +53,6 @@ QUESTIONS = (
     ),
     Question("recovery after healing, at most", "recovery", "availability", lambda column: _recovery(column)),
 )
-"""The metrics shown for every target."""
 
 
 def across(columns: Mapping[str, Column]) -> list[list[str]]:
@@ -83,14 +82,17 @@ def unmeasured(columns: Mapping[str, Column]) -> list[tuple[str, str, str]]:
 
 
 def heads(columns: Mapping[str, Column], *parts: str) -> list[str]:
-    """Returns the column headings for the table layout with one row per target (see `down`)."""
+    """Returns the column headings for the table that has one row per target."""
     metrics = [one.head for one in QUESTIONS if one.part in parts]
     refusals = [f"{noun} not served" for noun in _of_all(columns, "refusals", "availability" in parts)]
     return ["target", *metrics, *refusals, *_of_all(columns, "figures", "consistency" in parts), "claims"]
 
 
 def down(columns: Mapping[str, Column], *parts: str) -> list[list[str]]:
-    """Returns one table row per target. `parts` selects the "consistency" metrics, "availability" metrics or both."""
+    """Returns one table row per target.
+
+    `parts` selects the groups of metrics to include: "consistency", "availability" or both.
+    """
     refusals = _of_all(columns, "refusals", "availability" in parts)
     figures = _of_all(columns, "figures", "consistency" in parts)
     return [
@@ -106,12 +108,12 @@ def down(columns: Mapping[str, Column], *parts: str) -> list[list[str]]:
 
 
 def _named(columns: Mapping[str, Column], field: str) -> list[str]:
-    """Returns the distinct names of the counters that any target reports under `field` ("refusals" or "figures")."""
+    """Returns the names of all counters in the group `field` ("refusals" or "figures"), without duplicates."""
     return list(dict.fromkeys(name for column in columns.values() for name in column[field]))
 
 
 def _of_all(columns: Mapping[str, Column], field: str, wanted: bool) -> list[str]:
-    """Returns the names of the counters under `field` that get a table column.
+    """Returns the names of the counters to show as table columns, from the group `field`.
 
     The list is empty if `wanted` is false. It is also empty if the targets ran different workloads, because most cells
     would then have no value.

@@ -29,7 +29,7 @@ from splitbrain.harness.running.run_directory import RunFolder
 
 
 def require_run(path: Path, given: dict[str, Any]) -> None:
-    """Raises `UsageError` unless `path` belongs to a saved run. Also rejects options that require `--model`."""
+    """Raises `UsageError` if `path` is not part of a saved run, or if a given option requires `--model`."""
     if not is_run(path):
         raise UsageError(
             f"{path} is not a run directory: name the model to check the history against, such as --model cas-register"
@@ -105,7 +105,10 @@ def check_file(path: Path, model: str, as_json: bool, **given: Any) -> int:
 
 
 def _declared(model: str) -> tuple[Option, ...]:
-    """Returns the options that a model accepts. An unknown model has none; `checker_for` rejects its name later."""
+    """Returns the options that a model accepts.
+
+    The result is empty for an unknown model, which `checker_for` rejects later.
+    """
     try:
         return () if ":" in model else models.options_of(model)
     except UnknownName:

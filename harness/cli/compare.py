@@ -32,9 +32,9 @@ def compare(
     as_json: bool,
     **given: Any,
 ) -> int:
-    """Compares `targets` and returns the exit code. If `every` is true, compares all targets that can be simulated.
+    """Compares the targets and returns the exit code.
 
-    `given` holds the command's plan options.
+    `every` selects all targets that can be simulated. `given` holds the command's plan options.
     """
     if every == bool(targets):
         raise UsageError("compare takes the names of targets, or --all" + (", not both" if targets else ""))
@@ -65,9 +65,9 @@ def compare(
 
 
 def _verdict(column: Mapping[str, Any]) -> Verdict:
-    """Returns a verdict that reflects only whether a target could be measured, not whether it was consistent.
+    """Returns a verdict on whether the target could be measured. Consistency does not affect this verdict.
 
-    The verdict is an error if the harness failed, a pass if the target served any request, and otherwise inconclusive.
+    A harness failure is an error. The target passes if it served any request, and is otherwise inconclusive.
     """
     if column["problem"]:
         return Verdict.ERROR

@@ -80,7 +80,10 @@ def _record(runs_root: Path, name: str | None) -> tuple[str, Record]:
 
 
 def _report(finding: Finding, runs_root: Path, tries: int, budget_s: float) -> dict[str, Any]:
-    """Shrinks one failure and writes its report. Errors are returned, so that the other failures still get reports."""
+    """Shrinks one failure and writes its report.
+
+    An error is returned instead of raised, so that the other failures still get reports.
+    """
     from splitbrain.harness.batch import shrink
     from splitbrain.harness.batch.campaign import write_up
     from splitbrain.harness.batch.parallel import processors

@@ -60,7 +60,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
 
 
 def _reads_baseline(given: dict[str, Any]) -> bool:
-    """Returns whether to read the baseline file. The file may be missing only with `--update-baseline`."""
+    """Returns whether to read the baseline file. With `--update-baseline`, a missing file is skipped."""
     return given["baseline"].exists() or not given["update_baseline"]
 
 
@@ -83,7 +83,7 @@ def _admitted(path: Path, only: tuple[str, ...]) -> list[Case]:
 
 
 def _remembered(memory: Path) -> dict[str, int]:
-    """Returns the seeds that caused violations, read from `memory`, the result file of the previous gate.
+    """Reads the seeds that caused violations from the result file of the previous `splitbrain gate`.
 
     The seeds are only a hint, so an unreadable file is ignored.
     """

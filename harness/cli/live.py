@@ -30,7 +30,7 @@ class Overview(Ticker):
         self._seen: dict[str, None] = {}
 
     def hear(self, name: str, news: tuple[str, float]) -> None:
-        """Records the progress of a run. `news` holds the run's phase and its elapsed seconds (0 if unknown)."""
+        """Records a run's phase and its elapsed time in seconds (0 if unknown)."""
         self._running[name] = news
         self._seen[name] = None
 
@@ -61,7 +61,7 @@ class Live(Ticker):
         self._watch: Standings | None = None
         self._began = time.monotonic()
         self.event: Callable[[Operation], None] | None = self._count
-        """The callback that the harness calls for every event that it records."""
+        """The callback that receives each event as the event is recorded."""
 
     def phase(self, name: str) -> None:
         """Records the run's current phase, such as "creating", "load", "heal" or "checking"."""

@@ -25,7 +25,7 @@ from splitbrain.harness.running.run import Outcome, decide
 
 @dataclass(frozen=True, slots=True)
 class Logs:
-    """Flags that select the logs to print: `errors` for the nodes' standard error, `messages` for network traffic."""
+    """The logs to print: the nodes' standard error (`errors`) and the network traffic (`messages`)."""
 
     errors: bool
     messages: bool
@@ -33,7 +33,10 @@ class Logs:
 
 @dataclass(frozen=True, slots=True)
 class _Retained:
-    """The results that are kept after a run's directory is deleted. `stored` is the copy in Maelstrom's `store`."""
+    """The results that are kept after a run's directory is deleted.
+
+    `stored` is the path of the run's copy in Maelstrom's `store` directory.
+    """
 
     notes: Sequence[str]
     logged: Sequence[str]
@@ -53,7 +56,7 @@ class _Observer:
     experiment: Experiment
 
     def seen(self, outcome: Outcome) -> _Retained:
-        """Collects the run's notes and logs; see `harness.batch.gate.judged_run.Observer`."""
+        """Collects the notes and logs of a finished run."""
         is_wanted = outcome.verdict is not Verdict.PASS or self.experiment.plan.seed == self.last_seed
         stored = _save(self.store, outcome) if is_wanted else None
         logged: list[str] = []

@@ -60,11 +60,14 @@ _ENVIRONMENT_ERRORS = {
     errno.EMFILE,
     errno.ENFILE,
 }
-"""The exception types that indicate a problem in the environment, such as a full disk. They print no traceback."""
+"""The errno values that indicate a problem in the environment, such as a full disk.
+
+These errors are reported without a traceback.
+"""
 
 
 class _LazyGroup(click.Group):
-    """A command group that imports `harness.cli.<name>_command` only when that command is used."""
+    """A command group that imports the module of a subcommand only when the subcommand is used."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(_COMMANDS)

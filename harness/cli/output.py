@@ -32,7 +32,7 @@ _READER_CLOSED = {errno.EPIPE, errno.ECONNRESET}
 
 
 class _Sink(FileIO):
-    """A standard stream that never raises an exception.
+    """A wrapper for standard output or standard error whose writes never raise an exception.
 
     The first error is stored in `failure`, and all later output is discarded.
     """
@@ -56,7 +56,10 @@ class _Sink(FileIO):
 
     @property
     def lacks(self) -> str:
-        """The reason why output was lost. Empty if no output was lost, or if the reader closed the stream."""
+        """The reason why output was lost, or an empty string.
+
+        Output does not count as lost if the reader closed the stream.
+        """
         return os.strerror(self.failure.errno or 0) if self.failure and self.failure.errno not in self._harmless else ""
 
 
@@ -140,7 +143,7 @@ def saving() -> Iterator[None]:
 
 
 def settled(code: int) -> int:
-    """Returns the final exit code. A pass or an inconclusive result becomes an error if output was lost."""
+    """Returns the final exit code. If output was lost, the code for "pass" or "inconclusive" becomes "error"."""
     with suppress(ValueError):
         sys.stdout.flush()
     if _sinks and _sinks[0].lacks:

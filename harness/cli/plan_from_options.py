@@ -108,7 +108,10 @@ def _inline_yaml(text: str) -> Any:
 
 
 def options_of(words: Iterable[str], declared: Iterable[Option] = ()) -> dict[str, Any]:
-    """Parses `NAME=VALUE` arguments as YAML, using the `declared` option types. Raises `UsageError`."""
+    """Parses `NAME=VALUE` arguments, in which each value is YAML. Raises `UsageError` for an invalid argument.
+
+    `declared` gives the type of each option.
+    """
     types = {option.name: option.annotation for option in declared}
     options: dict[str, Any] = {}
     for word in words:

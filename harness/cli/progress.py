@@ -20,7 +20,7 @@ from splitbrain.harness.contracts.target import Bug
 from splitbrain.harness.contracts.verdict import Verdict
 
 Group = tuple[str, str | int]
-"""A key that groups self-test results: a target's name, and either a bug name or a trial index."""
+"""A key that groups self-test results: (target, bug name) or (target, trial index)."""
 
 
 class Progress(Ticker):
@@ -81,7 +81,10 @@ def _group_of(task: Task) -> Group:
 
 
 def _problem(result: BugSearch | CleanRun | Lost) -> str:
-    """Describes a crash, a missed bug or a run that did not pass. Returns an empty string for other results."""
+    """Describes a self-test problem: a crash, a missed bug or a run that did not pass.
+
+    Returns an empty string if `result` is not a problem.
+    """
     match result:
         case Lost(name, why):
             return f"CRASHED {show.bare(name)}: {show.bare(why)}"

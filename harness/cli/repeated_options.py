@@ -56,7 +56,7 @@ def refuse_conflicts(command: click.Command, words: Sequence[str], context: clic
 
 
 def _occurrences(option: click.Option, name: str, collected: Any) -> Iterator[tuple[object, str]]:
-    """Yields (value, original text) for each occurrence of the option `name`, unless the option is repeatable."""
+    """Yields the value and the original text of each use of an option. Yields nothing for a repeatable option."""
     if not collected or option.multiple or option.count or isinstance(option, CommaList):
         return
     if option.is_flag:

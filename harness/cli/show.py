@@ -28,13 +28,16 @@ if TYPE_CHECKING:
 
 _STYLES = {"pass": "bold green", "fail": "bold red", "inconclusive": "bold yellow", "error": "bold magenta"}
 SHOWN_MAX = 1_500
-"""The length limit for printed text. A violation can quote a very large response. The report has the full text."""
+"""The length limit for printed text, such as a violation that quotes a large response.
+
+The report has the full text.
+"""
 
 LINE_MAX = 160
 """The length limit for a printed network message. The message file contains a longer excerpt."""
 
 TAIL = 300
-"""The number of trailing characters that are kept when a long text is shortened. They count towards `SHOWN_MAX`."""
+"""The number of characters kept from the end of a shortened text. `SHOWN_MAX` includes these characters."""
 
 NEVER_HIT_MAX = 30
 
@@ -107,7 +110,7 @@ def _outcome(result: Outcome) -> None:
 
 
 def never_hit(out: Console, missed: Sequence[Mapping[str, str]]) -> None:
-    """Prints the assertions and test commands that never succeeded in any run (see `Property.to_json`)."""
+    """Prints the assertions and test commands that did not succeed in any run."""
     for one in missed[:NEVER_HIT_MAX]:
         out.print(f"never hit: {plain(Property(one['kind'], one['message'], one['location']))}")
     if len(missed) > NEVER_HIT_MAX:
@@ -137,7 +140,10 @@ def _shortened(line: str) -> str:
 
 
 def tested(plan: Plan) -> str:
-    """Returns the target's name for display. Any planted bug is named too, so that the real target is not blamed."""
+    """Returns the target's name for display, with the name of the planted bug, if any.
+
+    Without the bug's name, readers would blame the real target for the failure.
+    """
     bug = plan.target.options.get("bug")
     return f"{plan.target.name} with the planted bug {bug}" if bug else plan.target.name
 

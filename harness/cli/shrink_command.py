@@ -100,9 +100,9 @@ def command(
 
 
 def _confirmed(plan: Plan, repeats: int, runs_root: Path) -> tuple[Outcome, int]:
-    """Runs a plan `repeats` times. Returns the one run that is kept, and the number of runs that failed.
+    """Runs a plan `repeats` times. Returns one of the runs and the number of failed runs.
 
-    The kept run is the first that failed, or the very first if none failed.
+    The returned run is the first that failed. If no run failed, it is the first run.
     """
     from splitbrain.harness.cli.live import Live
     from splitbrain.harness.contracts.verdict import Verdict

@@ -45,7 +45,7 @@ class Ticker(ABC):
 
     @abstractmethod
     def line(self) -> str:
-        """Returns the current text of the line. Called from another thread."""
+        """Returns the current text of the progress line. A background thread calls this method."""
 
     def __enter__(self) -> Self:
         if sys.stderr.isatty():

@@ -20,10 +20,10 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 OPEN = -1
-"""The placeholder that is stored as the completion time of an operation that never completed."""
+"""The completion time stored for an operation that never completed."""
 
 NO_NODE = -1
-"""The placeholder that is stored as the node of an operation whose worker is not bound to any node."""
+"""The node index stored for an operation that is not bound to a node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +55,7 @@ class Answers:
         return self.keeping(bytes(self.fs[f] == name for f in self.f))
 
     def decided_by(self, moments: Iterable[int]) -> Answers:
-        """Returns the operations that were not in flight at any of the given times."""
+        """Returns a copy without the operations that were in flight at any of the given times."""
         mine = bytearray(b"\1" * len(self))
         for moment in moments:
             for row in range(bisect_left(self.invoked_ns, moment)):
@@ -64,7 +64,7 @@ class Answers:
         return self.keeping(mine)
 
     def keeping(self, mine: bytes | bytearray) -> Answers:
-        """Returns the operations selected by `mine`, a mask with one byte per operation."""
+        """Returns the operations whose byte in the mask `mine` is nonzero."""
 
         def kept(column: array[int]) -> array[int]:
             return array("q", compress(column, mine))
@@ -91,7 +91,6 @@ class Answers:
 
 
 def client_answers(history: History) -> Answers:
-    """Extracts the client operations from a history."""
     kinds, processes, times = history.types(), history.column("process"), history.column("time")
     rows = array("q", (row for row, kind in enumerate(kinds) if not kind and processes[row] >= 0))
     completions = array("q", map(history.column("completion").__getitem__, rows))
@@ -120,7 +119,7 @@ def refused(error: Any) -> bool:
 
 
 def _compact(history: History, name: str, rows: Iterable[int]) -> tuple[array[int], list[str]]:
-    """Dictionary-encodes the text column `name` for the given rows. Returns an index per row and the distinct texts."""
+    """Dictionary-encodes some rows of a text column. Returns the code of each row, and the text of each code."""
     column, texts = history.core.codes(name)
     codes = array("q", map(memoryview(column).__getitem__, rows))
     used = {code: place for place, code in enumerate(code for code in dict.fromkeys(codes) if code >= 0)}

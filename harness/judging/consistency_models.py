@@ -33,5 +33,7 @@ LADDER = (
     Rung("strong eventual", ("converges",), keeps_writes=True),
     Rung("eventual", ("converges",)),
 )
-"""The consistency models, ordered from strongest to weakest where two models are comparable. Strong eventual
-consistency requires the replicas to converge to a state that includes every acknowledged write."""
+"""The consistency models, with stronger models first. Some pairs of models are not comparable.
+
+Strong eventual consistency requires the replicas to converge to a state that includes every acknowledged write.
+"""

@@ -22,12 +22,12 @@ from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging.answers import Answers
 
 TRIED = 20
-"""The number of attempts after which an operation type that never succeeded makes the run inconclusive."""
+"""A run is inconclusive if some type of operation is attempted this many times and never succeeds."""
 
 
 @dataclass(frozen=True, slots=True)
 class FamilyCoverage:
-    """Coverage counts for one kind of fault: the faults by status, and the client operations during those faults.
+    """The coverage of one kind of fault: how many faults were applied, and how many operations ran during them.
 
     A fault's window is the time during which the fault was active. `ops` counts the operations invoked inside the
     window of an applied fault. `ok_ops` counts those operations that also succeeded before the window ended. `whys`

@@ -1,4 +1,4 @@
-"""Flows: groups of keys in one workload that are checked separately, each against its own guarantees.
+"""Flows: groups of keys within one workload. Each flow is checked separately against its own guarantees.
 
 For example, a shop may guarantee that browsing is always available and that ordering never sells an item twice. No
 store can give both guarantees for both uses, so an expectation may be limited to one flow:

@@ -37,8 +37,10 @@ Lookup = Callable[[str], Callable[..., Checker]]
 """A function that returns a checker's factory by name, or raises `UnknownName`."""
 
 RESERVED_SHARE = 0.05
-"""The fraction of the time budget that is reserved for each check that has not run yet. The total reserve is at most
-half of the budget."""
+"""The fraction of the time budget that is reserved for each remaining check.
+
+At most half of the budget is reserved in total.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +88,7 @@ J = TypeVar("J", bound=Judged)
 
 
 def violations(claims: Sequence[J]) -> list[tuple[J, Anomaly]]:
-    """Returns each distinct violation together with the claim whose check found it. Failed claims come first."""
+    """Returns a (claim, violation) pair for each distinct violation. Failed claims come first."""
     found: dict[tuple[str, str | None, tuple[int, ...]], tuple[J, Anomaly]] = {}
     for claim in sorted(claims, key=lambda claim: claim.verdict is not Verdict.FAIL):
         for anomaly in claim.anomalies:
@@ -140,8 +142,7 @@ def judge(
 
 @dataclass(frozen=True, slots=True)
 class _Scene:
-    """The events against which a claim is checked, and their fault coverage. `history` is the whole history or the part
-    for one flow."""
+    """The input for checking a claim: a history and its fault coverage. The history may be limited to one flow."""
 
     history: History
     tested: Coverage

@@ -23,8 +23,10 @@ from splitbrain.harness.contracts.nemesis import ROLES
 
 
 class Side(StrEnum):
-    """The side of a partition that a node is on. `unknown` means that injecting a fault failed partway, so the affected
-    nodes are not known."""
+    """The side of a partition that a node is on.
+
+    The side is `unknown` if a fault was only partly injected, so that the affected nodes are not known.
+    """
 
     MAJORITY = "majority"
     MINORITY = "minority"
@@ -89,8 +91,11 @@ def _sides(active: Sequence[FaultSpan], nodes: Sequence[str]) -> dict[str, Side]
 def sides(
     nodes: Sequence[str], down: Collection[str], cut: Collection[tuple[str, str]], roles: Sequence[Sequence[str]] = ()
 ) -> dict[str, Side]:
-    """Returns the side of each node. `down` holds the stopped nodes, and `cut` holds the cut links as (receiver,
-    sender) pairs. A link that is cut in one direction counts as cut in both. `roles` holds the nodes of each role."""
+    """Returns the side of the partition that each node is on.
+
+    `down` holds the stopped nodes, and `roles` holds the nodes of each role. `cut` holds the cut links as (receiver,
+    sender) pairs. A link that is cut in one direction counts as cut in both.
+    """
 
     def reaches_majority(node: str, group: Sequence[str]) -> bool:
         reached = sum(other not in down and (node, other) not in cut and (other, node) not in cut for other in group)

@@ -46,7 +46,7 @@ def failed_starts(history: History, faults: Sequence[FaultSpan]) -> Iterator[Fai
 
 
 def _by_node(error: Any, fault: FaultSpan) -> dict[str, str]:
-    """Splits the message of a `NodeError` from `Processes.start` into one text per node.
+    """Splits the error message of a failed start into one message per node.
 
     In that message, each node's failure starts on a new line with the node's name.
     """

@@ -38,7 +38,7 @@ def quoted_log(anomaly: Anomaly) -> list[str]:
 
 
 def invocations_of(history: History, anomaly: Anomaly) -> set[int]:
-    """Returns the history rows of the invocations of the anomaly's operations. Unknown event indices are skipped."""
+    """Returns the row in which each operation of the anomaly was invoked. Unknown event indices are skipped."""
     inside = (index for index in anomaly.ops if 0 <= index < len(history))
     rows = (index if history[index].type is Type.INVOKE else history.invocation(index) for index in inside)
     return {row for row in rows if row is not None}

@@ -6,7 +6,7 @@ import time
 
 
 class SystemClock:
-    """A `harness.node.host.Clock` that reads the operating system's clocks, including any injected skew."""
+    """A node clock backed by the operating system's clocks. Its readings include any injected skew."""
 
     def wall(self) -> int:
         return time.time_ns()

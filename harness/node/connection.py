@@ -18,8 +18,11 @@ DIAL_S_MAX = 2.0
 
 
 class TcpConnection(asyncio.Protocol):
-    """A `harness.contracts.cluster.Connection` over TCP. `source` is the client's unique name, and `dest` is the node's
-    name. `connect` supplies the socket if this process cannot reach the node directly."""
+    """A client's TCP connection to one node.
+
+    `source` is the client's unique name, and `dest` is the node's name. `connect` supplies the socket if this process
+    cannot reach the node directly.
+    """
 
     def __init__(
         self,

@@ -14,7 +14,7 @@ from typing import Any, Protocol, TypeVar
 T = TypeVar("T")
 
 Body = dict[str, Any]
-"""A message's body, `{"type": ..., "msg_id": n?, "in_reply_to": n?, ...}` as in Maelstrom's protocol."""
+"""A message body in the Maelstrom protocol. It has a `type`, and optionally `msg_id` and `in_reply_to`."""
 
 
 class Clock(Protocol):
@@ -50,8 +50,10 @@ class Disk(Protocol):
         """Truncates the file to `size` bytes. Raises FileNotFoundError if it does not exist."""
 
     def rename(self, name: str, new: str) -> None:
-        """Renames a file, replacing any file named `new`. A crash may undo the rename until `name` or `new` has been
-        synced. Raises FileNotFoundError if the file does not exist."""
+        """Renames a file, replacing any file named `new`. Raises FileNotFoundError if `name` does not exist.
+
+        A crash may undo the rename until the file has been synced under either name.
+        """
 
     def sync(self, name: str) -> Awaitable[None]:
         """Waits until all earlier changes to the file are durable, including any rename."""
@@ -76,8 +78,10 @@ class TimerHandle(Protocol):
 
 
 class Host(Protocol):
-    """The runtime services that a node uses between one start and the next stop. In the simulator, `random` has a
-    different seed for each node and each start."""
+    """The services that the runtime provides to a running node: network, clocks, disk and random numbers.
+
+    A host lasts until the node stops. In the simulator, `random` has a different seed for each node and each start.
+    """
 
     name: str
     nodes: tuple[str, ...]
@@ -93,8 +97,10 @@ class Host(Protocol):
         ...
 
     def run(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        """Runs a message handler as a task. The task may begin to run before this method returns. The method is never
-        called from within a task."""
+        """Runs a message handler as a task, which may start before this method returns.
+
+        This method is never called from within a task.
+        """
         ...
 
     def log(self, text: str) -> None:

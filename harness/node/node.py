@@ -52,7 +52,7 @@ class Node:
         self.disk = host.disk
         self.random = host.random
         self.send: Callable[[str, Body], None] = host.send
-        """`send(dest, body)` sends a message without waiting for a reply. The body may be reused afterwards."""
+        """The function `send(dest, body)`, which sends a message without waiting for a reply. `body` may be reused."""
         self._host = host
         self._handlers: dict[str, Callable[[str, Body], Any]] = {}
         self._overridden = type(self).on_message is not Node.on_message
@@ -74,7 +74,7 @@ class Node:
         """
 
     async def on_message(self, source: str, body: Body) -> None:
-        """Serves a request, by default with the method `on_<type>`."""
+        """Serves a request. By default, a request of type `read` goes to `on_read`, and so on."""
         reply = self._handler(body)(source, body)
         if reply is not None and not isinstance(reply, dict):
             reply = await reply
@@ -143,8 +143,7 @@ class Node:
             asyncio.get_running_loop().call_soon(self.receive, source, body)
 
     def receive(self, source: str, body: Body) -> None:
-        """Handles a message from the network. If `body` has the field `in_reply_to`, the field's value must be
-        hashable."""
+        """Handles a message from the network. `body["in_reply_to"]`, if present, must be hashable."""
         in_reply_to = body.get("in_reply_to")
         if in_reply_to is not None:
             future = self._replies.pop(in_reply_to, None)

@@ -18,19 +18,23 @@ QUEUE_MESSAGES_MAX = 1000
 QUEUE_BYTES_MAX = 32 * 1024 * 1024
 
 UNACKNOWLEDGED_MS_MAX = 1000
-"""The time for which sent data may be unacknowledged before the connection is dropped (TCP_USER_TIMEOUT in tcp(7))."""
+"""A connection is dropped if sent data stays unacknowledged for this long (TCP_USER_TIMEOUT in tcp(7))."""
 
 DIAL_S_MAX = 0.5
-"""The timeout for connecting to a peer. It is shorter than the kernel's one-second SYN retransmission delay, so that a
-new attempt starts sooner."""
+"""The timeout for connecting to a peer.
+
+The kernel retransmits a lost SYN after one second. This timeout is shorter, so a new attempt starts sooner.
+"""
 
 BACKOFF_S_MIN = 0.02
 BACKOFF_S_MAX = 0.25
 
 
 class Peer(asyncio.Protocol):
-    """A connection that sends lines to one address, in order and at most once. `round_trip_s` is the network's
-    round-trip time without faults."""
+    """A connection that sends lines to one address, in order and at most once.
+
+    `round_trip_s` is the network's round-trip time without faults.
+    """
 
     def __init__(self, host: str, port: int, round_trip_s: float = 0.0) -> None:
         self._address = (host, port)

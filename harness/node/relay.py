@@ -43,7 +43,7 @@ class Relay(asyncio.SubprocessProtocol):
         self._input.write(self._numbered(line))
 
     def take(self, line: bytes) -> None:
-        """Delivers a line from another node. The line is buffered if the program has not written any output yet."""
+        """Passes a line from another node to the program. Lines are buffered until the program first writes output."""
         if self._early is None:
             self.write(line)
         else:

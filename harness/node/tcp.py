@@ -47,8 +47,10 @@ def log(text: str) -> None:
 
 
 class TcpHost:
-    """A `harness.node.host.Host` over TCP. `peers` holds the addresses of the other nodes. `nodes` is sorted by
-    name."""
+    """A node's runtime on a real TCP network. `peers` holds the addresses of the other nodes.
+
+    `nodes` is sorted by name.
+    """
 
     def __init__(self, name: str, peers: Mapping[str, Address], data: Path) -> None:
         self.name = name
@@ -100,7 +102,6 @@ class TcpHost:
                 log("".join(traceback.format_exception(error)).rstrip())
 
     async def close(self) -> None:
-        """Closes all connections and the disk."""
         if self._server is not None:
             self._server.close()
         for peer in self._peers.values():

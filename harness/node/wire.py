@@ -59,15 +59,16 @@ def decode(line: bytes) -> Message:
 
 
 class Numbering:
-    """A counter that adds the field `id` to each message sent to a program, as Maelstrom does. Some programs cannot
-    parse a message without an `id`."""
+    """A counter that adds an `id` field to each message sent to a program.
+
+    Maelstrom adds this field too, and some programs cannot parse a message without it.
+    """
 
     def __init__(self) -> None:
         self._last_id = 0
 
     def __call__(self, line: bytes) -> bytes:
-        """Returns the line with its `id` field set to the next number, replacing any `id` from the sender. The line
-        must hold a valid message."""
+        """Sets the message's `id` to the next number, replacing any existing `id`. `line` must be a valid message."""
         self._last_id += 1
         if b'"id"' in line and "id" in (message := _decode(line.decode())):
             return json.dumps({**message, "id": self._last_id}, separators=(",", ":")).encode("ascii") + b"\n"

@@ -24,7 +24,7 @@ KINDS = tuple(kind for kind in plugins.KINDS if kind not in ("reports", "outputs
 """The kinds of plugin that can be selected in a plan."""
 
 _GIVEN = {"clusters": ("nodes", "streams", "run_id"), "workloads": ("concurrency",)}
-"""The arguments that the harness itself passes to each kind of plugin. Their values come from fields of the plan."""
+"""The plugin arguments that the harness fills in from the plan, by kind of plugin."""
 
 _COMMON = {
     ("targets", "bug"): "Plants one of the target's bugs, by name.",
@@ -51,7 +51,7 @@ class Setting:
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """The description of a plugin or nemesis package. `facts` are JSON values that depend on the kind:
+    """The description of a plugin or nemesis package. `facts` holds JSON details for its kind of plugin.
 
     - targets: `workloads`, `clusters`, `claims`, `bugs`
     - workloads: `model`, `expectations`
@@ -116,7 +116,7 @@ def describe(kind: str, name: str) -> Entry:
 
 
 def _only_for(what: str, kind: str, factory: Callable[..., Any]) -> dict[str, Setting]:
-    """Returns the options of one variant of a plugin, and appends a note such as "Real programs only." to each."""
+    """Returns the options of one variant of a plugin, with a note such as "Real programs only" on each option."""
     text = docstrings.of(factory)
     settings = [_setting(kind, option, text) for option in option_signatures.options_of(factory)]
     return {

@@ -42,7 +42,10 @@ def sentence(text: str) -> str:
 
 
 def promises(claims: Sequence[Mapping[str, Any]]) -> list[tuple[str, list[tuple[str, str]]]]:
-    """Groups claims by the faults that they cover. Each group is a list of (expectation, workload names) pairs."""
+    """Groups claims by the faults that they cover.
+
+    Each group is a list of (expectation, workload names) pairs.
+    """
     found: dict[str, dict[str, list[str]]] = {}
     for claim in claims:
         under = found.setdefault(", ".join(claim["nemeses"]), {})

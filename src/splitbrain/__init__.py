@@ -1,4 +1,4 @@
-"""splitbrain tests what a distributed system promises.
+"""splitbrain injects faults into a distributed system and checks the system's guarantees.
 
     from splitbrain import History, Node, check, run
 

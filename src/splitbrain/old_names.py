@@ -169,9 +169,10 @@ MOVED = {
     "workloads.drawn": "workloads.stateless",
     "workloads.ending": "workloads.final_reads",
 }
-"""Maps old module names to current names, both without the prefix `splitbrain.`. Submodules move with their package.
+"""Maps old module names to current names. Both omit the prefix `splitbrain.`.
 
-Names are resolved from left to right, so a key begins with the current name of its parent package.
+Submodules move with their package. Names are resolved from left to right, so a key begins with the current name of its
+parent package.
 """
 
 RENAMED: dict[str, dict[str, str]] = {
@@ -280,7 +281,7 @@ def install() -> OldNames:
 
 
 def today(name: str) -> str:
-    """Returns the current full name of a module, given any earlier name with or without the prefix `splitbrain.`."""
+    """Returns the current full name of a module that may have been renamed. `name` may omit `splitbrain.`."""
     current = ""
     for part in name.removeprefix(f"{PACKAGE}.").split("."):
         current = f"{current}.{part}" if current else part
@@ -289,7 +290,7 @@ def today(name: str) -> str:
 
 
 def resolve(name: str) -> str:
-    """Returns the real name of the module that `import name` would load, or `name` if no module is found."""
+    """Returns the real name of the module that `import name` would load. Returns `name` if the module is not found."""
     from importlib.util import find_spec
 
     try:
@@ -334,7 +335,7 @@ class OldNames:
 
 
 def _is_our_own(spec: ModuleSpec, name: str) -> bool:
-    """Returns whether `spec` refers to splitbrain's own package, as happens when Python runs in a checkout."""
+    """Returns whether `spec` refers to one of splitbrain's own packages, as it may in a source checkout."""
     from pathlib import Path
 
     init = Path(__file__).parent / name / "__init__.py"
@@ -342,7 +343,7 @@ def _is_our_own(spec: ModuleSpec, name: str) -> bool:
 
 
 class Shared:
-    """The loader for a user's namespace package that has the same name as a package in `FOLDERS`.
+    """The loader for a user's namespace package, such as `workloads`, that shares its name with a splitbrain package.
 
     Attributes that the user's package lacks are looked up in splitbrain's package.
     """
@@ -358,7 +359,7 @@ class Shared:
 
 
 class _WithOldAttributes:
-    """A loader wrapper that adds a module's former attribute names from `RENAMED`. Each is resolved on first use."""
+    """A loader wrapper that keeps a module's former attribute names working. Names are resolved on first use."""
 
     def __init__(self, loader: Any, places: dict[str, str]) -> None:
         self._loader = loader
@@ -397,7 +398,7 @@ def _alias(name: str) -> ModuleSpec | None:
 
 
 class Alias:
-    """The loader of an old module name. It returns the module object of the current name, never a copy."""
+    """A loader that imports a module by its old name. The old and current names share one module object."""
 
     def __init__(self, name: str, spec: ModuleSpec) -> None:
         self.name = name
@@ -407,11 +408,11 @@ class Alias:
         return import_module(self.spec.name)
 
     def exec_module(self, module: ModuleType) -> None:
-        """Restores the module's real `__spec__`, which the import system has overwritten with the alias's spec."""
+        """Restores the module's real `__spec__`. The import system overwrites it when an old name is imported."""
         module.__spec__ = self.spec
 
     def get_code(self, name: str) -> CodeType | None:
-        """Supports `python -m` with an old name."""
+        """Returns the module's code, so that `python -m` works with an old module name."""
         loader: Any = self.spec.loader
         code: CodeType | None = loader.get_code(self.spec.name)
         return code

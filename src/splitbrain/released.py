@@ -54,12 +54,11 @@ def escape(text: str) -> str:
 
 
 def compiled_dataclasses(file: Path = FILE) -> AbstractContextManager[None]:
-    """Returns a context manager that does nothing."""
     return nullcontext()
 
 
 class PlainBudget(CheckBudget):
-    """A `CheckBudget` with the method `plain`."""
+    """A `CheckBudget` that keeps the method `plain` from earlier releases."""
 
     def plain(self) -> Any:
         """Returns the budget as it is written in a plan file."""
@@ -67,7 +66,7 @@ class PlainBudget(CheckBudget):
 
 
 def plain_plan(fields: Mapping[str, Any]) -> Plan | None:
-    """Returns the plan with the given fields, or None if they are invalid."""
+    """Builds a plan from the given fields. Returns None if the fields are invalid."""
     try:
         return Plan.build(fields)
     except UsageError:
@@ -112,4 +111,4 @@ class CompiledTemplates(FileSystemBytecodeCache):
 
 
 def list_folders() -> None:
-    """Does nothing. Kept for compatibility with releases in which imports consumed virtual time."""
+    """Does nothing. Exists only for compatibility with earlier releases, in which imports consumed virtual time."""

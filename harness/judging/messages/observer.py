@@ -37,9 +37,10 @@ class MessageObserver(Protocol):
 
 
 class MessageRecorder(MessageObserver, Protocol):
-    """An observer that records the messages of a replay. The replay sets `epoch_ns` and `caller`.
+    """An observer that records the network messages of a replay.
 
-    `epoch_ns` is the cluster's time at the start of the run. Nothing is recorded until `epoch_ns` is set.
+    The replay sets `caller` and `epoch_ns`, the cluster's time at the start of the run. Nothing is recorded until
+    `epoch_ns` is set.
     """
 
     epoch_ns: int | None

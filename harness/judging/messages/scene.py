@@ -16,12 +16,12 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 MARGIN_NS = 50_000_000
-"""The margin by which a violation's time span is extended on both sides when messages are selected."""
+"""The extra time before and after a violation from which network messages are also selected."""
 
 
 @dataclass(frozen=True, slots=True)
 class Scene:
-    """A violation and the criteria for selecting related messages: a time span and a topic (keys and values).
+    """A violation, with the time span, keys and values that identify the network messages related to it.
 
     `moments` holds the start and end times of the operations that prove the violation.
     """
@@ -52,14 +52,16 @@ class Scene:
         return cls(anomaly, start_ns, end_ns, Topic(keys, values), moments)
 
     def distance_ns(self, time_ns: int) -> int:
-        """Returns the time between `time_ns` and the nearest start or end of one of the violation's operations."""
+        """Returns the distance from `time_ns` to the nearest invocation or completion in the violation."""
         place = bisect_left(self.moments, time_ns)
         return min(abs(moment - time_ns) for moment in self.moments[max(place - 1, 0) : place + 1])
 
 
 def _steps(op: Operation) -> Iterator[tuple[str, str | None]]:
-    """Yields the (key, value) pairs of a client event as strings. A transaction yields pairs for each step, such as
-    `["append", 3, 7]`."""
+    """Yields the (key, value) pairs of a client event as strings.
+
+    A transaction yields pairs for each step, such as `("3", "7")` for `["append", 3, 7]`.
+    """
     if op.process is None or op.process < 0:
         return
     if op.key is not None:

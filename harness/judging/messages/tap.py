@@ -27,7 +27,7 @@ class Kept:
 
 
 class Tap:
-    """A recorder that deterministically selects messages while a run is in progress.
+    """A recorder that selects the network messages to save during a run. The selection is deterministic.
 
     `caller` returns the client process that is currently sending a request. `hide` redacts a message body. Nothing is
     recorded until `epoch_ns` is set to the cluster's time at the start of the run.
@@ -120,8 +120,10 @@ class _Candidates:
     seen: int = 0
 
     def may_take(self, rank: tuple[int, int]) -> bool:
-        """Returns whether a message with this rank could be kept. This test is cheaper than searching the message
-        body."""
+        """Returns whether a message with this rank could be kept.
+
+        This test is cheaper than searching the message body.
+        """
         return self.has_room(True, rank) or self.has_room(False, rank)
 
     def has_room(self, about: bool, rank: tuple[int, int]) -> bool:

@@ -9,8 +9,11 @@ from itertools import islice
 from typing import Any
 
 ITEMS_MAX, RECORD_MAX = 100, 16
-"""Limits on the search of a message body. At most `ITEMS_MAX` items are searched. Only arrays and objects with at most
-`RECORD_MAX` items are tested for containing both a key and a value."""
+"""Limits on the search of a message body for keys and values.
+
+At most `ITEMS_MAX` items are searched. An array or object is tested for containing both a key and a value only if it
+has at most `RECORD_MAX` items.
+"""
 
 
 @dataclass(frozen=True, slots=True)
