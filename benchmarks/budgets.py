@@ -21,15 +21,13 @@ from splitbrain.harness.contracts.history import History
 
 AMPLE_SECONDS, AMPLE_BYTES = 600.0, 4 << 30
 CONCURRENT = 40
-"""The number of concurrent operations. No search can visit all 2 ** 40 subsets."""
+"""The number of concurrent operations. With 40, a search would have to visit 2 ** 40 subsets, which is too many."""
 
 Operation = tuple[str, Any, Any]
 """The function, argument and result of an operation."""
 
 
 class Sum:
-    """A counter model written in Python."""
-
     initial = 0
     reads = ("read",)
 

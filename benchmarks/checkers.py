@@ -23,15 +23,13 @@ from tests.corpus import load as published
 
 QUICK_MAX = 10_000
 ETCD_ROUNDS = 5
-"""Number of rounds on the published histories. The checkers take turns, so background load affects both equally."""
+"""How many times the etcd histories are checked. The checkers take turns, so background load affects both equally."""
 PEER_MAX = 1_000_000
 """The largest history, in operations, that Porcupine is run on."""
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """A synthetic history and its name in the table."""
-
     name: str
     load: Load
 
@@ -122,7 +120,7 @@ def line_of(row: Row, ours: Answer, theirs: Answer | None) -> str:
 
 
 def wrong(expected: str, name: str, *answers: Answer | None) -> list[str]:
-    """Returns an error message for each wrong verdict. An unfinished check has no verdict."""
+    """Returns an error message for each checker that gave a wrong verdict. Checks that did not finish are skipped."""
     return [
         f"{name}: {answer['verdict']} from {who}, expected {expected}"
         for who, answer in zip(("splitbrain", "Porcupine"), answers, strict=False)

@@ -35,7 +35,7 @@ PLANTED_VALUES = 4
 
 STALE = "stale reads"
 STALE_EACH = 1000
-"""The number of transactions generated for each planted stale read."""
+"""The generator plants at most one stale read in this many transactions."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +100,7 @@ class Database:
         self.commits = self.value = self.stale = 0
 
     def run(self) -> list[list[str]]:
-        """Executes the load, and returns the text of the committed transactions of each session."""
+        """Runs the transactions. Returns one list per session, which holds the committed transactions as text."""
         load = self.load
         running: list[Txn | None] = [None] * load.sessions
         while self.commits < load.txns:
@@ -173,7 +173,6 @@ class Database:
 
 
 def write_history(load: Load, path: Path) -> None:
-    """Generates a history and writes it to a file."""
     database = Database(load)
     sessions = database.run()
     if load.planted == STALE:
@@ -185,7 +184,7 @@ def write_history(load: Load, path: Path) -> None:
 
 
 Access = tuple[str, int, int]
-"""The kind (`r` or `w`), key and value of an access. Every key is initially 0."""
+"""One step of a transaction, as (`r` or `w`, key, value). Every key is initially 0."""
 
 
 def _sessions(path: Path) -> Iterator[list[list[Access]]]:

@@ -1,4 +1,4 @@
-"""Measures the CPU time in which the default campaign finds published defects, given only the affected version.
+"""Measures how much CPU time the default campaign needs to find a published defect in the affected version.
 
 A NAME is a defect that a later version fixed (`splitbrain bugs`). A campaign ends at the first violation that has the
 defect's symptom, or when it has used `--budget`.
@@ -23,7 +23,7 @@ SMOKE_DEFECT = "pysyncobj-restart"
 
 
 def shows(bug: catalog.PublishedBug, experiment: Experiment, run: Run) -> bool:
-    """Returns whether a run has the symptom of a defect, and one of the faults that the defect needs.
+    """Returns whether a run shows the bug's symptom and injected at least one fault that the bug needs.
 
     A defect of a single node counts only in runs with a single node, and a defect of a cluster only in the others.
     """

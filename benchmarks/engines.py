@@ -23,7 +23,6 @@ FAULTS = ("kill", "pause", "clock", "power")
 
 
 def verdict(seed: int, seconds: float, *, programs: bool) -> str:
-    """Executes one simulated run and returns its verdict."""
     fields = {
         "target": "raft",
         "cluster": {"name": "sim", "programs": programs},

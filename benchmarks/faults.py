@@ -28,7 +28,7 @@ NODES = tuple(f"n{i}" for i in range(1, 6))
 
 
 class Target:
-    """The store that runs on the nodes. Fault injection latency does not depend on which store it is."""
+    """A Raft store for the nodes to run. Any store would do, since it does not affect the time to inject a fault."""
 
     name = "raft"
     service = NodeService("splitbrain.targets.bundled.servers.raft:Raft")

@@ -48,12 +48,10 @@ class Subject:
 
     @property
     def label(self) -> str:
-        """The name shown in the table."""
         return f"{self.target.name} {self.name}"
 
 
 def planted() -> list[Subject]:
-    """Returns the planted bugs of all bundled stores."""
     return [
         Subject(bug.name, PluginSpec(name=name, options={"bug": bug.name}), Bounds())
         for name, target in subjects().items()
@@ -82,7 +80,7 @@ def run(plan: Plan) -> tuple[bool, Observations | None]:
 
 
 def campaign(subject: Subject, guided: bool, first: int, results: Results) -> Iterator[bool]:
-    """Runs a campaign step by step, and yields after each step whether it has found a violation yet.
+    """Runs a campaign one step at a time. After each step, yields True if a violation has been found so far.
 
     Each step executes one run, until the first violation is found. Later steps yield True without running anything.
     """
@@ -100,7 +98,7 @@ def campaign(subject: Subject, guided: bool, first: int, results: Results) -> It
 
 
 def median_runs(campaigns: Sequence[Iterator[bool]], runs_max: int) -> int:
-    """Returns the median number of runs to the first violation, or `runs_max` + 1 if it exceeds `runs_max`.
+    """Returns the median number of runs that the campaigns need to find a violation, capped at `runs_max` + 1.
 
     The campaigns advance in lockstep until a majority has found a violation, since the rest cannot change the median.
     """
@@ -111,7 +109,7 @@ def median_runs(campaigns: Sequence[Iterator[bool]], runs_max: int) -> int:
 
 
 def search(subject: Subject, firsts: Sequence[int], runs_max: int) -> tuple[str, int, int]:
-    """Returns the subject's label, and the median number of runs that blind and guided campaigns need to find its bug.
+    """Searches for one bug with blind and with guided campaigns. Returns a label and each kind's median run count.
 
     One campaign of each kind starts at each seed in `firsts`.
     """

@@ -22,10 +22,13 @@ NULL = 0
 """Represents the initial value of a register, which is written as null."""
 
 SUSPECTS_MAX = 200
-"""The number of reads to try when planting a violation."""
+"""Maximum number of reads that the generator considers when it chooses a read to make invalid."""
 
 STALE_ROUNDS = 20
-"""How far back a planted stale read reaches, in operations per client. Applies only if written values are unique."""
+"""The minimum age of the value that a planted stale read returns, in operations per client.
+
+The limit applies only if written values are unique.
+"""
 
 EVENTS_AT_ONCE = 100_000
 
@@ -67,7 +70,6 @@ class Operations:
 
 
 def write_history(load: Load, path: Path) -> None:
-    """Generates a history and writes it to a file."""
     operations = _served(load)
     if load.violated:
         _violate(operations, load)
@@ -106,7 +108,7 @@ def _crashes_before(client: Any, crashed: Any) -> Any:
 def _states(
     load: Load, functions: list[int], keys: list[int], lost: set[int], rng: np.random.Generator
 ) -> tuple[list[int], list[int]]:
-    """Computes the `held` and `value` columns. A CAS on an empty register is changed into a write."""
+    """Computes the `held` and `value` columns of `Operations`. Turns a CAS on an empty register into a write."""
     states = [NULL] * load.keys
     if load.values is None:
         values = range(1, load.operations + 1)
@@ -147,7 +149,7 @@ def _violate(operations: Operations, load: Load) -> None:
 
 
 def _impossible(operations: Operations, read: int, value: int) -> bool:
-    """Returns whether it is impossible for the read to return `value` in a linearizable history.
+    """Returns True if the history would not be linearizable if the given read returned `value`.
 
     This is the case if every write of `value` that the read could observe was overwritten before the read began.
     """

@@ -43,12 +43,10 @@ NODES = ("n1", "n2", "n3", "n4", "n5")
 KEYS = 20
 FLUSH_S = 0.5
 NO_DELAY_S = 1e-6
-"""An interval between operations that is too short to limit the rate. It is passed to `stagger`."""
+"""The delay between operations that is passed to `stagger`. The delay is too short to limit the rate."""
 
 
 class NoopClient:
-    """A client whose operations succeed immediately."""
-
     def __init__(self, node: str) -> None:
         self.node = node
 
@@ -63,12 +61,10 @@ class NoopClient:
 
 
 def read(ctx: Context) -> Operation:
-    """Generates a read of a random key."""
     return Operation("read", int(ctx.random.random() * KEYS))
 
 
 def write(ctx: Context) -> Operation:
-    """Generates a write to a random key."""
     return Operation("write", int(ctx.random.random() * KEYS), int(ctx.random.random() * 1_000_000))
 
 

@@ -57,7 +57,7 @@ def check(path: str, model: str, options: dict[str, Any]) -> tuple[Any, ...]:
 
 
 def measure(path: Path, model: str, options: dict[str, object], repeat: int) -> Figure:
-    """Checks a history in `repeat` separate processes. Returns the fastest result, with the highest peak memory."""
+    """Checks a history `repeat` times, each in a new process. Returns the best time and the highest peak memory."""
     figures = [Figure(*in_subprocess(check, str(path), model, options)) for _ in range(repeat)]
     best = min(figures, key=lambda figure: figure.total)
     return replace(best, peak=max(figure.peak for figure in figures))

@@ -46,7 +46,6 @@ def plan(seed: int, rng: random.Random) -> dict[str, object]:
 
 
 def children(of: int) -> list[int]:
-    """Returns the ids of a process's unreaped children."""
     found = []
     for tasks in Path(f"/proc/{of}/task").glob("*/children"):
         found += [int(word) for word in tasks.read_text(encoding="ascii").split()]
@@ -94,7 +93,7 @@ def killed(seed: int, place: Path, rng: random.Random) -> str:
 
 
 def leftovers(shared: set[Path]) -> list[str]:
-    """Cleans up as the next run would, and returns the leaked directories and shared memory segments."""
+    """Runs the usual cleanup of dead simulations. Returns the directories and shared memory segments that remain."""
     dead = [one for one in ledger.records() if one.cluster == folder.KIND and not one.identity.alive()]
     folder.sweep()
     with ledger.locked("simulations"):  # a concurrent run could reuse the name of a dead one

@@ -19,7 +19,7 @@ from benchmarks.common import SPLITBRAIN, Parser, positive
 NODE = Path(__file__).with_name("nodes") / "broadcast.go"
 
 PUBLISHED = {(5, "grid"): 2.94, (25, "grid"): 27.81, (25, "line"): 12.01, (25, "tree4"): 11.99}
-"""Messages between nodes per operation, by number of nodes and topology."""
+"""The published number of messages between nodes per operation. Each key is (number of nodes, topology)."""
 
 
 def measure(folder: str, nodes: int, topology: str, seconds: int, seed: int) -> tuple[float, float]:

@@ -1,4 +1,4 @@
-"""Measures the CPU time in which the default campaign finds defects that were added to real libraries.
+"""Measures how much CPU time the default campaign needs to find defects that were added to real libraries.
 
 A NAME is a system, such as `etcd`, or one mutant, such as `etcd/longest-log-wins`. The controls, such as
 `etcd/unmutated`, run only when they are named. Each mutant gets `--repeat` campaigns with different first seeds. A

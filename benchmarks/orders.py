@@ -20,8 +20,6 @@ SERIALIZABLE, SNAPSHOT = "serializable", "snapshot-isolation"
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """A history and the isolation level to check it against."""
-
     load: Load
     level: str
 
@@ -31,7 +29,7 @@ class Row:
 
 
 def hard(txns: int, *, snapshot: bool = False) -> Load:
-    """Returns the parameters of a history whose many sessions and few reads make the write order hard to infer."""
+    """Returns the parameters of a hard history. Its many sessions and few reads make the write order hard to infer."""
     return Load(txns, snapshot, sessions=100, reads=0.1, skew=0.5)
 
 
@@ -65,7 +63,7 @@ def chosen(txns_max: int, only: str) -> list[Row]:
 
 
 def table(chosen: Sequence[Row], folder: Path, peers: Sequence[Peer], limits: Limits, repeat: int) -> list[str]:
-    """Measures and prints the rows. Returns error messages for unexpected verdicts."""
+    """Checks each row's history and prints the measurements. Returns an error message for each unexpected verdict."""
     errors = []
     print(f"\n{'complete check, no timestamps':<40} {'txns':>10} {COLUMNS}  verdict")
     for row in chosen:

@@ -32,7 +32,7 @@ from splitbrain.workloads.register import Register
 NODES = ("n1", "n2", "n3")
 TARGETS: dict[str, Callable[[], Any]] = {"etcd": etcd, "redis": redis}
 SHARES = {"read": 5, "write": 4}
-"""The mix of operations. CAS is omitted, because the bare loop would have to duplicate the workload's CAS logic."""
+"""The relative frequencies of operations. CAS is omitted, since the plain loop would need the workload's CAS logic."""
 
 
 async def bare(target: Any, cluster: ProcessCluster, workers: int, seconds: float) -> float:

@@ -67,7 +67,7 @@ def history(ops: int) -> History:
 
 
 def run_of(made: History) -> RunData:
-    """Wraps a history in a failed run whose violations are evenly spaced."""
+    """Returns the report data of a failed run with the given history. The violations are spread evenly over the run."""
     run = failing()
     step = len(made) // (VIOLATIONS + 1)
     places = range(step, len(made) - 200, step)

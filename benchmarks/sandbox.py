@@ -45,7 +45,7 @@ class Execution:
 
 @dataclass(frozen=True, slots=True)
 class Sandbox:
-    """Executes commands in the directory `home`, which is below `work`.
+    """A sandbox that runs commands in the directory `home`. That directory is inside the directory `work`.
 
     A command is considered hung if it prints nothing for `silence_s` seconds. That limit grows with the machine's load.
     `python` is the interpreter that runs the supervisor.

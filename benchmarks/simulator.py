@@ -59,7 +59,7 @@ def factor(python: Path, checkout: Path, options: argparse.Namespace) -> float:
 
 
 def compare(other: Path, options: argparse.Namespace) -> None:
-    """Alternates between this checkout and another, and prints the ratio of their speeds."""
+    """Runs the benchmark alternately in this checkout and in `other`, and prints the ratio of the two speeds."""
     ratios = [
         factor(Path(sys.executable), Path(__file__).parents[1], options)
         / factor(other / ".venv/bin/python", other, options)

@@ -96,7 +96,7 @@ def stream_of(recorder: Recorder) -> RegisterStream:
 
 
 def register_times(count: int) -> str:
-    """Records and checks a register history in batches, as a run does. Returns the timings and the retained count."""
+    """Records and checks a register history in batches. Returns the timings and how many items the checker retained."""
     recorder = Recorder()
     stream = stream_of(recorder)
     invoked = [0] * CLIENTS
@@ -122,7 +122,7 @@ def register_times(count: int) -> str:
 
 
 def memory_growth(count: int) -> str:
-    """Measures the growth of the stream's memory, for the `MB` column of the table.
+    """Measures how much the streaming checker's memory grows, in MB.
 
     Each batch has its own short-lived recorder, so that only the stream can grow.
     """

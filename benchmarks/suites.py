@@ -44,7 +44,7 @@ else:
 """A script that lists the tests of a module or, if given a file of test names, runs those tests."""
 
 UNFINISHED = {"until": "DIED", "crash": "CRASH"}
-"""Maps the way a test process ended to the result of its unfinished test. Any other ending gives `HANG`."""
+"""Maps the reason why a process ended during a test to that test's result. Other reasons give `HANG`."""
 
 
 def _output(*argv: str | Path, cwd: Path) -> str:
@@ -94,7 +94,6 @@ class Suite:
         return [str(program)]
 
     def tests(self) -> list[str]:
-        """Returns the names of the suite's tests."""
         options = ["-test.list", GO_SELECTION.get(self._module, "^Test")] if self._language == "go" else []
         listing = self._sandbox.execute([*self._command, *options], simulated=False).output
         if names := re.findall(r"^(?:Test\w+|test\.\S+)$", listing, re.MULTILINE):

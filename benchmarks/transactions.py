@@ -32,7 +32,7 @@ KEYS = 10
 
 @dataclass(frozen=True, slots=True)
 class Load:
-    """The parameters of a history. A key is replaced by a new one after `writes` writes."""
+    """The parameters of a generated history. `writes` is the number of writes to a key before a new key replaces it."""
 
     model: str
     txns: int
@@ -117,13 +117,11 @@ def _line(index: int, kind: str, process: int, value: str) -> str:
 
 
 HUGE_TXNS = 10_000_000
-"""The history size from which only the first row of the table is measured, and only once."""
+"""Histories with at least this many transactions are measured only once, and only for the table's first row."""
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """A history and the checker options to use for it."""
-
     load: Load
     options: dict[str, object] = field(default_factory=dict)
 
@@ -140,7 +138,7 @@ LEVELS = ("read-committed", "read-atomic", "causal")
 
 
 def rows(txns: int) -> Iterator[Row]:
-    """Yields the rows of the first table for one history size."""
+    """Yields the benchmark cases for histories of `txns` transactions. Each case is a row of the first table."""
     yield Row(Load("list-append", txns, 32))
     if txns >= HUGE_TXNS:
         return

@@ -46,7 +46,7 @@ SIDES = ("majority", "minority", "all")
 
 
 LOAD = "load"
-"""The value of the option `during` that counts all operations of the load phase, with or without faults."""
+"""With `during: load`, the checker counts every operation of the load phase, whether or not a fault was active."""
 
 _FAMILY = Kind(
     "a family of faults, such as partition", lambda value: isinstance(value, str) and value != "", "must name"

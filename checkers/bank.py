@@ -86,7 +86,7 @@ class Bank(CollectionChecker):
         return f"{count(stats['reads'], 'read')} found the same total, during {count(stats['transfers'], 'transfer')}"
 
     def _ending(self, history: History) -> dict[str, int | None]:
-        """Returns the largest surplus (`money_made`) and shortfall (`money_lost`) among the final reads' totals.
+        """Compares each final read's total with the expected total. Returns the largest surplus and shortfall.
 
         Both values are None if there is no final read or the expected total is not given.
         """

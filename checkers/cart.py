@@ -121,7 +121,7 @@ class _Carts:
         return seen
 
     def judge(self, item: int, add: Request, final: list[tuple[Request, set[Any]]], findings: Findings) -> None:
-        """Records an anomaly for the first final read that lacks an acknowledged item or contains a removed item."""
+        """Records an anomaly for the first final read in which `item` is wrongly missing or wrongly present."""
         taken = self.taken.get(item)
         for read, seen in final:
             where = f"(read on {read.node} at {at(read.end_ns)})"

@@ -1,4 +1,4 @@
-"""Catch-up time: how long after a fault is healed reads still miss earlier updates.
+"""Catch-up time: how long reads stay out of date after a fault is healed.
 
 Unlike `converges`, which checks the idle end of a run, this checker measures every heal under load. After a partition,
 reads on each side miss the other side's updates until replication catches up. `checkers.visibility` defines a missed
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 
 class CatchingUp:
-    """Catching up: how long after a fault is healed reads still miss earlier updates.
+    """Catching up: how long reads stay out of date after a fault is healed.
 
     Args:
         within: how long after each heal reads may miss earlier updates, such as `5s`; by default it is only measured.
@@ -103,7 +103,7 @@ class CatchingUp:
 
 @dataclass(slots=True)
 class _Backlog:
-    """The reads after one heal. `reads` counts them, and `latest` is the last read that missed an update."""
+    """The reads that followed one heal. `reads` is their number, and `latest` is the last one that missed an update."""
 
     stretch: Stretch
     reads: int = 0
@@ -119,7 +119,7 @@ class _Backlog:
         return self.stretch.healed_ns <= time_ns and (self.stretch.last or time_ns < self.stretch.end_ns)
 
     def take(self, miss: Miss) -> None:
-        """Stores `miss` in `latest` if it is the latest so far. Ignores updates that became known after the heal."""
+        """Keeps the latest read that missed an update. Ignores updates that became known after the heal."""
         healed_ns, read = self.stretch.healed_ns, miss.read
         if miss.update.known_ns > healed_ns or not self.spans(read.start_ns):
             return

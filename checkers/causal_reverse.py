@@ -23,7 +23,7 @@ KINDS = ("causal-reverse", "thin-air", "aborted-read")
 
 
 class CausalReverse(CollectionChecker):
-    """Causal reverse: no read shows a write without an earlier one that was acknowledged before it began.
+    """Causal reverse: if write A was acknowledged before write B began, every read that shows B also shows A.
 
     Each read is reported at most once. Reading a value that was never written, or whose write failed, is also a
     violation.

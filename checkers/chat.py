@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 
 class NoLostMessage(NothingLost):
-    """Chats: no acknowledged message is lost, duplicated, or shown although it was never sent."""
+    """Chats: no acknowledged message is lost or duplicated, and every message shown was really sent."""
 
     name: ClassVar[str] = "no_lost_message"
     noun: ClassVar[str] = "message"
@@ -43,7 +43,7 @@ class NoLostMessage(NothingLost):
 
 
 class CausalOrder:
-    """Chats: a message is shown only after all messages that its sender had seen."""
+    """Chats: if a user saw message A before sending message B, every read that shows B shows A before B."""
 
     figures: ClassVar[Mapping[str, str]] = {
         "answers shown without their question": "answer_without_question",

@@ -191,7 +191,10 @@ class _Books:
         return self._sold
 
     def proof(self, orders: list[Request]) -> list[Request]:
-        """Returns the orders as evidence of a sale, plus a read that returned each indeterminate order."""
+        """Returns the operations that prove that `orders` were sold.
+
+        These are the orders themselves and, for each indeterminate order, a read that returned that order.
+        """
         return orders + [self._seen[order.asked["id"]] for order in orders if not order.ok]
 
 

@@ -42,11 +42,10 @@ class CollectionChecker:
         raise NotImplementedError(f"{self.name} does not implement report()")
 
     def passed(self, stats: Mapping[str, Any]) -> str:
-        """Returns the explanation of a passing result."""
         raise NotImplementedError(f"{self.name} does not implement passed()")
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Checks the history. Raises `HistoryError`. For the fields of `stats`, see `collected` and `report`."""
+        """Checks the history. Raises `HistoryError` if it is malformed. See `collected` and `report` for `stats`."""
         return collected(self.name, lambda: self.report(history), self.kinds, self.passed)
 
     def stream(self, so_far: Callable[[], History]) -> PrefixStream | None:

@@ -32,7 +32,7 @@ FUNCTIONS = ("commit", "committed")
 
 @dataclass(slots=True)
 class _Key:
-    """The offset commits of one key so far, excluding failed commits.
+    """The offsets that consumers have committed for one key so far. Failed commits are left out.
 
     An operation is identified by the history row of its invocation.
     """
@@ -41,12 +41,12 @@ class _Key:
     """The highest offset committed so far, and the history row of that commit."""
     is_acknowledged: bool = False
     current: dict[int, tuple[int, float]] = field(default_factory=dict)
-    """Each commit that may be the most recent one, as a pair (offset, history row of its acknowledgement).
+    """The commits that could be the most recent one. Each is stored as (offset, row of its acknowledgement).
 
     The row is infinity for a commit that has not been acknowledged.
     """
     floors: dict[int, int] = field(default_factory=dict)
-    """The lowest offset that each pending `committed` operation can return without being stale.
+    """For each pending read of the committed offset, the lowest offset that would not be stale.
 
     Operations that began before any commit was acknowledged have no entry.
     """
@@ -76,7 +76,7 @@ def split(history: History) -> tuple[History, History | None]:
 
 
 def check(history: History) -> tuple[list[Anomaly], int]:
-    """Returns an anomaly for each committed offset that a server reported too high, and the number of stale responses.
+    """Checks reads of committed offsets. Returns the anomalies (offsets too high) and the number of stale reads.
 
     Raises `HistoryError` for a malformed operation.
     """
@@ -106,7 +106,7 @@ def check(history: History) -> tuple[list[Anomaly], int]:
 
 
 def _ahead(history: History, row: int, key: str, offset: int, state: _Key) -> Anomaly | None:
-    """Returns an anomaly if `offset` exceeds the highest commit by more than 1. `row` is the row of the response."""
+    """Returns an anomaly if the response in `row` reports an offset more than 1 above the highest committed offset."""
     highest, commit = state.highest
     if offset <= highest + 1:
         return None

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 DEVIATIONS = 3
-"""Number of standard deviations by which a node's key count may exceed its expected value."""
+"""Chance can put more keys on a node than expected. The checker tolerates this many standard deviations."""
 
 WITNESSES_MAX = 8
 """Maximum number of unanswered operations included in an anomaly."""
@@ -117,7 +117,10 @@ class Containment:
 
 @dataclass(slots=True)
 class _Piece:
-    """The client operations on the majority side during `[start_ns, end_ns)`. `away` lists the unreachable nodes."""
+    """An interval of the run, with the client operations that were sent to the majority side during that interval.
+
+    The interval is `[start_ns, end_ns)`. `away` lists the unreachable nodes.
+    """
 
     start_ns: int
     end_ns: int
@@ -127,7 +130,7 @@ class _Piece:
     unanswered: dict[str, list[int]] = field(default_factory=dict)
 
     def take(self, answers: Answers, majority: Collection[str]) -> None:
-        """Counts this interval's operations on the given nodes, by key."""
+        """Counts, for each key, the operations that were sent to the `majority` nodes during this interval."""
         for row in answers.between(self.start_ns, self.end_ns):
             node = answers.node[row]
             if answers.key[row] >= 0 and node >= 0 and answers.nodes[node] in majority:
@@ -153,7 +156,10 @@ class _Piece:
 
 
 def _pieces(history: History, answers: Answers, after_ns: int) -> list[_Piece]:
-    """Splits the run wherever a fault begins or ends, and counts the operations in each interval to be judged."""
+    """Splits the run wherever a fault begins or ends. Returns the intervals in which some node was unreachable.
+
+    A run without faults is returned whole. Each interval includes its operation counts.
+    """
     faults, end_ns = spans(history), load_end_ns(history)
     nodes = cluster_nodes(answers.nodes, faults)
     timeline = regimes(faults, nodes)

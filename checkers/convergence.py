@@ -103,7 +103,7 @@ class Convergence:
 
 @dataclass(frozen=True, slots=True)
 class _Read:
-    """A successful read after the heal. `value` is canonical JSON, and `index` is the index of the invocation."""
+    """A successful read after the faults were healed. `value` is canonical JSON; `index` locates the invocation."""
 
     index: int
     invoked_ns: int
@@ -115,7 +115,7 @@ class _Read:
 
 @dataclass(slots=True)
 class _Key:
-    """The reads of one key after the heal. `asked` holds the nodes to which a final read was sent."""
+    """The reads of one key after the faults were healed. `asked` lists the nodes that were sent a final read."""
 
     key: str | int | None
     reads: list[_Read] = field(default_factory=list)
@@ -206,7 +206,7 @@ def _text(value: str) -> str:
 
 
 def _reads_after(history: History, start: int, f: str) -> Iterator[tuple[Operation, Operation | None]]:
-    """Yields the client reads invoked from event `start` on, each with its completion or None."""
+    """Yields (invocation, completion) for each read from event `start` on. A pending read's completion is None."""
     invoked: dict[int, Operation] = {}
     for row in range(bisect_left(history.column("index"), start), len(history)):
         op = history[row]

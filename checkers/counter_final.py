@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 SUMS_SPAN_MAX = 1 << 18
-"""The widest range of possible counter values for which the `exact` check runs.
+"""The `exact` check runs only if the lowest and highest possible counter values differ by at most this much.
 
 If the range is wider, a read only has to lie within the range.
 """
@@ -78,7 +78,7 @@ class CounterFinal:
 
 
 def _sums(summands: list[int]) -> int:
-    """Returns the sums of all subsets of `summands`, as a bit set. Bit 0 stands for the lowest possible sum."""
+    """Returns every sum that a subset of `summands` can have. Bit i is set if the lowest sum plus i is possible."""
     sums = 1
     for summand in summands:
         sums |= sums << abs(summand)

@@ -24,7 +24,7 @@ The numbers added to a counter are limited to 28 digits, so that their sums also
 PERMITS_MAX = 1 << 31
 
 HELD_MAX = 1_000_000
-"""Maximum number of permits held at the start of a history."""
+"""Maximum number of a semaphore's permits that may already be held when a history starts."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,7 +24,7 @@ STARTUP_NS = 2_000_000_000
 """The startup time allowed for a node that has no readiness check."""
 
 AFTERMATH_NS = 5_000_000_000
-"""How long after a fault ends a node's exit can still be attributed to that fault."""
+"""If a node exits within this time after a fault ends, the fault may be the cause."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,7 +104,7 @@ def stopping_fault(node: str | None, at_ns: int, faults: Sequence[FaultSpan]) ->
 
 
 def never_started(one: Failure, history: History, faults: Sequence[FaultSpan]) -> bool:
-    """Returns whether a node exited before there was any sign that the system had started."""
+    """Returns whether a node exited during the system's startup, before any sign that the system was working."""
     if one.start != "assumed" or one.at_ns > STARTUP_NS or any(fault.injected_at_ns <= one.at_ns for fault in faults):
         return one.start == "incomplete"
     answers = client_answers(history)

@@ -109,7 +109,7 @@ def _judge_resource(key: str | None, accepted: list[Shown], findings: Findings) 
 
 
 def _after_the_highest(shown: list[Shown]) -> Iterator[tuple[Shown | None, Shown]]:
-    """Yields each observed fencing token together with the highest earlier token, as (highest, observed).
+    """Pairs each observed fencing token with the highest token that came before it. Yields (highest, observed).
 
     A token is earlier if its operation completed before the operation of `observed` was invoked. `highest` is None if
     there is no earlier token.

@@ -24,7 +24,7 @@ NAMED = (
     "read-committed",
     "read-uncommitted",
 )
-"""The levels that have their own entry point in the `checkers` group."""
+"""The isolation levels that are registered as separate plugins in the `checkers` entry point group."""
 
 MODELS: dict[str, Callable[..., ListAppend | RwRegister]] = {"list-append": ListAppend, "rw-register": RwRegister}
 
@@ -32,7 +32,7 @@ MODELS: dict[str, Callable[..., ListAppend | RwRegister]] = {"list-append": List
 def _at(
     level: str, *, model: str = "list-append", linearizable_keys: bool = False, final_reads: bool = False
 ) -> ListAppend | RwRegister:
-    """Transactions satisfy an isolation level.
+    """The history's transactions satisfy an isolation level.
 
     Args:
         model: the transaction model, `list-append` or `rw-register`; the workload sets it.

@@ -164,7 +164,7 @@ DECIDED: Mapping[str, tuple[str, str]] = {
     "read-atomic": ("read-atomic", "values"),
     "monotonic-atomic-view": ("monotonic-atomic-view", "values"),
 }
-"""The isolation levels that cannot be decided just by searching for dependency cycles.
+"""The isolation levels for which a search for dependency cycles is not a complete check.
 
 Each level maps to the property that the core must decide, and to the order that the transactions must respect.
 
@@ -239,7 +239,7 @@ def forbidden(level: str) -> frozenset[str]:
 
 
 def deciding(level: str) -> tuple[str, str] | None:
-    """Returns the property and the transaction order that decide an isolation level (see `DECIDED`).
+    """Returns the entry of `DECIDED` to use for an isolation level, as (property to check, transaction order).
 
     If `level` has no entry, the weaker levels are tried, strongest first. Returns None if no weaker level has an entry.
     """

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 REGISTERS = ("register", "cas-register")
 
 MONITORED = ("set", "counter", "mutex", "semaphore", "queue", "priority-queue", "stack")
-"""The data types that have a monitor, a specialized algorithm that avoids a search if the elements are distinct."""
+"""The data types that have a monitor. A monitor is a fast algorithm for histories whose elements are all distinct."""
 
 OBJECTS = tuple(name for name in TYPES if name not in REGISTERS)
 
@@ -43,7 +43,7 @@ VERDICTS = {
 """Maps the Rust core's results to verdicts. The core returns None for a history without keys."""
 
 MONITORS_ONLY = Budget(seconds=0.0)
-"""A budget of zero seconds, which rules out long searches but not the specialized algorithms (monitors).
+"""A budget of zero seconds. The specialized algorithms (monitors) still run with this budget, but long searches do not.
 
 Monitors ignore the budget, whereas a search stops deterministically after a few hundred states.
 """
@@ -111,7 +111,7 @@ class Linearizable:
         return proven(key_result(keys, model, seconds=time.monotonic() - began), history)
 
     def decide(self, history: History, *, budget: Budget) -> Verdict:
-        """Returns only the verdict, stopping at the first violated key. Intended for callers such as a shrinker.
+        """Returns a verdict quickly, for callers such as a shrinker. Stops at the first key that is not linearizable.
 
         The method builds no counterexample and skips the independent second check. The verdict can therefore be `fail`
         even if `check` would reject the violation, or would run out of budget while confirming the violation. Use
@@ -142,7 +142,7 @@ class Linearizable:
         objects: Callable[..., T],
         registers: Callable[..., T],
     ) -> T:
-        """Calls `custom`, `objects` or `registers`, depending on this checker's data type."""
+        """Calls the Rust function that handles this checker's data type: `custom`, `objects` or `registers`."""
         core, seconds, memory = history.core, budget.seconds, budget.memory_bytes
         if not isinstance(self.model, str):
             return custom(

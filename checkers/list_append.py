@@ -1,4 +1,4 @@
-"""List-append transactions satisfy an isolation level.
+"""Isolation checking of transactions that append to lists and read them.
 
 A read of a list reveals the order of its appends, and therefore the dependencies between transactions. For snapshot
 isolation, the checker also searches for an order of the appends that no read returned. The algorithms are in
@@ -33,7 +33,7 @@ _LISTS = Kind(
 
 
 class ListAppend:
-    """List-append transactions satisfy an isolation level.
+    """Isolation of list-append transactions: the history satisfies the given isolation level.
 
     An operation's value is a list of `["append", key, element]` and `["r", key, list or null]`. No element may be
     appended to a key twice.

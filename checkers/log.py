@@ -76,7 +76,7 @@ class Log(CollectionChecker):
         self.caught_up = caught_up
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Checks the messages (see `report`) and any committed offsets.
+        """Checks the log's messages, as `report` describes. Also checks the committed offsets, if there are any.
 
         Committed offsets add `commit_ahead` and `commit_behind` to `stats`. Raises `HistoryError`.
         """
@@ -114,7 +114,7 @@ class Log(CollectionChecker):
 
 
 def _has_caught_up(history: History) -> bool:
-    """Returns whether any poll succeeded in the "catch-up" phase, when consumers reread every log from the start."""
+    """Returns whether any poll succeeded in the "catch-up" phase. In that phase, consumers reread every log."""
     mark = phases(history).get("catch-up")
     if mark is None:
         return False

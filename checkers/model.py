@@ -13,7 +13,7 @@ from typing import Any, Final, Protocol, runtime_checkable
 
 
 class Special(Enum):
-    """Sentinels that differ from every state and JSON value."""
+    """The marker values `ILLEGAL` and `UNKNOWN`. Neither equals any model state or JSON value."""
 
     ILLEGAL = "illegal"
     UNKNOWN = "unknown"
@@ -23,7 +23,7 @@ ILLEGAL: Final = Special.ILLEGAL
 """The value that `step` returns if an operation cannot have the observed result in the given state."""
 
 UNKNOWN: Final = Special.UNKNOWN
-"""The result that `step` receives for an indeterminate operation. Any actual result is possible."""
+"""The placeholder that `step` receives as the result of an indeterminate operation. It stands for any result."""
 
 
 @runtime_checkable

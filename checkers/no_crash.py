@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 LOOP_EXITS, LOOP_GAP_NS = 3, 15_000_000_000
-"""The minimum number of exits in a crash loop, and the maximum time between two consecutive exits."""
+"""A node is in a crash loop if it exits at least `LOOP_EXITS` times, with at most `LOOP_GAP_NS` between exits."""
 
 
 def _is_pattern(value: Any) -> bool:
@@ -68,7 +68,7 @@ class NoCrash:
         self._expected = [re.compile(pattern) for pattern in expected or ()]
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Checks node exits and restarts. In `stats`, `explained` counts the `failures` that are not violations."""
+        """Checks node exits and restarts. `stats` has `failures` (all) and `explained` (those that are acceptable)."""
         faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
         found = [(one, self._explanation(one, faults)) for one in failures(history, faults)]
         reasons = [reason for _, reason in found if reason]
@@ -120,7 +120,7 @@ def _may_isolate(fault: FaultSpan, since_ns: int) -> bool:
 
 
 def _crash_loop(exits: Sequence[Failure], history: History) -> str:
-    """Describes a node that kept exiting after a restart, even once all faults were healed. Returns "" if none did."""
+    """Describes a crash loop that continued after all faults were healed. Returns "" if there was no such loop."""
     settle = phases(history).get("settle")
     loops: dict[str, list[Failure]] = {}
     for one in exits:

@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.history import History
 
 
 class _RegisterChecker(Protocol):
-    """The batch checker from which `RegisterStream` takes its options, and which confirms the stream's violations."""
+    """The whole-history checker behind a `RegisterStream`. It supplies the options and confirms each violation."""
 
     @property
     def model(self) -> object: ...
@@ -51,7 +51,7 @@ class RegisterStream:
 
     @property
     def ops(self) -> int:
-        """The number of operations checked so far. Keys that can only be checked at the end of the run do not count."""
+        """The number of operations checked so far. Excludes the keys whose check is deferred to the end of the run."""
         keys = self._core.keys()
         return sum(ops for _, ops, standing in keys if standing != "unknown")
 
@@ -68,7 +68,7 @@ class RegisterStream:
         return None if broken is None or self._found else self._proved(broken[0])
 
     def finish(self, *, budget: Budget | None = None) -> Result:
-        """Returns the final result. Checks the whole history again, unless every key is known to be linearizable."""
+        """Returns the final result. If any key is not yet known to be linearizable, checks the whole history again."""
         history = None
         if not self._refused:
             began = time.monotonic()

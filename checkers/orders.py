@@ -1,4 +1,4 @@
-"""Order processing: each order accepted at one site is counted exactly once at the head office.
+"""Order processing: once a site accepts an order, the head office counts that order exactly once.
 
 The key identifies a city. `order` takes an id, and `read` returns the ids that the head office has received (see
 `checkers.feed`).
@@ -15,7 +15,7 @@ from splitbrain.checkers.feed import NothingLost
 
 
 class ExactlyOnce(NothingLost):
-    """Order processing: each order accepted at one site is counted exactly once at another."""
+    """Order processing: once a site accepts an order, the head office counts that order exactly once."""
 
     name: ClassVar[str] = "exactly_once"
     noun: ClassVar[str] = "order"

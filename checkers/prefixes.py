@@ -16,14 +16,16 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 
 GROWTH = 8
-"""The history is rechecked each time it has grown by the fraction `1 / GROWTH`."""
+"""Sets how often the history is rechecked. With 8, a check runs each time the history has grown by an eighth."""
 
 EVENTS_MIN = 1_000
 """Minimum number of new events between two checks."""
 
 
 class PrefixStream:
-    """An incremental checker over prefixes, implementing `harness.running.execution.streaming.Stream`.
+    """A `Stream` that checks a live run by repeatedly checking the history recorded so far.
+
+    `Stream` is defined in `harness.running.execution.streaming`.
 
     `final` lists the anomaly kinds that later events cannot undo. If `final` is None, every anomaly is reported early.
     `budget` limits each check of a prefix. Whether a run is stopped must not depend on machine load. Therefore, pass a

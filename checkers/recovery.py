@@ -144,7 +144,7 @@ class _Recovery:
 
 
 def _recovery(answers: Answers, stretch: Stretch, within_ns: int | None) -> _Recovery:
-    """Returns the recovery result of the node that recovered worst after one heal.
+    """Measures how each node recovered after one heal, and returns the worst result.
 
     A node that violates the claim ranks worst. Next come nodes whose recovery could not be measured, and then the
     slowest node.

@@ -25,7 +25,7 @@ NEVER_NS = (1 << 63) - 1
 
 
 class Request(NamedTuple):
-    """One client operation. Do not mutate `asked` or `got`, because equal values share one object.
+    """One client operation. Operations with equal values share one object, so never mutate `asked` or `got`.
 
     `asked` is the invocation's value and `got` the completion's. `outcome` is OK, FAIL or INFO. An operation that never
     completed is INFO. The `end_ns` of an INFO operation is `NEVER_NS`.

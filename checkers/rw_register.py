@@ -1,4 +1,4 @@
-"""Transactions that write and read registers satisfy an isolation level.
+"""Isolation checking of transactions that write and read registers.
 
 A read shows which write it saw, but does not show the order of the writes to the key. For the levels in
 `checkers.levels.DECIDED`, the checker therefore searches for a valid order of all transactions as well as for cycles.
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 
 class RwRegister:
-    """Transactions that write and read registers satisfy an isolation level.
+    """Isolation of read-write register transactions: the history satisfies the given isolation level.
 
     An operation's value is a list of `["w", key, value]` and `["r", key, value or null]`. The values written to a key
     must be unique and differ from its initial value.

@@ -1,4 +1,4 @@
-"""Siblings: every acknowledged value survives, unless a client reads and then replaces that value.
+"""Siblings: an acknowledged value may disappear only if a client read that value and then replaced it.
 
 A store that keeps concurrent writes as siblings guarantees no order and no single value. Such a store does guarantee
 that no write is silently lost and that replaced values do not return. Both guarantees can be checked from the history,
@@ -60,7 +60,7 @@ class _Key:
 
 
 class Siblings:
-    """Siblings: every acknowledged write survives, unless a client that had read it replaced it."""
+    """Siblings: an acknowledged value may disappear only if a client read that value and then replaced it."""
 
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost",)}
 

@@ -83,7 +83,7 @@ class _Register:
         self._latest: list[Request] = []
 
     def take(self, request: Request) -> bool:
-        """Returns whether `request` is a successful read. Also records `request` if it is a write that did not fail."""
+        """Records `request` if it is a write that may have taken effect. Returns True only for a successful read."""
         if request.f == "read":
             return request.ok
         if request.failed:
@@ -106,7 +106,7 @@ class _Register:
         self._latest = [*accumulate(self._acknowledged, _later)]
 
     def overwritten(self, read: Request) -> tuple[Request | None, Request] | None:
-        """Returns the two writes that prove that a read was stale, or None if there is no such proof.
+        """Returns two writes as proof that a read was stale. Returns None if the read cannot be proved stale.
 
         The first write stored the value that was read, and is None for the initial value. The second overwrote that
         value.

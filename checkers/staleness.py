@@ -96,7 +96,7 @@ class Staleness:
         return proven(Result(verdict, "staleness", [*late, *behind][:ANOMALIES_MAX], stats, why), history)
 
     def _is_late(self, key: _core.RegisterStaleness) -> bool:
-        """Returns whether a key's staleness exceeds `max`. If no limit is set, any staleness counts."""
+        """Returns whether a key was staler than the option `max` allows. With no limit set, any staleness counts."""
         if self.max_ns is None and self.max_versions is not None:
             return False
         return key["answer"] == "unbounded" or key["delta_ns"] > (self.max_ns or 0)

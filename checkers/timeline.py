@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 class NoLostPost(NothingLost):
-    """Timelines: no acknowledged post is lost, duplicated, or shown although it was never made."""
+    """Timelines: no acknowledged post is lost or duplicated, and every post shown was really made."""
 
     name: ClassVar[str] = "no_lost_post"
     noun: ClassVar[str] = "post"
@@ -37,7 +37,7 @@ class NoLostPost(NothingLost):
 
 
 class OwnPostsSeen:
-    """Timelines: a client whose post was acknowledged sees it on the timeline (read your writes)."""
+    """Timelines: once a post is acknowledged, its author sees the post on the timeline (read your writes)."""
 
     figures: ClassVar[Mapping[str, str]] = {"own posts not seen": "own_post_missing"}
 
@@ -73,7 +73,7 @@ class OwnPostsSeen:
 
 
 class PostsInOrder:
-    """Timelines: a post that was acknowledged before another was made is listed before it."""
+    """Timelines: if post A was acknowledged before post B was made, A is listed before B."""
 
     figures: ClassVar[Mapping[str, str]] = {"posts shown in the wrong order": "wrong_order"}
 

@@ -1,4 +1,4 @@
-"""The message for a violation that the independent second check rejects.
+"""The message shown when a checker finds a violation, but an independent second check does not confirm it.
 
 Such a rejection indicates a bug in splitbrain.
 """

@@ -1,4 +1,4 @@
-"""Finds reads that missed an acknowledged or previously read update, to measure staleness and catch-up time.
+"""Detection of reads that missed an update. The staleness and catch-up measurements are based on these reads.
 
 There are three kinds of object, distinguished by the values that their reads return. A *collection* (a list) holds
 every value added, a *register* holds the last write, and *siblings* (`{"values": [...]}`) hold all values not yet
@@ -33,7 +33,7 @@ Value = int | str
 
 
 class Kind(Enum):
-    """The kind of an object, inferred from the values that its reads return."""
+    """The kind of a stored object: register, collection or siblings. The kind is inferred from what reads return."""
 
     REGISTER = "register"
     COLLECTION = "collection"
@@ -56,8 +56,6 @@ class Update:
 
 @dataclass(frozen=True, slots=True)
 class Read:
-    """An answered read."""
-
     start_ns: int
     end_ns: int
     values: frozenset[Value]
@@ -118,7 +116,7 @@ def things(history: History, read: str) -> list[Thing]:
 
 
 def misses(thing: Thing) -> Iterator[Miss]:
-    """Yields a `Miss` for each known update that a read of `thing` failed to show, starting with the latest read."""
+    """Yields a `Miss` each time a read of the object `thing` missed a known update. The latest read comes first."""
     reflected = [_reflected(thing, read) for read in thing.reads]
     by_end = sorted(zip(thing.reads, reflected, strict=True), key=lambda each: each[0].end_ns)
     later: set[Value] = set()
@@ -169,7 +167,7 @@ def _is_value(value: Any) -> bool:
 
 
 def _learn(thing: Thing) -> None:
-    """Sets each update's `known_ns` to the end of the first read that returned its value, if that time is earlier.
+    """Moves an update's `known_ns` earlier if a read returned the update's value before that time.
 
     This also applies to updates that were never acknowledged.
     """

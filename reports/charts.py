@@ -20,7 +20,7 @@ from markupsafe import Markup, escape
 from splitbrain.reports.text import neutral, show
 
 UNITS = 1000.0
-"""Width of a chart's inner coordinate system. A value near the real width in pixels avoids distorting hatchings."""
+"""The width of a chart in SVG units. Hatch patterns are distorted if this is far from the real width in pixels."""
 
 PAPER_HEIGHT = 850.0
 """Height of a printed page in pixels, excluding the margins and a caption."""
@@ -86,7 +86,7 @@ class Scale:
         return self.start + ratio * (self.end - self.start)
 
     def percent(self, value: float) -> str:
-        """Returns the position of `value` as a percentage. The scale must map to 0..100."""
+        """Formats the position of `value` as a percentage. Use only on a scale whose output range is 0 to 100."""
         return figure(self(value)) + "%"
 
 
@@ -110,7 +110,7 @@ def decades(low: float, high: float) -> list[float]:
 
 
 def steps(values: Sequence[float], floor: Sequence[float], x: Scale, y: Scale) -> str:
-    """Returns the outline of the area between two step curves of equal length. Value i covers `[i, i + 1)` in x."""
+    """Returns an SVG outline of the area between two step curves of equal length. Step i spans x = i to i + 1."""
     upper = [f"{figure(x(index))},{figure(y(v))}H{figure(x(index + 1))}" for index, v in enumerate(values)]
     lower = [
         f"{figure(x(index + 1))},{figure(y(v))}H{figure(x(index))}" for index, v in reversed(list(enumerate(floor)))
@@ -133,7 +133,7 @@ def line(values: Sequence[float | None], x: Scale, y: Scale) -> str:
 
 
 def band(low: Sequence[float | None], high: Sequence[float | None], x: Scale, y: Scale) -> str:
-    """Returns the outline of the area between two series, which must have the same gaps."""
+    """Returns an SVG outline of the area between two series. Both series must be None at the same positions."""
     parts: list[str] = []
     for (first, lower), (_, upper) in zip(_runs(low), _runs(high), strict=True):
         if len(lower) > 1:

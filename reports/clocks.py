@@ -39,7 +39,7 @@ class Wrong:
 
     @property
     def worst_ms(self) -> float:
-        """The larger of the absolute start and end offsets."""
+        """The absolute clock offset at the start or at the end of the fault, whichever is larger."""
         return max(abs(self.from_ms), abs(self.to_ms))
 
 
@@ -110,7 +110,7 @@ def clock_offsets(back: Backdrop, id: str = "clocks") -> Figure | None:
 
 
 def _symmetric(most_ms: float) -> Scale:
-    """Returns the vertical scale of a lane, for offsets up to ±`most_ms`. Call the scale with `_log(offset)`."""
+    """Returns a logarithmic y scale for clock offsets up to ±`most_ms`. Pass `_log(offset)` to the scale."""
     return Scale(-_log(most_ms), _log(most_ms), LANE - 2, 2)
 
 

@@ -28,7 +28,7 @@ AVAILABLE_MIN = 0.9
 """A target counts as available if it answers at least this fraction of operations on each side of a partition."""
 
 DIFFERENCE_MIN = 0.1
-"""The smallest difference between read and write availability at which the page shows the two separately."""
+"""The page shows read and write availability separately if they differ by at least this much."""
 
 CONSISTENT = ("strict serializable", "linearizable", "serializable")
 """Consistency models that no store can provide while serving both sides of a partition.
@@ -62,7 +62,7 @@ _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
 
 
 Latency = tuple[float, float]
-"""Median and 99th percentile, in milliseconds."""
+"""A latency summary in milliseconds, as (median, 99th percentile)."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -62,7 +62,7 @@ class Counterexample:
 
     @property
     def events(self) -> tuple[int, ...]:
-        """The history index of each operation's invocation."""
+        """The positions in the history at which the operations were invoked."""
         return tuple(span.invocation.index for span in self.spans)
 
     @property

@@ -85,7 +85,7 @@ class FaultRecord:
 
     @property
     def hit(self) -> list[str]:
-        """The affected nodes. If `resolved` lists no nodes, the nodes that have evidence are used instead."""
+        """The nodes that the fault affected. Falls back to the nodes with evidence if `resolved` names none."""
         named = self.resolved.get("drops") or self.resolved.get("nodes") or self.nodes
         return sorted(str(name) for name in named)
 
@@ -107,7 +107,7 @@ def _overall(nodes: Any) -> str:
 
 @dataclass(frozen=True, slots=True)
 class ClaimRecord:
-    """A claim and its verdict. `expect` has the format of a claims file, and `coverage` is the recorded JSON."""
+    """A claim and its verdict. `expect` is written as in a claims file. `coverage` holds JSON from the verdict file."""
 
     id: str
     expect: Any

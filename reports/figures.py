@@ -34,8 +34,6 @@ from splitbrain.reports.text import count, duration, rounded, seconds
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """The data behind a chart."""
-
     header: Sequence[str]
     rows: Sequence[Sequence[str]]
 

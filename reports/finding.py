@@ -45,7 +45,7 @@ _ACTIONS = {
 """Maps each bundled fault family to two phrases, which describe injecting and healing the fault."""
 
 _DESCRIBED = ("nodes", "drops", "elected", "aimed", "roles")
-"""The fault parameters that `_step` describes in words, and therefore omits from the list of other parameters."""
+"""The fault parameters that the report describes in words. `_step` omits them when it lists the other parameters."""
 
 
 Filter = Callable[[Anomaly], bool]

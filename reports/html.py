@@ -177,7 +177,6 @@ def tiles(run: RunData, counted: Series) -> list[Tile]:
 
 
 def expectation(claim: ClaimRecord) -> str:
-    """Formats a claim's expectation as it appears in a claims file."""
     if isinstance(claim.expect, str):
         return claim.expect
     return show(
@@ -208,7 +207,7 @@ def coverage(claim: ClaimRecord) -> list[tuple[str, str]]:
 
 
 def gap(claim: ClaimRecord) -> str:
-    """Returns the recorded reason why the run's coverage of a claim was insufficient.
+    """Returns the reason why the run did not exercise a claim enough, as recorded in the claim's coverage.
 
     Returns an empty string if there is no such reason, or if `claim.why` already includes the reason.
     """

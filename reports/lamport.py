@@ -44,7 +44,7 @@ class Row:
 
 @dataclass(frozen=True, slots=True)
 class Lamport:
-    """The template data for a Lamport diagram: column headings, SVG, table rows and the number of omitted messages."""
+    """The data from which the template renders a Lamport diagram. `left_out` is the number of messages not shown."""
 
     id: str
     heads: Markup

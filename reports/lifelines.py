@@ -23,7 +23,7 @@ STEP_MAX = 34.0
 
 _CLOSE, _READABLE = 4.0, 15.0
 _PAUSE_NS = 20_000_000
-"""Minimum gap in time between two events that the diagram labels as a pause."""
+"""The diagram labels a gap between two events as a pause if the gap is at least this long."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +67,6 @@ class Columns:
         return process if process in self.names else OTHERS if OTHERS in self.names else None
 
     def name_of(self, end: str, process: int | None) -> str:
-        """Returns the display name of a message's sender or receiver."""
         if process is None or end in self.names:
             return show(end, 40)
         return f"process {process}"

@@ -29,7 +29,7 @@ READ_BYTES_MAX = 8 << 20
 """Maximum number of bytes read from the end of a log file."""
 
 MARGIN_NS = 1_000_000_000
-"""The time before and after a violation from which log lines are included."""
+"""Log excerpts include the lines written up to this long before or after a violation."""
 
 _HEAD = 100
 _VIRTUAL = re.compile(r"^(\d{1,10})\.(\d{6}) ")

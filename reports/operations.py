@@ -39,7 +39,10 @@ MARKS_MAX = 2000
 
 COLUMNS = ("start", "lasted", "kind", "worker", "key", "event")
 OUTCOMES = ("ok", "refused", "fail", "info", "open")
-"""The possible outcomes. The `kind` column holds `f_index * len(OUTCOMES) + outcome_index`."""
+"""The possible outcomes of an operation.
+
+The `kind` column encodes the function and the outcome as `f_index * len(OUTCOMES) + outcome_index`.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +62,7 @@ class Violation:
 
 @dataclass(frozen=True, slots=True)
 class Operations:
-    """The encoded timeline data (see `reports.packing`). It includes `shown` operations, out of a total of `all`."""
+    """The timeline's operations, encoded by `reports.packing`. `shown` counts those included; `all` is the total."""
 
     text: str
     shown: int
@@ -168,7 +171,7 @@ def _rows(history: History, answers: Answers, violation: Violation) -> list[int]
 
 
 def _near(answers: Answers, moments: Iterable[int], ops_max: int) -> tuple[list[tuple[int, int]], bytearray]:
-    """Selects up to `ops_max` operations within `NEAR_NS` of any of the `moments`.
+    """Selects the operations invoked within `NEAR_NS` of any time in `moments`. Selects at most `ops_max`.
 
     If the limit is reached, moments listed earlier take priority.
 
@@ -247,7 +250,7 @@ def _values(history: History, answers: Answers, proofs: Sequence[int]) -> dict[s
 
 
 def _valued(ops: int, proofs: Sequence[int]) -> list[int]:
-    """Returns the operations (as rows) whose values are embedded in the page.
+    """Returns the row numbers of the operations whose values the page should include.
 
     A small run embeds all values. A large run embeds only those near the counterexamples in `proofs`.
     """
@@ -259,7 +262,7 @@ def _valued(ops: int, proofs: Sequence[int]) -> list[int]:
 
 
 def _intern(history: History, name: str, texts: dict[str, int]) -> list[int]:
-    """Adds the values of a JSON column to `texts`, and returns each row's index into `texts`.
+    """Interns the values of a JSON column in the string table `texts`. Returns the table index for each row.
 
     The index is -1 if the value is null, or if `texts` has reached its size limit.
     """

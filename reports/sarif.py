@@ -30,7 +30,7 @@ _UNDECIDED = {
     "inconclusive": "A claim that could not be judged",
     "error": "The harness failed, so the claim was not judged",
 }
-"""The SARIF rule descriptions for inconclusive claims and harness errors. Other rules are named after anomalies."""
+"""The SARIF rule descriptions for results that are not violations. A violation's rule is named after its anomaly."""
 
 
 def sarif(answer: Mapping[str, Any]) -> str:

@@ -139,7 +139,6 @@ def _table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
 
 
 def _cell(text: str) -> str:
-    """Escapes text for a single-line Markdown table cell."""
     return _SPECIAL.sub(r"\\\1", show(clean(text)))
 
 

@@ -24,7 +24,7 @@ MESSAGE_CHARS_MAX = 4000
 _TRANSACTION = re.compile(r'\[\["[^"]{1,40}",.{1,400}?\] \((process -?\d+)\)', re.DOTALL)
 
 _NAMED = re.compile(r"(T1 = \[\[.{1,4000}?\(process -?\d+\))\. (T\d+ comes before .+)", re.DOTALL)
-"""Matches a message that defines transaction names (T1 = ...) before its explanation."""
+"""Matches a message that first names its transactions ("T1 = ...") and then explains their order."""
 
 _STEPS = {
     "ww": "{start} wrote{key} before {end}",
@@ -47,7 +47,7 @@ def sentence(history: History, anomaly: Anomaly) -> str:
 
 
 def plain(text: str) -> str:
-    """Shortens a checker's message by replacing each transaction's JSON with the process that ran the transaction."""
+    """Shortens a checker's message. Each transaction is identified by its process instead of its full JSON."""
     if len(text) > MESSAGE_CHARS_MAX:
         return text
     found = _TRANSACTION.sub(r"\1", _NAMED.sub(r"\2 \1.", text))

@@ -29,7 +29,9 @@ OPS_PER_CELL = 10
 KINDS_MAX = 200
 
 OUTCOMES = ("ok", "refused", "fail", "info")
-"""The outcomes of an operation: succeeded, compare-and-set mismatch, failed, and indeterminate or never completed.
+"""The possible outcomes of an operation.
+
+`refused` is a compare-and-set mismatch. `info` means that the operation is indeterminate or never completed.
 """
 
 Counts = tuple[int, int, int, int]
@@ -192,7 +194,7 @@ def _width(end_ns: int, ops: int) -> int:
 
 
 def _cells_per(buckets: int, ops: int, nodes: int) -> int:
-    """Returns how many time buckets are merged into one time step (cell) of the per-node statistics.
+    """Returns how many time buckets to merge into each cell of the per-node statistics.
 
     A cell needs enough operations per node to give a meaningful availability.
     """

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 HASHICORP, ETCD, PYSYNCOBJ = "hashicorp-raft", "etcd", "pysyncobj"
 
 Edit = tuple[str, str, str]
-"""A file, the text to replace, and its replacement. The text must occur exactly once."""
+"""A text replacement, as (file, old text, new text). The old text must occur exactly once in the file."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,7 +25,6 @@ class Mutant:
 
     @property
     def label(self) -> str:
-        """The name that selects the mutant on the command line."""
         return f"{self.system}/{self.name}"
 
 

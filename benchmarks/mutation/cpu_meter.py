@@ -11,7 +11,7 @@ _PARENT, _USER, _SYSTEM, _START = 1, 11, 12, 19
 
 
 class CpuMeter:
-    """The sampled CPU time of a process and its descendants. Time used after a process's last sample is missed."""
+    """A meter that samples the CPU time of a process tree. The meter misses time used after a process's last sample."""
 
     def __init__(self, root: int) -> None:
         self._root = root

@@ -20,7 +20,7 @@ SAMPLE_S = 0.25
 
 @dataclass(frozen=True, slots=True)
 class Search:
-    """The runs of one campaign up to the violation that was sought, and the CPU time that the campaign used."""
+    """The result of a campaign that searched for one violation: its runs and the CPU time that it used."""
 
     runs: tuple[record.Run, ...]
     cpu_s: float
@@ -45,7 +45,7 @@ def search(
     env: Mapping[str, str] | None = None,
     is_sought: Callable[[record.Run], bool] = lambda run: bool(run.failures),
 ) -> Search:
-    """Runs a campaign from seed `first` until a run `is_sought`. The directory `runs` is replaced."""
+    """Runs a campaign from the seed `first` until `is_sought` accepts a run. Overwrites the directory `runs`."""
     shutil.rmtree(runs, ignore_errors=True)
     runs.mkdir(parents=True)
     options = ["--name", "search", "--runs", str(runs), "--jobs", "1", "--from-seed", str(first)]

@@ -36,7 +36,7 @@ class Peer:
     verdict: Callable[[dict[str, Any]], str | None]
 
     def check(self, path: Path, level: str, limits: Limits) -> tuple[str, dict[str, Any]]:
-        """Checks a history, and returns the verdict and the output of `measured.py`.
+        """Runs this third-party checker on a history. Returns the verdict and the resource usage from `measured.py`.
 
         The verdict is `pass`, `fail`, `unfinished` or `out of memory`.
 

@@ -51,8 +51,6 @@ def porcupine() -> Iterator[tuple[str, ...]]:
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """The time and memory limits of one check."""
-
     seconds: float
     megabytes: int
 

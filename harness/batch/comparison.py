@@ -30,7 +30,7 @@ SIDES = ("majority", "minority")
 
 
 def measured(plan: Plan, runs_root: Path, tell: Callable[[tuple[str, float]], None]) -> dict[str, Any]:
-    """Runs a plan and returns the target's metrics. Reports progress to `tell` as (phase, run time in seconds)."""
+    """Runs a plan and returns the target's metrics. Calls `tell((phase, elapsed seconds))` to report progress."""
     return columns(execute(resolve(plan), runs_root, _ProgressReporter(tell)))
 
 
@@ -69,7 +69,7 @@ def everybody() -> list[str]:
 
 
 def judged_on_something(plan: Plan) -> Plan:
-    """Returns the plan, with an `availability` claim added if neither the plan nor the target provides a claim.
+    """Ensures that a plan has a claim to check. Adds `availability` if the plan and the target provide none.
 
     Every run needs a claim, although a comparison ignores the verdict.
     """

@@ -20,7 +20,7 @@ from splitbrain.harness.contracts.target import CommandService, LineService, Tar
 CODE, PROGRAM = "code", "program"
 
 Parts = Mapping[tuple[str, str], str]
-"""Fingerprints by kind (`CODE` or `PROGRAM`) and name."""
+"""Maps (kind, name) to the fingerprint of a package or program. The kind is `CODE` or `PROGRAM`."""
 
 
 def parts_of(targets: Iterable[tuple[str, Target]]) -> Parts:

@@ -31,7 +31,7 @@ writes that were lost.
 
 
 class Measure:
-    """The measurements of one history. Each checker runs once, with the workload's options."""
+    """Metrics computed from one history. Each checker runs at most once, with the options that the workload sets."""
 
     def __init__(self, experiment: Experiment, history: History) -> None:
         self._experiment = experiment
@@ -41,7 +41,7 @@ class Measure:
         self._results: dict[tuple[str, str], Result] = {}
 
     def strongest_model(self) -> tuple[str | None, str | None, Mapping[str, str] | None]:
-        """Finds the strongest consistency model that the history does not violate. Returns (model, reason, violation).
+        """Finds the strongest consistency model that the history may satisfy. Returns (model, reason, violation).
 
         The reason is None unless the check of that model was inconclusive. The violation is the first counterexample to
         a stronger model, or None.
@@ -77,7 +77,7 @@ class Measure:
         return judged
 
     def by_f(self, side: str) -> dict[str, float]:
-        """Returns, for each operation name, the fraction of operations that were served on one side of a partition."""
+        """Returns the availability of each operation type on one side of a partition, as the fraction served."""
         shares = {f: self.side(side, of=f).get("share") for f in self._check("stats").stats["by_f"]}
         return {f: share for f, share in shares.items() if share is not None}
 
@@ -97,7 +97,7 @@ class Measure:
         return {Verdict.PASS: True, Verdict.FAIL: False}.get(verdict)
 
     def number(self, measure: str) -> tuple[Any, str]:
-        """Returns (value, "") from the first checker that measured a metric, or (None, reason) if no checker did."""
+        """Looks up a metric in the checkers' results. Returns (value, ""), or (None, reason) if it was not measured."""
         why = f"no checker of the workload {self._experiment.workload.name} measures it"
         for name in self._measuring(measure):
             result = self._check(name)
@@ -110,7 +110,7 @@ class Measure:
         return None, why
 
     def figures(self) -> tuple[dict[str, Any], Mapping[str, str] | None]:
-        """Returns the counts from the workload's checkers, such as "units oversold", and the first violation found."""
+        """Returns the counts that the workload's checkers report, such as "units oversold", and the first violation."""
         found: dict[str, Any] = {}
         violation = None
         for name in self._expectations:

@@ -15,7 +15,7 @@ LOST_MAX = 5
 """Maximum number of worker crashes to tolerate. More crashes suggest a problem that would kill every worker."""
 
 CLEANUP_S = 2.0
-"""The time that an interrupted task has to stop. It is short, because a simulation needs no teardown and may stall."""
+"""The time limit for an interrupted task to stop. It is short: a simulation needs no teardown, and may stall."""
 
 
 def processors() -> int:
@@ -81,7 +81,7 @@ def spread(
 
 
 def _starter(tasks: Iterable[Task], pool: WorkerPool) -> Callable[[], bool]:
-    """Returns a function that starts the next task. That function returns False if no task is left."""
+    """Returns a function that starts one task each time it is called, and returns False once no task is left."""
     waiting = iter(tasks)
 
     def begin_next() -> bool:

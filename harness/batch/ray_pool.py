@@ -148,7 +148,6 @@ class RayPool(Pool):
 
     @property
     def tags(self) -> list[Any]:
-        """The tags of the runs in progress."""
         return [tag for tag, _, _ in self._running.values()]
 
     def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
@@ -195,7 +194,7 @@ def _with_local_folder(found: JudgedRun, packed: bytes, plan: Plan, runs_root: P
 
 
 def _rename(folder: RunFolder, former: str) -> None:
-    """Rewrites the run's verdict file and report so that they refer to the local directory instead of `former`."""
+    """Replaces the remote path `former` with the local path in a run's verdict file and report."""
     if folder.verdict.exists():
         verdict = json.loads(folder.verdict.read_text(encoding="utf-8"))
         folder.write_verdict({**verdict, "run": str(folder.path)})

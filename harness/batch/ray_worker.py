@@ -30,7 +30,7 @@ class VersionMismatch(UsageError):
 
 
 def difference(theirs: Parts, folder: str) -> str:
-    """Describes the first software version on this machine that differs from the controller's, or returns "".
+    """Compares this machine's software versions with the controller's. Describes the first mismatch, or returns "".
 
     `folder` is the controller's working directory. If this machine has the same directory, modules are also looked up
     there.

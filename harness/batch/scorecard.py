@@ -16,7 +16,7 @@ INCONCLUSIVE_SHARE_MAX = 0.02
 """The largest fraction of inconclusive runs with which a selftest can pass."""
 
 WHYS_MAX = 5
-"""Maximum number of reasons stored per trial (a target's predefined test) for runs that did not pass."""
+"""For each of a target's predefined tests, the scorecard explains at most this many runs that did not pass."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +40,6 @@ class BugRow:
 
     @classmethod
     def of(cls, hunts: list[BugSearch]) -> BugRow:
-        """Summarizes a non-empty list of searches for one bug."""
         found = [hunt.found for hunt in hunts if hunt.found]
         return cls(
             target=hunts[0].target,
@@ -73,7 +72,6 @@ class TrialRow:
 
     @classmethod
     def of(cls, runs: list[CleanRun]) -> TrialRow:
-        """Summarizes a non-empty list of runs of one trial."""
         first = runs[0]
         whys = [f"seed {run.seed}: {run.why}" for run in sorted(runs, key=lambda run: run.seed) if run.why]
         return cls(
@@ -159,7 +157,6 @@ class Scorecard:
         return Verdict.INCONCLUSIVE if unsure or nothing else Verdict.PASS
 
     def summary(self) -> str:
-        """Returns a one-sentence summary."""
         hunts, found = sum(row.hunts for row in self.bugs), sum(row.found for row in self.bugs)
         what = "planted bugs were found" if hunts == len(self.bugs) else f"searches for {len(self.bugs)} bugs succeeded"
         parts = [f"{found} of {hunts} {what}"] if hunts else []
@@ -174,7 +171,6 @@ class Scorecard:
         return "; ".join(parts) or "nothing to do"
 
     def to_json(self) -> dict[str, Any]:
-        """Returns the output of `selftest --json`."""
         return {
             "verdict": self.verdict.value,
             "exit_code": self.verdict.exit_code,

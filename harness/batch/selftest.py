@@ -35,12 +35,15 @@ APART = 1000
 
 OBJECTS: Mapping[str, Any] = {}
 PROGRAMS: Mapping[str, Any] = {"cluster": {"name": "sim", "programs": True}}
-"""Plan fields that select whether simulated nodes are Python objects or processes."""
+"""Plan fields that make simulated nodes run as Python objects (`OBJECTS`) or as processes (`PROGRAMS`)."""
 
 
 @dataclass(frozen=True, slots=True)
 class Detection:
-    """The detection of a bug: the number of seeds tried, the failing seed and trial, and the first matching anomaly."""
+    """The run in which a search found a planted bug. `seeds` is the number of seeds that the search tried.
+
+    The other fields describe the failing run and its first matching anomaly.
+    """
 
     seeds: int
     seed: int
@@ -70,7 +73,10 @@ class BugSearch:
 
 @dataclass(frozen=True, slots=True)
 class CleanRun:
-    """One run of a correct target. `trial` is the trial's index; `why` is the reason if the run did not pass."""
+    """One run of a target without planted bugs.
+
+    `trial` is the index of the target's predefined test. `why` gives the reason if the run did not pass.
+    """
 
     target: str
     trial: int
@@ -141,7 +147,7 @@ def tasks(
 
 
 def unreachable(only: Sequence[str], nodes: Mapping[str, Any]) -> list[str]:
-    """Returns the planted bugs that cannot occur with the selected node implementation (`nodes`).
+    """Returns the planted bugs that cannot be triggered when nodes run in the way that `nodes` selects.
 
     Each item is a target name and a bug name, such as `raft applies-repeats`.
     """
@@ -180,7 +186,7 @@ def hunt(target: str, bug: Bug, first_seed: int, seeds_max: int, nodes: Mapping[
 
 
 def clean(target: str, place: int, seed: int, nodes: Mapping[str, Any] = OBJECTS) -> CleanRun:
-    """Runs one of the target's predefined tests (trials) without planted bugs. `place` is the trial's index."""
+    """Runs the target's predefined test number `place`, with no planted bug enabled."""
     began = time.monotonic()
     trial = plugins.load("targets", target)().trials[place]
     outcome = _attempt(resolve(Plan.build({**trial.plan(target, seed), **nodes})))

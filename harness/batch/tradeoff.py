@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 _FIRST_PLURAL = re.compile(r"(?<=[a-z])s\b")
 
 Refusals = Mapping[str, Mapping[str, int]]
-"""The counts `asked`, `refused` and `unanswered` for each kind of request, such as "orders"."""
+"""Maps each kind of request, such as "orders", to its counts of `asked`, `refused` and `unanswered` requests."""
 
 
 @runtime_checkable
@@ -30,7 +30,7 @@ class AsksFor(Protocol):
     """A workload that describes its operations in business terms, such as "orders"."""
 
     asks_for: Mapping[str, str]
-    """Maps an operation's `f`, or `flow/f` if the workload has flows, to a plural noun such as "orders"."""
+    """Maps each operation name to a plural noun, such as "orders". If the workload has flows, names are `flow/f`."""
 
 
 def refusals(workload: Any, history: History) -> Refusals:
@@ -51,7 +51,9 @@ def refusals(workload: Any, history: History) -> Refusals:
 
 
 def sentence(target: str, column: Mapping[str, Any]) -> str:
-    """Summarizes a target's refused requests and the damage that it caused, such as lost writes, worst damage first.
+    """Returns one sentence on the requests that a target refused and on the damage, such as lost writes.
+
+    The worst damage is listed first.
 
     The summary is empty if there were no refusals and no damage.
     """

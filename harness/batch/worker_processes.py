@@ -41,10 +41,10 @@ from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.running.execution.gc_tuning import collect_rarely
 
 CLEANUP_S = 60.0
-"""The time limit for an interrupted worker to destroy its cluster. The worker exits when the limit is reached."""
+"""An interrupted worker has this long to destroy its cluster. After that, the worker exits anyway."""
 
 GRACE_S = 2.0
-"""The time that a worker has to exit after its cleanup timeout expires, before the controller kills it."""
+"""After the cleanup timeout, the controller waits this much longer for a worker to exit, and then kills the worker."""
 
 
 class WorkerDied(HarnessError):
@@ -96,7 +96,6 @@ class Pool(ABC):
 
     @property
     def busy(self) -> int:
-        """The number of tasks in progress."""
         return len(self.tags)
 
     @property
@@ -163,7 +162,6 @@ class WorkerPool(Pool):
 
     @property
     def tags(self) -> list[Any]:
-        """The tags of the tasks in progress."""
         return [worker.tag for worker in self._workers if worker.busy]
 
     def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
@@ -192,8 +190,6 @@ class WorkerPool(Pool):
 
 
 class _Worker:
-    """The controller's handle to one worker process."""
-
     def __init__(self, folder: str | None, cleanup_s: float) -> None:
         ours, theirs = socketpair()
         with theirs:

@@ -30,14 +30,12 @@ from splitbrain.reports.text import count
 
 REPORT_BYTES_MAX = 64 << 20
 LIVE_S, FIRST_LOOK_S, JUDGED_S = 2, 1, 2
-"""Seconds between page reloads while a run is in progress, while runs are being indexed, and during a recheck."""
+"""Page reload intervals in seconds: for a live run, for the run list during indexing, and for a recheck."""
 
 _KNOWN_WORDS = {"running": "running", "unfinished": "without a verdict", "unreadable": "unreadable"}
 
 
 class Site:
-    """The request handlers for one runs directory."""
-
     def __init__(self, store: Store) -> None:
         self.store = store
         self.index = Index(store)

@@ -69,7 +69,7 @@ class CampaignFacts:
 
     @property
     def verdict(self) -> str:
-        """The verdict of the campaign's latest invocation."""
+        """The verdict from the last time that `splitbrain campaign` ran this campaign."""
         return str(self.document["verdict"]) if self.document else "unreadable"
 
     @property
@@ -120,7 +120,7 @@ class Campaigns:
             return known[1]
 
     def failures(self, campaign: CampaignFacts) -> list[FailureFacts]:
-        """Returns a campaign's distinct failures. Each failure lists those of its runs that are still on disk."""
+        """Returns a campaign's distinct failures. Each failure lists only the runs whose directories still exist."""
         runs = {finding.failure.fingerprint: finding for finding in findings(campaign.record.runs)}
         failures = campaign.document["failures"][:FAILURES_MAX] if campaign.document else ()
         return [self._failure(one, runs[one["fingerprint"]].runs) for one in failures]

@@ -87,8 +87,6 @@ def archive(store: Store, name: RunName) -> Iterator[bytes]:
 
 
 class _Sink(io.RawIOBase):
-    """A write buffer from which the archive is streamed."""
-
     def __init__(self) -> None:
         super().__init__()
         self._pieces: list[bytes] = []
@@ -101,7 +99,6 @@ class _Sink(io.RawIOBase):
         return len(self._pieces[-1])
 
     def take(self) -> bytes:
-        """Returns and clears the buffered bytes."""
         taken = b"".join(self._pieces)
         self._pieces.clear()
         return taken

@@ -26,8 +26,9 @@ PLAN_BYTES_MAX = 64 << 10
 CLAIMS_MAX = 64
 FAMILIES_MAX = 16
 GOING_S_MAX = 15.0
-"""A run without a verdict counts as running if its files changed within this many seconds. The recorder flushes every
-second, but checkers can run for longer without writing.
+"""A run without a verdict counts as running if its files changed within this many seconds.
+
+The recorder flushes every second, but checkers can run for longer without writing.
 """
 
 _BUG = re.compile(r" --bug ([A-Za-z0-9_.-]+)")
@@ -115,7 +116,6 @@ def signature(path: str, *, dir_fd: int | None = None) -> Signature | None:
 
 
 def read(folder: int, name: RunName, sign: Signature) -> RunFacts:
-    """Reads the summary of a run from its open directory."""
     touched_s = sign[0] / 1e9
     bare = RunFacts(
         name, show(name.target, 120), seed=_seed(name), began_s=_began(name, touched_s), touched_s=touched_s
@@ -202,7 +202,7 @@ def _families(faults: list[Any]) -> tuple[str, ...]:
 
 
 def _planned(folder: int, bare: RunFacts) -> RunFacts:
-    """Reads the plan to summarize a run that has no verdict yet."""
+    """Summarizes a run that has no verdict yet, using its `plan.yaml`."""
     with regular(folder, "plan.yaml", "plan.yaml") as descriptor:
         plan = yaml.safe_load(whole(descriptor, "plan.yaml", PLAN_BYTES_MAX))
     if not isinstance(plan, dict):

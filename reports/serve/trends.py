@@ -35,7 +35,6 @@ class Trend:
 
     @property
     def last(self) -> ClaimFacts:
-        """The claim's result in the latest run."""
         return self.points[-1][1]
 
     @property

@@ -1,4 +1,4 @@
-"""Integer features that summarize the observable behaviour of a run, so that similar runs have equal features.
+"""Features of a run: integers that summarize its behaviour. Runs that behave alike get the same features.
 
 Anything that depends on wall time is excluded, so the features of a simulated run are deterministic.
 """
@@ -32,7 +32,7 @@ SILENCE_NS = 100 * MS_NS
 """The shortest gap between successful responses that counts as an outage."""
 
 EACH_MAX = 24
-"""The limit on features of each kind, so that a verbose log does not outweigh the other kinds."""
+"""Maximum number of features of each kind. Without a limit, features from a verbose log would outweigh the rest."""
 
 LOG_BYTES_MAX = 1 << 18
 """The number of bytes read from the end of each log file."""
@@ -110,7 +110,7 @@ def _answers(outcome: Outcome) -> Iterator[str]:
 
 
 def _claims(outcome: Outcome) -> Iterator[str]:
-    """Yields features for verdicts and checker statistics.
+    """Yields the run's features that describe its verdicts and checker statistics.
 
     The statistics show how close a claim came to being violated.
     """
@@ -129,7 +129,7 @@ def _messages(counts: MessageCounts) -> Iterator[str]:
 
 
 def _overlaps(faults: Sequence[FaultAt]) -> Iterator[str]:
-    """Yields features for the fault families that overlapped, and for the number of times nodes were stopped."""
+    """Yields the run's fault features: which fault families overlapped, and how often nodes were stopped."""
     for number, (id, at_ms, lasts_ms) in enumerate(faults):
         family = family_of(id)
         for other, other_ms, _ in faults[number + 1 :]:
@@ -165,7 +165,7 @@ def _faults(spans: Sequence[Mapping[str, Any]], began_ns: int) -> tuple[FaultAt,
 
 
 def _moments(changes_ns: Sequence[int], faults: Sequence[FaultAt], began_ns: int) -> tuple[int, ...]:
-    """Returns the times at which the state changed or a fault ended, in ms since the start of the load.
+    """Returns the times of the system's state changes and of the ends of faults, in ms since the load started.
 
     At most `MOMENTS_MAX` times are returned.
     """

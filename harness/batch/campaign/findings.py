@@ -50,7 +50,7 @@ class Finding:
         return min(kept or self.runs, key=lambda run: (run.ops, run.at_s))
 
     def times(self, call: int) -> int:
-        """Returns how many runs showed the failure in the given invocation of the command."""
+        """Returns how many runs showed this failure during invocation number `call` of `splitbrain campaign`."""
         return sum(run.call == call for run in self.runs)
 
     def to_json(self, call: int) -> dict[str, Any]:
@@ -77,7 +77,6 @@ class Finding:
 
 
 def findings(runs: Iterable[Run]) -> list[Finding]:
-    """Returns the distinct failures in order of first occurrence."""
     found: dict[str, Finding] = {}
     for run in runs:
         for failure in {one.fingerprint: one for one in reversed(run.failures)}.values():
@@ -97,11 +96,11 @@ class ClaimSummary:
     count: Counter[Verdict] = field(default_factory=Counter)
     here: Counter[Verdict] = field(default_factory=Counter)
     excused: int = 0
-    """The passes that may hide a loss (`Run.excused`), and therefore add no confidence."""
+    """The number of passing runs that may hide a data loss (see `Run.excused`). These runs add no confidence."""
 
     @property
     def verdict(self) -> Verdict:
-        """The claim's verdict in this invocation. One passing run outweighs any number of inconclusive runs."""
+        """The claim's verdict in this invocation of the command. Inconclusive runs are ignored if any run passed."""
         if self.here[Verdict.FAIL] or self.here[Verdict.ERROR]:
             return Verdict.FAIL if self.here[Verdict.FAIL] else Verdict.ERROR
         return Verdict.PASS if self.here[Verdict.PASS] else Verdict.INCONCLUSIVE

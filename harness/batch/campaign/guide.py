@@ -25,20 +25,20 @@ from splitbrain.harness.running.planning.plan import Plan
 DISTANCE_MIN, DISTANCE_MAX = 8, 256
 
 OPENING = 6
-"""The number of random runs with which each target starts.
+"""A campaign begins with this many random runs of each target.
 
 Random runs find a frequent defect sooner than guided runs do.
 """
 
 UNGUIDED = 2 * len(SCHEDULES)
-"""The number of random runs with which a target without trials starts. Each fault schedule gets two turns."""
+"""The number of initial random runs for a target that has no predefined tests. Each fault schedule runs twice."""
 
 CANDIDATES = 8
-"""The sample size for choosing an earlier run to mutate. The run with the rarest features in the sample is chosen."""
+"""To choose a run to mutate, the campaign samples this many earlier runs and takes the one with the rarest features."""
 
 
 def distance(place: int) -> int:
-    """Returns how many preceding runs may still be in progress when the plan at index `place` is generated."""
+    """Returns how many earlier runs may still be unfinished when the campaign generates plan number `place`."""
     return min(max(DISTANCE_MIN, place // 4), DISTANCE_MAX)
 
 
@@ -53,7 +53,6 @@ class Corpus:
         return len(self._runs)
 
     def add(self, run: Parent) -> None:
-        """Adds a run and counts its features."""
         self._runs.append(run)
         self._count.update(run.seen.features)
 
@@ -75,11 +74,11 @@ class Choice(Protocol):
 
     @property
     def observe(self) -> Observe | None:
-        """The factory for each run's observer, or None if the strategy needs no observations."""
+        """A function that creates an observer for each run. None if the strategy needs no observations."""
         ...
 
     def needs(self, seed: int) -> int:
-        """Returns a seed limit. All runs with seeds below the limit must finish before `plan(seed)` is called."""
+        """Returns a seed `n` such that every run with a seed below `n` must finish before `plan(seed)` is called."""
         ...
 
     def plan(self, seed: int) -> tuple[Plan, Derivation | None]:
@@ -107,7 +106,6 @@ class Blind:
         return 0
 
     def plan(self, seed: int) -> tuple[Plan, Derivation | None]:
-        """Returns the random plan for a seed."""
         return draw(self._menus[seed % len(self._menus)], seed), None
 
     def learn(self, seed: int, seen: Observations | None) -> None:
@@ -115,7 +113,7 @@ class Blind:
 
 
 class Guided:
-    """A strategy that derives plans from earlier runs with rare features.
+    """A campaign strategy that builds new plans from the earlier runs that showed rare behaviour.
 
     Each target starts with `OPENING` random runs, and then runs each of its predefined tests once (`round_of_trials`).
     A target without such tests starts with `UNGUIDED` random runs. After that, half of the plans are random, a quarter
@@ -140,12 +138,11 @@ class Guided:
         self._rounds = [round_of_trials(menu, self._opened) for menu in menus]
 
     def needs(self, seed: int) -> int:
-        """Returns the first seed whose run may still be in progress; see `distance`."""
+        """Returns the lowest seed whose run may still be unfinished when `plan(seed)` is called. See `distance`."""
         place = seed - self._first
         return self._first + max(place - distance(place), 0)
 
     def learn(self, seed: int, seen: Observations | None) -> None:
-        """Stores a run's observations for use in later plans."""
         if seen:
             self._seen[seed] = seen
 

@@ -13,7 +13,7 @@ from splitbrain.harness.running.planning.plan import PluginSpec
 
 CLIENTS = 5
 FAVOURED = 3
-"""The weight multiplier for the one operation that a workload variant makes more frequent."""
+"""A workload variant can favour one operation. That operation's weight is multiplied by this factor."""
 
 
 def loads(target: Target, workload: str) -> list[dict[str, Any]]:
@@ -37,7 +37,7 @@ def loads(target: Target, workload: str) -> list[dict[str, Any]]:
 
 
 def revealing(target: Target, workload: str) -> list[dict[str, Any]]:
-    """Returns the sets of options in a workload's optional attribute `revealing` that the target accepts.
+    """Returns the option sets that a workload lists in its attribute `revealing`. Omits sets that the target rejects.
 
     A workload lists options there if its default load can hide a kind of defect.
     """

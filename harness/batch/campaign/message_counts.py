@@ -12,7 +12,7 @@ KINDS_MAX = 256
 """The limit on distinct message types, since a store can use arbitrary type names."""
 
 TIMES_MAX = 32
-"""The number of send times recorded for each message type."""
+"""Maximum number of send times recorded for each message type."""
 
 
 class MessageCounts:
@@ -60,7 +60,7 @@ class MessageCounts:
         """Does nothing. This method is never called, because `sent` always returns None."""
 
     def rare(self, kinds: int) -> list[int]:
-        """Selects the `kinds` rarest message types, and returns up to two send times for each type.
+        """Returns up to two send times for each of the rarest message types. `kinds` is the number of types.
 
         The times are read from the cluster's clock.
         """

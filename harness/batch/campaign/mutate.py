@@ -15,7 +15,7 @@ from splitbrain.harness.running.planning.plan import FaultTime, Plan
 CHANGES_MAX = 4
 
 SAME_LOAD_SHARE = 4
-"""One in this many mutated runs reuses the load seed of the original run.
+"""Sets how often a mutated run reuses the load seed of the original run. With 4, one run in four does.
 
 With the same load, a fault can hit exactly the moment that was observed in the original run.
 """
@@ -23,7 +23,7 @@ With the same load, a fault can hit exactly the moment that was observed in the 
 OTHERS_MAX = 4
 
 SHORTLY_MS = (0, 1, 2, 5, 10, 20, 50, 100, 200)
-"""The possible delays from an observed event, such as a state change, to a fault that is aimed at the event."""
+"""When a fault is aimed at an event, such as a state change, the fault follows the event by one of these delays."""
 
 NUMBERS = 1000
 """The upper bound on the number in a fault id.
@@ -34,27 +34,25 @@ That number determines the fault's parameters (`harness.running.execution.schedu
 
 @dataclass(frozen=True, slots=True)
 class Parent:
-    """The seed and observations of an earlier run."""
+    """An earlier run from which a new plan is derived."""
 
     seed: int
     seen: Observations
 
     @property
     def varied(self) -> Derivation:
-        """The seeds from which the run's plan was generated."""
+        """The seeds that generated this run's plan."""
         return self.seen.varied or Derivation(self.seed, (), self.seed, self.seed)
 
 
 @dataclass(frozen=True, slots=True)
 class _Material:
-    """The inputs of a mutation."""
-
     random: Random
     time_ms: int
     moments: Sequence[int]
 
     def number(self, family: str, faults: Sequence[FaultAt]) -> str:
-        """Returns an unused fault id in a family. Prefers number 1, because that fault targets a leader."""
+        """Returns an unused fault id. Prefers `<family>-1`, because a family's first fault targets a leader."""
         used = {id for id, _, _ in faults}
         first = f"{family}-1"
         if first not in used and self.random.randrange(2):
@@ -63,13 +61,13 @@ class _Material:
 
 
 def again(menu: SearchSpace, parent: Parent, seed: int) -> tuple[Plan, Derivation]:
-    """Returns the parent's plan with a new seed for all random choices during the run."""
+    """Returns the plan of the earlier run `parent` with a new seed, so that the run makes different random choices."""
     varied = replace(parent.varied, seed=seed, load=seed)
     return made_of(menu, varied), varied
 
 
 def vary(menu: SearchSpace, parent: Parent, other: Parent, load: int, random: Random) -> tuple[Plan, Derivation]:
-    """Returns a plan with a mutation of the parent's faults, possibly combined with the faults of `other`.
+    """Returns a new plan made by mutating the faults of the run `parent`. May also add faults from the run `other`.
 
     Most plans use the new `load` seed. A plan that keeps the parent's load seed replays the parent's run up to the
     first changed fault.
@@ -95,7 +93,7 @@ def vary(menu: SearchSpace, parent: Parent, other: Parent, load: int, random: Ra
 
 
 def made_of(menu: SearchSpace, varied: Derivation) -> Plan:
-    """Returns the plan that the seeds in `varied` generate, without fault times.
+    """Rebuilds a plan from the seeds in `varied`. The plan has no fixed fault times.
 
     A fault family from another plan is added only if one claim covers both that family and the families already in the
     plan.
@@ -126,7 +124,7 @@ def _repeat(faults: list[FaultAt], material: _Material) -> list[FaultAt]:
 
 
 def _drop(faults: list[FaultAt], material: _Material) -> list[FaultAt]:
-    """Removes a random fault, unless no other fault of the same family would remain.
+    """Removes a randomly chosen fault, but never the last fault of a family.
 
     Removing a whole family would make other claims apply, and the load was not chosen for those claims.
     """

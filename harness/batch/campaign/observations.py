@@ -1,4 +1,4 @@
-"""The observations from which a campaign derives later plans. The campaign record stores them in the field `seen`.
+"""Observations of finished runs. A campaign stores them in its record's field `seen`, and derives plans from them.
 
 A record is untrusted input, so plans are never read from a record. The field `varied` holds only the seeds from which a
 plan was generated. Only times and integers are read back.
@@ -20,7 +20,7 @@ REMEMBERED = 1024
 """The number of most recent runs from which new plans can be derived."""
 
 KEPT = 2 * REMEMBERED
-"""The number of runs whose observations stay in memory when a record is read. A record may hold a million runs."""
+"""Reading a campaign record keeps the observations of only this many runs. A record may hold a million runs."""
 
 FaultAt = tuple[str, int, int]
 """A fault's id, its start in ms since the start of the load, and its duration in ms."""
@@ -28,7 +28,7 @@ FaultAt = tuple[str, int, int]
 
 @dataclass(frozen=True, slots=True)
 class Derivation:
-    """The seeds from which a derived plan is generated.
+    """The seeds needed to rebuild a plan that was derived from earlier runs.
 
     The seed `base` determines the workload, options and faults. The seeds in `others` add more fault families. `seed`
     and `load` are the plan's seed and load seed.
@@ -42,7 +42,7 @@ class Derivation:
 
 @dataclass(frozen=True, slots=True)
 class Observations:
-    """The observations of one run.
+    """The data that guided search collects from one run.
 
     `features` are hashes of the run's behaviour. `moments` are the times of state changes, in ms. `faults` are the
     injected faults. `varied` is None unless the run's plan was derived from another plan.
@@ -54,11 +54,10 @@ class Observations:
     varied: Derivation | None = None
 
     def of(self, varied: Derivation | None) -> Observations:
-        """Returns a copy with `varied` replaced."""
         return replace(self, varied=varied)
 
     def to_json(self) -> dict[str, Any]:
-        """Returns the value of `seen` in a campaign record."""
+        """Returns the observations as JSON, for the field `seen` of a campaign record."""
         fields: dict[str, Any] = {"features": self.features, "moments": self.moments, "faults": self.faults}
         if self.varied:
             fields["varied"] = [self.varied.base, self.varied.others, self.varied.seed, self.varied.load]

@@ -33,13 +33,13 @@ NODES = (3, 5)
 RATES = (50, 100, 200)
 
 BLIND_SHARE = 4
-"""One in this many new plans is fully random, even if the target has trials. See `draw_or_try`."""
+"""Sets how often a target with predefined tests gets a fully random plan. With 4, one plan in four is random."""
 
 DRAWS_PER_TRIAL = 80
-"""The number of seeds that `round_of_trials` examines per trial. This many seeds are enough to find every trial."""
+"""`round_of_trials` tries up to this many seeds per predefined test. That is enough to find a seed for every test."""
 
 PACES = (1, 1, 2, 4)
-"""The factors by which a trial's faults are made more frequent."""
+"""The possible speed-ups of the faults in a predefined test. With 2, faults occur twice as often."""
 
 
 def draw(menu: SearchSpace, seed: int) -> Plan:
@@ -81,7 +81,7 @@ def _from_trials(menu: SearchSpace, seed: int) -> Plan:
 
 
 def draw_or_try(menu: SearchSpace, seed: int) -> Plan:
-    """Returns the plan for a seed. The plan is either one of the target's trials or a random plan (`draw`).
+    """Returns the plan for a seed: either one of the target's predefined tests (trials) or a random plan.
 
     One plan in `BLIND_SHARE` is random. Half of the trials are used unchanged, because some defects need the exact
     fault interval that the trial's author chose. The other half get more frequent faults.
@@ -113,7 +113,7 @@ def draw_or_try(menu: SearchSpace, seed: int) -> Plan:
 
 
 def round_of_trials(menu: SearchSpace, first: int) -> list[int]:
-    """Returns a list of seeds that makes `draw_or_try` select each usable trial once.
+    """Returns one seed for each usable predefined test (trial). Given that seed, `draw_or_try` selects that test.
 
     The search for these seeds starts at `first`.
     """
@@ -181,7 +181,7 @@ def _nodes(usual: int | None, families: Sequence[str], random: Random) -> int:
 
 
 def _rate(options: Mapping[str, Any], random: Random) -> Any:
-    """Returns a random request rate that does not exceed the trial's rate.
+    """Returns a random request rate, no higher than the rate of the predefined test (trial).
 
     A target claims nothing about higher rates.
     """

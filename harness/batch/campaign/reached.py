@@ -12,17 +12,20 @@ from splitbrain.harness.batch.campaign.record import Run
 from splitbrain.harness.contracts.observations import MUST_BE_HIT, Properties, Property
 
 NEWS_MAX, CHARS_MAX = 200, 200
-"""The limits on the properties in one run's record, and on their texts. Later runs record the remaining properties."""
+"""One run's record holds at most `NEWS_MAX` properties, and each of their texts is cut to `CHARS_MAX` characters.
+
+Later runs record the remaining properties.
+"""
 
 
 class Reached:
-    """The properties that have been recorded so far, and whether each was hit."""
+    """The assertions and test commands (properties) that a campaign has seen so far, and whether each was hit."""
 
     def __init__(self) -> None:
         self._hit: dict[tuple[str, str, str], bool] = {}
 
     def news(self, target: str, properties: Iterable[Property]) -> tuple[Property, ...]:
-        """Returns the properties of a run that are new, or that were hit for the first time."""
+        """Returns the assertions and test commands that this run was the first to declare or the first to hit."""
         found: list[Property] = []
         for one in sorted(properties, key=lambda one: not one.hit):
             key = target, one.kind, one.message[:CHARS_MAX]
@@ -33,7 +36,7 @@ class Reached:
 
 
 def never_hit(runs: Iterable[Run]) -> list[dict[str, str]]:
-    """Returns the properties that some run declared and no run hit, as JSON."""
+    """Returns, as JSON, the assertions and test commands that were declared but never hit in any run."""
     by_target: defaultdict[str, Properties] = defaultdict(Properties)
     for run in runs:
         by_target[run.target].add(*run.properties)

@@ -41,7 +41,9 @@ RUNS_MAX = 1_000_000
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """The first violation of one claim in a run, or of one `subject` of the claim, such as an assertion.
+    """The first violation of one claim in a run.
+
+    A claim with several subjects, such as assertions, has one failure per `subject`.
 
     `fingerprint` is equal in all runs that show the same failure.
     """
@@ -53,7 +55,7 @@ class Failure:
     subject: str = ""
 
     def matches(self, anomaly: Anomaly) -> bool:
-        """Returns whether an anomaly, possibly of another run, has the type and the subject of this failure."""
+        """Returns whether an anomaly has the same type and subject as this failure. The anomaly may be from any run."""
         return anomaly.type == self.anomaly and (not self.subject or self.subject in anomaly.details.values())
 
 
@@ -127,8 +129,6 @@ class Run:
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """One invocation of `splitbrain campaign`."""
-
     at_s: float
     targets: tuple[str, ...]
     from_seed: int
@@ -151,7 +151,10 @@ class Call:
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """The contents of a campaign record. `torn` counts invalid lines; `seen` maps recent seeds to observations."""
+    """The parsed record of a campaign.
+
+    `torn` is the number of invalid lines. `seen` maps the seeds of recent runs to their observations.
+    """
 
     calls: tuple[Call, ...] = ()
     runs: tuple[Run, ...] = ()

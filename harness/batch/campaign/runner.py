@@ -29,7 +29,7 @@ MESSAGE_CHARS_MAX = 1_000
 """
 
 Watch = Callable[[Sequence[Run], Sequence[Plan]], object]
-"""A progress callback. The arguments are the runs that this command has finished, and the plans in progress."""
+"""A callback that reports a campaign's progress. It receives the runs finished so far and the plans now running."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,7 +162,7 @@ def _unjudged(promised: Sequence[Judged]) -> str:
 
 
 def _failures(plan: Plan, judged: Judged) -> list[Failure]:
-    """Returns the first violation of a claim for each subject, such as an assertion. Most violations have no subject.
+    """Returns the first violation of a claim. If the claim has subjects, such as assertions, returns one per subject.
 
     If the checker reported no anomaly, the reason for the verdict is used.
     """

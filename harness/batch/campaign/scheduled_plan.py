@@ -1,4 +1,4 @@
-"""Plans that need no knowledge of the target: a fault schedule, a load and simulated conditions, all from a seed.
+"""Generation of plans that work for any target. A seed selects the fault schedule, load and simulated conditions.
 
 The workloads take turns, and so do the schedules (`harness.batch.campaign.schedules`), so that even a short campaign
 tries each of them. Everything else is sampled independently for each run.
@@ -22,34 +22,37 @@ from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 CLIENTS = (5, 10, 15)
 CROWDS = (24, 48)
-"""The possible numbers of clients in a crowded run. Some are still free while others wait for an isolated node."""
+"""The possible client counts for a crowded run. Some clients stay free while others wait for an isolated node."""
 
 RECOVERY_S = 2.0
 RECOVERIES_S = (1.0, 2.0, 4.0)
-"""The recovery time that is assumed if a target declares none, and the values to which its faults are then scaled."""
+"""Defaults for a target that declares no recovery time.
+
+`RECOVERY_S` is the assumed recovery time. Fault timing is scaled to one of `RECOVERIES_S`.
+"""
 
 TIME_S = 30.0
 """The default load duration."""
 
 OPERATIONS = 1200
 TIME_S_MIN = 12.0
-"""The number of operations after which the load of a costly run ends, and the shortest duration of that load.
+"""The load of a CPU-intensive run ends after `OPERATIONS` operations, but lasts at least `TIME_S_MIN` seconds.
 
 A run's CPU time depends mostly on its operations, so a run with a low rate can last longer and have more faults.
 """
 
 ROOM = 4
-"""The minimum number of nemesis events per fault family that should occur during the load."""
+"""Fault intervals are kept short enough for each fault family to act about this many times during the load, or more."""
 
 EXTENSION = 2
-"""The longest extension of the load, as a multiple of its duration."""
+"""A run may extend its load phase by at most this multiple of the planned duration."""
 
 GRUDGE_NODES = 3
 """The number of nodes on which every partition shape is possible."""
 
 
 def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
-    """Returns the plan for a seed. Its faults are covered by at least one claim about its workload."""
+    """Returns the plan for a seed. At least one of the target's claims covers the plan's workload and faults."""
     random, bounds = Streams(seed).stream("schedule"), menu.bounds
     workload = dealt("workloads", sorted(menu.regimes), seed)
     regimes = menu.regimes[workload]
@@ -88,7 +91,7 @@ def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
 
 
 def _role(menu: SearchSpace, random: Random) -> str | None:
-    """Returns the role on which a run concentrates its faults, or None for all roles. Larger roles are likelier."""
+    """Chooses the node role that a run's faults will target, or None for all roles. Favours roles with more nodes."""
     roles = menu.system.roles if menu.system else {}
     if len(roles) < 2 or random.randrange(2):
         return None
@@ -96,7 +99,7 @@ def _role(menu: SearchSpace, random: Random) -> str | None:
 
 
 def _nemesis(menu: SearchSpace, fault: PluginSpec, role: str | None, interval_s: float) -> PluginSpec:
-    """Returns a fault with its interval. Uses the role and the partition shapes only if there are enough nodes."""
+    """Returns `fault` with its interval set. Applies `role` and the partition shapes only if there are enough nodes."""
     options = fault.options | {"interval": f"{interval_s * 1000:g}ms"}
     if role and (menu.exposed(fault.name, role) or 0) >= NODES_MIN.get(fault.name, 1):
         options[ROLES] = [role]
@@ -108,7 +111,10 @@ def _nemesis(menu: SearchSpace, fault: PluginSpec, role: str | None, interval_s:
 
 
 def _timing(menu: SearchSpace, scale_s: float, rate: int, is_timed: bool, random: Random) -> dict[str, Any]:
-    """Returns the durations of a plan. If the target has trials, it gets at least the time that its first one gets."""
+    """Returns a plan's durations, such as its load time and timeout.
+
+    The settle time and the timeout are at least those of the target's first predefined test, if there is one.
+    """
     recovery_s = menu.recovery_s or RECOVERY_S
     usual = menu.trials[0].fields if menu.trials else {}
     is_costly = menu.cluster is not None and issubclass(menu.cluster, SupervisedCluster)

@@ -1,4 +1,4 @@
-"""The fault schedules with which a campaign tests every target.
+"""The fault schedules that a campaign runs against every target.
 
 Most defects of replicated systems need several conditions at once, such as a crash while a partition hides the newest
 log. Independent random faults seldom combine them, so each schedule here combines some on purpose.
@@ -18,7 +18,7 @@ FAMILIES_MAX = 4
 """The maximum number of fault families in a run. With more families, too few operations complete to check a claim."""
 
 RECOVERIES = (0.25, 0.5, 1, 2)
-"""The possible mean intervals between the events of a nemesis, as multiples of the target's recovery time."""
+"""The possible mean intervals between a nemesis's events. The unit is the target's recovery time."""
 
 RATES = (20, 50, 100, 200)
 """The possible numbers of requests per second.
@@ -35,10 +35,10 @@ _SWARMED = {
     "pause": ("targets", ("one", "minority", "majority", "primaries")),
     "partition": ("grudges", GRUDGES),
 }
-"""For some families, an option that lists alternatives. A run uses a random subset of the alternatives."""
+"""Maps a fault family to one of its options and that option's possible values. Each run uses a random subset."""
 
 Alternatives = Sequence[PluginSpec]
-"""Nemeses that can play the same part in a schedule. A run uses one of them."""
+"""Interchangeable nemeses in a fault schedule. Each run uses one of them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,15 +69,15 @@ class Schedule:
     prefers: Sequence[Condition] = ()
 
     def only(self, is_possible: Callable[[PluginSpec], bool]) -> Schedule:
-        """Returns the schedule without the alternatives that are not possible."""
+        """Returns a copy of the schedule that keeps only the nemeses for which `is_possible` returns true."""
         return replace(self, parts=[list(filter(is_possible, part)) for part in self.parts])
 
     def fits(self, families: Collection[str]) -> bool:
-        """Returns whether the schedule can be made from the given fault families."""
+        """Returns whether the given fault families include everything that this schedule needs."""
         return all(any(one.name in families for one in part) for part in self.parts)
 
     def faults(self, families: Sequence[str], random: Random) -> list[PluginSpec]:
-        """Returns the nemeses of one run, without intervals. The schedule must fit `families`."""
+        """Chooses the nemeses for one run, but not their intervals. `self.fits(families)` must be true."""
         needed = [random.choice([one for one in part if one.name in families]) for part in self.parts]
         rest = [family for family in families if family not in {one.name for one in needed}]
         random.shuffle(rest)
@@ -107,7 +107,7 @@ _ALONE = [_fault("power", aim="any"), _fault("power", aim="unsynced-reply", lose
 _WRITING = ["before-sync", "during-sync", "after-sync", "before-rename", "after-rename"]
 
 SWARM = Schedule("swarm", (), others=0.4, nodes=(3, 3, 4, 5))
-"""A random subset of the faults. This schedule fits every target."""
+"""A schedule that injects a random subset of the fault families. This schedule works for every target."""
 
 SCHEDULES = (
     # Data that was acknowledged before it was durable survives as long as one node remembers it.
@@ -221,4 +221,4 @@ SCHEDULES = (
     SWARM,
     SWARM,
 )
-"""The schedules, which take turns. A schedule that is listed several times gets that many turns."""
+"""The fault schedules that a campaign uses in rotation. A schedule that is listed twice is used twice as often."""

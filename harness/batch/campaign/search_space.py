@@ -1,4 +1,4 @@
-"""The search space of a campaign: a target's workloads, each with the faults that the target's claims cover.
+"""The search space of a campaign: the combinations of workload and faults that a target's claims cover.
 
 A campaign combines only faults that a claim covers and the cluster supports, so every run has a claim to check. If the
 user requests a fault family that the cluster does not support, the campaign reports an error instead of skipping the
@@ -56,7 +56,7 @@ class Bounds:
     interval_s: float | None = None
 
     def to_json(self) -> dict[str, Any]:
-        """Returns the bounds as stored in a record, omitting fields that are chosen at random."""
+        """Returns the bounds as JSON for the campaign record. Omits settings that the campaign chooses at random."""
         fields: dict[str, Any] = {"cluster": self.cluster, "nodes": self.nodes, "time_s": self.time_s}
         fields |= {"interval_s": self.interval_s}
         fields |= {"workloads": list(self.workloads) or None}
@@ -93,7 +93,7 @@ class SearchSpace:
     system: System | None = None
 
     def exposed(self, family: str, role: str | None = None) -> int | None:
-        """Returns how many nodes, or nodes of a role, a fault family may affect. Returns None if that varies."""
+        """Returns how many nodes a fault family may affect, or None if the number varies. `role` filters the nodes."""
         return _exposed(self.system, family, role) if self.system else None
 
 
@@ -161,12 +161,15 @@ def _is_possible(capabilities: Mapping[str, str | None], fault: PluginSpec) -> b
 
 
 def _is_timed(claim: Claim) -> bool:
-    """Returns whether a slow network, a slow disk or a crowd of clients may violate the claim without any defect."""
+    """Returns whether the claim depends on timing, so that a slow network, slow disk or many clients can violate it."""
     return claim.expect.name.replace("_", "-") in TIMED or claim.nemeses.isdisjoint(("pause", "packet"))
 
 
 def _keeps_claims(target: Target, asked: PluginSpec, variant: Mapping[str, Any]) -> bool:
-    """Returns whether the target accepts a variant next to the user's options, and then makes the same claims."""
+    """Returns whether the options in `variant` can be added to the user's options without changing the claims.
+
+    Returns False if the target rejects the combination.
+    """
     try:
         varied = make("targets", PluginSpec(name=asked.name, options={**variant, **asked.options}))
     except UsageError:
@@ -175,7 +178,7 @@ def _keeps_claims(target: Target, asked: PluginSpec, variant: Mapping[str, Any])
 
 
 def _with_default_grudges(trial: Trial) -> Trial:
-    """Returns the trial with the default partition shapes.
+    """Returns a copy of a predefined test (trial) that uses the default partition shapes.
 
     The trial's own shapes may need three nodes, whereas the default shapes also work with two nodes.
     """

@@ -28,7 +28,10 @@ def saved_run(finding: Finding, runs_root: Path) -> RunFolder:
 
 
 def shrunk(finding: Finding, folder: RunFolder, runs_root: Path, failing: Failing, limits: Limits) -> RunFolder:
-    """Returns a saved run that is smaller than `folder` and shows the same kind of anomaly, or else `folder`."""
+    """Shrinks the run in `folder`, and returns the smaller run's directory.
+
+    Returns `folder` itself if no smaller run shows the same kind of anomaly.
+    """
     plan = aim(folder, finding.failure.claim)
     smallest = shrink(plan, failing, limits)
     if smallest == plan:
@@ -47,7 +50,7 @@ def write_up(finding: Finding, folder: RunFolder) -> Path:
 
 
 def _versions(plan: Plan) -> dict[str, str]:
-    """Returns the releases that a plan downloads, or else the hashes of the installed programs."""
+    """Returns the versions that a plan tests. An installed program is identified by its hash instead of a release."""
     target = resolve(plan).target
     versions = {target.name: str(plan.target.options["version"])} if plan.target.options.get("version") else {}
     if versions or packages_of(plan, target):

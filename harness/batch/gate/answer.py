@@ -59,7 +59,7 @@ def fingerprint(target: str, claim: str, anomaly: str, workload: str, families: 
 
 
 def broken_seeds(answer: Mapping[str, Any]) -> dict[str, int]:
-    """Reads an earlier gate result, and returns the failing seed of each failed case, by case name."""
+    """Returns the seeds that failed in an earlier gate result, as a map from case name to seed."""
     return {
         str(case["name"]): int(case["shown"]["seed"])
         for case in answer.get("cases", ())

@@ -57,7 +57,7 @@ class Accepted:
         return self.expires is not None and today > self.expires
 
     def covers(self, claim: str, anomaly: str, today: date) -> bool:
-        """Returns whether the entry accepts the given anomaly of the given case."""
+        """Returns whether this baseline entry tolerates the given anomaly for the given claim."""
         return (self.claim, self.anomaly) == (claim, anomaly) and not self.expired(today)
 
 

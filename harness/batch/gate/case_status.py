@@ -42,7 +42,7 @@ class Counterexample:
 
 @dataclass(slots=True)
 class CaseStatus:
-    """The progress of one gate case. Only the method `note`, which adds the result of a run, changes the state."""
+    """The progress of one gate case. The state changes only when `note` records the result of a run."""
 
     case: Case
     accepted: Sequence[Accepted]
@@ -60,7 +60,7 @@ class CaseStatus:
 
     @property
     def wants(self) -> int:
-        """The number of runs that the case still needs."""
+        """The number of further runs that this gate case needs to reach a verdict."""
         if self.shown or len(self.errors) >= ERRORS_MAX:
             return 0
         if self.case.expect.negated:
@@ -69,14 +69,14 @@ class CaseStatus:
 
     @property
     def missed(self) -> list[Property]:
-        """The required assertions or test commands of this case that no run has hit so far."""
+        """The assertions or test commands that must be hit, but that no run of this gate case has hit yet."""
         expect = self.case.expect
         if expect.name not in (ASSERTIONS, EXIT_CODES) or not expect.options.get("require_hits", True):
             return []
         return [one for one in self.properties.missed if (one.kind == COMMAND) == (expect.name == EXIT_CODES)]
 
     def note(self, trial: JudgedRun, judged: Judged | None) -> None:
-        """Records a finished run. `judged` is the run's result for this case, or None if the check was impossible."""
+        """Records a finished run. `judged` is the result of checking this case's claim, or None if no check ran."""
         self.tried += 1
         self.ops += trial.ops
         self.wall_s += trial.wall_s
@@ -127,7 +127,6 @@ class CaseStatus:
 
     @property
     def verdict(self) -> Verdict:
-        """The verdict based on the runs so far."""
         if self.case.expect.negated:
             return Verdict.PASS if self.shown else Verdict.ERROR if self.errors else Verdict.INCONCLUSIVE
         if self.shown:

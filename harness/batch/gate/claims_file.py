@@ -39,7 +39,7 @@ SEEDS = 5
 
 _ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 _OWN = ("id", "expect", "target", "nemeses", "seeds", "confidence", "rate", "seed")
-"""The fields of a claim that must be converted. All other fields are copied unchanged into the claim's plans."""
+"""The claim fields that need special handling. Every other field is copied unchanged into the claim's plans."""
 
 
 def _listed(raw: object) -> object:
@@ -78,7 +78,7 @@ class Settings(_Strict):
 
 
 class Entry(Settings):
-    """One entry of the `claims` list."""
+    """One entry of the `claims` list in a claims file."""
 
     id: str
     expect: EXPECTATION

@@ -72,7 +72,7 @@ class _Regime:
 
     @property
     def weight(self) -> int:
-        """The priority of the group's next run. It increases with the number of unfinished cases and fault families."""
+        """The scheduling priority of this group of cases. More unfinished cases or more fault families raise it."""
         return sum(standing.wants > 0 for standing in self.standings) * (1 + len(self.plan.families))
 
 

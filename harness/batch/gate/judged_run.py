@@ -39,7 +39,7 @@ class Keep(StrEnum):
     FAILURES = "failures"
 
     def wants(self, outcome: Outcome, judged: Sequence[Judged]) -> bool:
-        """Returns whether the policy saves this run."""
+        """Returns whether a run's directory should be kept under this policy."""
         match self:
             case Keep.ALL:
                 return True
@@ -77,7 +77,7 @@ class Judged:
     why: str
     sightings: tuple[Violation, ...] = ()
     is_excused: bool = False
-    """Whether the claim passed only because indeterminate operations may explain missing data."""
+    """True if data is missing, but the claim passed because indeterminate operations may explain the loss."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +102,7 @@ class JudgedRun:
 
 
 class Observer(Protocol):
-    """An observer that collects data from one run. It is created from the run's `Experiment`.
+    """An object that collects data from one run. Its constructor receives the run's `Experiment`.
 
     The attribute `experiment` is the experiment to execute. The observer may set this attribute to an instrumented copy
     of the original.
@@ -125,7 +125,7 @@ def run_and_judge(
     keeping: Keep,
     observe: Observe | None = None,
 ) -> JudgedRun:
-    """Runs a plan and checks the expectations in `expects`, which use the syntax of a claims file.
+    """Runs a plan and checks it against `expects`. Each expectation is written as in a claims file.
 
     If `expects` is empty, checks the target's own claims. Raises `UsageError` if the plan cannot run on this machine.
     The target's behaviour never causes an exception.

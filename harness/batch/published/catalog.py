@@ -65,14 +65,13 @@ class Release(_Strict):
 
 
 class Control(_Strict):
-    """The verdict counts from running the fixed version. There is no count of failures, because none may occur."""
+    """The number of passing and inconclusive runs of a bug's fixed version. Failing runs are not allowed."""
 
     passed: int = Field(ge=1)
     unanswered: int = Field(0, ge=0)
 
     @property
     def runs(self) -> int:
-        """The total number of runs."""
         return self.passed + self.unanswered
 
 
@@ -101,7 +100,6 @@ class PublishedBug(_Strict):
 
     @property
     def kind(self) -> Kind:
-        """The group in which the bug is listed."""
         if self.found_by == OWN:
             return Kind.OWN_FINDING
         return Kind.AVOIDABLE if self.repaired.version == self.broken.version else Kind.FIXED
@@ -136,7 +134,6 @@ class Campaign(_Strict):
 
     @property
     def runs(self) -> int:
-        """The total number of runs."""
         return self.passed + self.failed + self.unanswered + self.errors
 
 
@@ -152,7 +149,6 @@ def names() -> list[str]:
 
 
 def by_kind(bugs: Sequence[PublishedBug]) -> dict[Kind, list[PublishedBug]]:
-    """Groups bugs by kind, omitting empty groups."""
     return {kind: group for kind in Kind if (group := [bug for bug in bugs if bug.kind is kind])}
 
 

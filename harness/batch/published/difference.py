@@ -1,4 +1,4 @@
-"""Labels that distinguish a bug's affected release from its fixed release, which may differ only in a setting."""
+"""Labels for a bug's affected and fixed releases. If the two differ only in a setting, the labels show that setting."""
 
 from __future__ import annotations
 

@@ -34,7 +34,6 @@ class SeedResult:
     wall_s: float
 
     def to_json(self) -> dict[str, Any]:
-        """Returns the run's entry in the `--json` output."""
         claim, message = self.shown or (None, None)
         return {
             "seed": self.seed,
@@ -62,7 +61,6 @@ class Reproduction:
 
     @property
     def found(self) -> SeedResult | None:
-        """The first run in which the bug occurred."""
         return next((one for one in self.broken if one.shown), None)
 
     @property
@@ -79,7 +77,6 @@ class Reproduction:
         return Verdict.INCONCLUSIVE if undecided else Verdict.PASS
 
     def to_json(self) -> dict[str, Any]:
-        """Returns the `--json` output."""
         return {
             "bug": self.bug.name,
             "verdict": self.verdict.value,

@@ -1,4 +1,4 @@
-"""The reductions that make a plan smaller, and the order in which they are tried."""
+"""The steps that shrinking uses to make a plan smaller, and the order of those steps."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from splitbrain.harness.running.planning.plan import Plan
 
 TIME_S_MIN = 1.0
 LOADS = (1, 4, 16)
-"""The number of load seeds to try per candidate plan, for each round of shrinking.
+"""Shrinking runs in rounds. Each entry is the number of load seeds that one round tries for each candidate plan.
 
 Every round applies all reductions to the previous round's result. Several seeds are needed because a timing-dependent
 violation may not occur in a given run of a smaller plan.
@@ -22,7 +22,7 @@ violation may not occur in a given run of a smaller plan.
 ROUNDS_MAX = len(LOADS)
 
 FEW, LOADS_OF_FEW = 3, 64
-"""The parameters of the search for a timing-dependent failure in short runs.
+"""Settings for reproducing a timing-dependent failure with many short runs.
 
 Each run ends after `FEW` faults. The number of load seeds tried is `LOADS_OF_FEW` or half the limit on attempts,
 whichever is larger.
@@ -44,7 +44,10 @@ class Failing(Protocol):
 
 @dataclass(slots=True)
 class Limits:
-    """The limits on attempts and wall time. On a nondeterministic cluster, each plan runs up to `repeats` times."""
+    """The limits on shrinking: the number of attempts and the wall time.
+
+    On a nondeterministic cluster, each plan runs up to `repeats` times.
+    """
 
     tries: int
     seconds: float
@@ -93,7 +96,7 @@ class _Shrinking:
         return self._plan
 
     def _try(self, plan: Plan, loads: int | None = None) -> bool:
-        """Returns whether `plan` violates the claim. A violating plan is stored as the smallest plan so far."""
+        """Runs `plan` and returns whether it violates the claim. If so, keeps it as the smallest plan so far."""
         found = self._failing(self._with_other_loads(plan, loads or self._loads))
         if found is not None:
             self._plan, self._injected = found
@@ -160,7 +163,7 @@ def _with_faults(plan: Plan, ids: Sequence[str]) -> Plan:
 
 
 def _without_extension(plan: Plan) -> Iterator[Plan]:
-    """Yields copies of the plan with `extend` set to 0, because extending the load would undo any shortening."""
+    """Yields copies of the plan that never extend the load phase. An extension would undo any shortening of the run."""
     for time_s in (plan.time, plan.time + plan.extend) if plan.extend else ():
         yield plan.model_copy(update={"time": time_s, "extend": 0.0})
 
