@@ -4,8 +4,8 @@ found_by: Jepsen, 2020
 links: [https://jepsen.io/analyses/etcd-3.4.3, https://etcd.io/blog/2020/jepsen-343-results/]
 story: >-
   A lock is released when its lease expires, even if its holder is only slow or partitioned. The holder does not notice,
-  and keeps writing while another client holds the lock. The lock is safe if each write carries the lock's revision as a
-  fencing token, and writes with an outdated token are rejected.
+  and keeps writing while another client holds the lock. To make the lock safe, send the lock's revision with each write
+  as a fencing token, and reject writes with an outdated token.
 plan:
   target: {name: etcd, fencing: false}
   workload: fenced-lock

@@ -5,8 +5,9 @@ links:
   - https://github.com/etcd-io/etcd/issues/13766
   - https://github.com/etcd-io/etcd/blob/main/Documentation/postmortems/v3.5-data-inconsistency.md
 story: >-
-  A server persists its applied index before it applies the entry. If it is killed in between, it skips the entry after
-  the restart, and permanently lacks a write that all other members have.
+  A server records on disk that it has applied a log entry, and only then applies the entry. A server that is killed
+  between these two steps skips the entry after its restart. That server then permanently lacks a write that all other
+  members have.
 plan:
   target: etcd
   workload: {name: set, rate: 200}

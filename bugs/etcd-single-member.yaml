@@ -3,9 +3,9 @@ title: A single-member cluster loses acknowledged writes on power loss
 found_by: hasethuraman, 2022
 links: [https://github.com/etcd-io/etcd/issues/14370, https://github.com/etcd-io/etcd/pull/14425]
 story: >-
-  A server applies an entry while it is still writing the entry to its log. This is safe if a majority of the other
-  members has stored the entry. A single-member cluster has no other members, so it acknowledges a write that is not yet
-  on disk.
+  A server applies an entry while it is still writing the entry to its log. In a larger cluster this is safe, because a
+  majority of the other members has already stored the entry. A single-member cluster has no other members, so it
+  acknowledges a write that is not yet on disk.
 plan:
   target: etcd
   workload: {name: set, keys: 1, rate: 200, mix: {add: 1, read: 0}}

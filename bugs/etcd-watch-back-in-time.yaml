@@ -3,8 +3,9 @@ title: A watch goes back in time after its member was partitioned
 found_by: etcd's own robustness tests, 2023
 links: [https://github.com/etcd-io/etcd/issues/15271]
 story: >-
-  A member that lags too far behind is sent a snapshot instead of the log. It then resets each watch to its starting
-  revision, and delivers old events again. Clients that cache the data, as Kubernetes does, revert to old values.
+  A member that lags too far behind is sent a snapshot instead of the log. That member then resets each watch to its
+  starting revision, and delivers old events again. Clients that cache the data, as Kubernetes does, revert to old
+  values.
 plan:
   target: {name: etcd, snapshot_count: 20, catch_up_entries: 10}
   workload: watch

@@ -4,9 +4,9 @@ found_by: Jepsen, 2026, in 12.1.2
 links:
   - https://jepsen.io/blog/2026-03-16-mariadb-galera-cluster-12.1.2
 story: >-
-  Galera certifies the write sets of transactions, but not their read sets. If a transaction reads a row, and writes it
-  after the node has applied a remote update to that row, the transaction commits without having seen the update. No
-  fault is needed. In this plan, each node has one client.
+  Galera checks a transaction's writes for conflicts, but not its reads. Suppose that a transaction reads a row, and the
+  node then applies another node's update to that row. The transaction can still write the row and commit, which
+  overwrites the update. The bug occurs without any fault. In this plan, each node has one client.
 plan:
   target: {name: galera, writes: rewrite}
   workload: {name: append, keys: 4, rate: 200}

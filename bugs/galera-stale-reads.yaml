@@ -4,8 +4,8 @@ found_by: Jepsen, 2026, in 12.1.2
 links:
   - https://jepsen.io/blog/2026-03-16-mariadb-galera-cluster-12.1.2
 story: >-
-  A transaction is acknowledged once it has a position in the cluster's commit order. The other nodes apply it later,
-  and by default serve reads in the meantime. No fault is needed.
+  A transaction is acknowledged once it has a position in the cluster's commit order. The other nodes apply the
+  transaction later. Until then, they serve the old data by default. Stale reads therefore occur without any fault.
 plan:
   target: {name: galera, sync_wait: false}
   workload: {name: register, keys: 3, rate: 200}

@@ -4,9 +4,9 @@ found_by: Redpanda's developers, 2023
 links:
   - https://redpanda.com/blog/why-fsync-is-needed-for-data-safety-in-kafka-or-non-byzantine-protocols
 story: >-
-  Brokers acknowledge records that are not yet on disk. A broker that lost power restarts with a shorter log and, as
-  leader, assigns the same offsets to other records. The published report cuts the power of one broker, and this plan
-  that of all brokers.
+  Brokers acknowledge records that are not yet on disk. A broker that lost power restarts with a shorter log. If that
+  broker becomes leader, it reuses the offsets of the lost records. In the published report one broker loses power, but
+  in this plan all brokers do.
 plan:
   target: kafka
   workload: {name: log, rate: 20}

@@ -3,8 +3,8 @@ title: Transactions at REPEATABLE READ update rows whose latest version they hav
 found_by: Jepsen, 2023, in MySQL 8.0.34
 links: [https://jepsen.io/analyses/mysql-8.0.34, https://jira.mariadb.org/browse/MDEV-35124]
 story: >-
-  At REPEATABLE READ, a transaction reads from a snapshot, but writes to the newest version of a row. It therefore
-  overwrites changes that it has not seen, and its later reads include those changes. The setting
+  At REPEATABLE READ, a transaction reads from a snapshot, but writes to the newest version of a row. A transaction can
+  therefore overwrite changes that it has not seen. Its later reads then include those changes. The setting
   innodb_snapshot_isolation rejects such writes.
 plan:
   target: {name: mariadb, isolation: repeatable-read, settings: {innodb_snapshot_isolation: false}}

@@ -4,8 +4,8 @@ found_by: Jepsen, 2020
 links: [https://jepsen.io/analyses/mongodb-4.2.6, https://www.mongodb.com/docs/manual/core/replica-set-rollbacks/]
 story: >-
   Before version 5, a primary by default acknowledges a write without waiting for replication. A partitioned primary
-  keeps doing so until it detects the partition, and rolls those writes back when it reconnects to the newly elected
-  primary.
+  keeps acknowledging writes until it detects the partition. When it reconnects to the newly elected primary, it rolls
+  those writes back.
 plan:
   target: {name: mongodb, write_concern: default, election_timeout: 1s}
   workload: {name: set, keys: 2, rate: 30, mix: {add: 1, read: 0}}

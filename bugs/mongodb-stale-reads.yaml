@@ -3,8 +3,8 @@ title: Reads from a partitioned primary miss writes that a majority has acknowle
 found_by: Kyle Kingsbury, 2015
 links: [https://aphyr.com/posts/322-call-me-maybe-mongodb-stale-reads, https://jira.mongodb.org/browse/SERVER-17975]
 story: >-
-  A partitioned primary keeps serving reads from its local data after the other members have elected a new primary. It
-  also returns unreplicated writes that are rolled back later.
+  A partitioned primary keeps serving reads from its local data after the other members have elected a new primary. The
+  old primary also returns unreplicated writes that are rolled back later.
 plan:
   target: {name: mongodb, write_concern: majority, election_timeout: 1s}
   workload: {name: register, keys: 3, rate: 30, mix: {read: 3, write: 2, cas: 0}}

@@ -3,9 +3,9 @@ title: Acknowledged messages are lost when one node loses power while another is
 found_by: Jepsen, 2025
 links: [https://jepsen.io/analyses/nats-2.12.1, https://github.com/nats-io/nats-server/issues/7567]
 story: >-
-  A node that loses power loses the messages that it has acknowledged but not synced. It forms a majority with a paused
-  node that never received them. These two nodes elect a leader that lacks the messages, and the third node then drops
-  the messages too.
+  Node A loses power, and with it the messages that it has acknowledged but not synced. Node B was paused and never
+  received those messages. A and B form a majority, and elect a leader that lacks the messages. The third node follows
+  the new leader and drops the messages too.
 plan:
   target: nats
   workload: {name: set, keys: 1, rate: 10}

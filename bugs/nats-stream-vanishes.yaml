@@ -3,9 +3,9 @@ title: A whole stream disappears after all servers are killed
 found_by: Jepsen, 2025
 links: [https://github.com/nats-io/nats-server/issues/6888, https://github.com/nats-io/nats-server/pull/5946]
 story: >-
-  If the servers are killed soon after a stream is created, they restart without treating the entry that created it as
-  committed. The next cluster leader has no record of the stream, so all servers delete it, although every message had
-  been synced to disk.
+  The servers are killed soon after a stream is created. After the restart, they treat the log entry that created the
+  stream as uncommitted. The next cluster leader therefore has no record of the stream. All servers delete the stream,
+  although every message had been synced to disk.
 plan:
   target: {name: nats, sync: always}
   workload: {name: set, keys: 1, rate: 10, mix: {add: 1, read: 0}}

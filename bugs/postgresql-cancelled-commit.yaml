@@ -5,9 +5,9 @@ links:
   - https://www.postgresql.org/message-id/flat/C1F7905E-5DB2-497D-ABCC-E14D4DEE506C%40yandex-team.ru
   - https://github.com/patroni/patroni/issues/1412
 story: >-
-  A transaction that waits for a standby is already committed on the primary. If the client cancels it, as drivers do
-  after a timeout, only the wait is cancelled. The transaction becomes visible although no standby has it, and is lost
-  if the primary fails.
+  A transaction that waits for a standby is already committed on the primary. Drivers cancel a transaction after a
+  timeout, but at this point cancelling only ends the wait. The transaction becomes visible although no standby has it,
+  and is lost if the primary fails.
 plan:
   target: {name: postgresql, failover: true, patience: 500ms}
   workload: {name: set, keys: 2, rate: 20}

@@ -3,9 +3,9 @@ title: Transactions at REPEATABLE READ modify rows that concurrent transactions 
 found_by: Martin Kleppmann, 2014; Jepsen, 2020
 links: [https://github.com/ept/hermitage, https://jepsen.io/analyses/postgresql-12.3]
 story: >-
-  At REPEATABLE READ, PostgreSQL gives each transaction a snapshot, and lets other transactions modify the rows that it
-  has read. Two transactions can therefore miss each other's writes (write skew). Common definitions of repeatable read
-  forbid this, and the SQL standard is ambiguous.
+  At REPEATABLE READ, PostgreSQL gives each transaction a snapshot, but does not lock the rows that a transaction reads.
+  Two transactions can therefore miss each other's writes (write skew). Common definitions of repeatable read forbid
+  write skew, and the SQL standard is ambiguous.
 plan:
   target: {name: postgresql, isolation: repeatable-read}
   workload: {name: append, keys: 3, rate: 200}

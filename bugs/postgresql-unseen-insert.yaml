@@ -3,9 +3,10 @@ title: Serializable transactions miss each other's new rows
 found_by: Jepsen, 2020
 links: [https://jepsen.io/analyses/postgresql-12.3, https://www.postgresql.org/docs/release/12.4/]
 story: >-
-  If a serializable transaction looks for a row while a second transaction inserts it and a third updates it, the reader
-  conflicts with the inserting transaction. PostgreSQL recorded a conflict with the updating transaction instead, so
-  dependency cycles could commit. No fault is needed, only contention on new rows.
+  Serializable transaction A looks for a row and does not see it. Concurrently, transaction B inserts the row, and
+  transaction C updates it. PostgreSQL should record a conflict between A and B, but recorded a conflict between A and
+  C. Transactions that formed a dependency cycle could therefore commit. The bug needs no fault, only contention on new
+  rows.
 plan:
   target: {name: postgresql, isolation: serializable}
   workload: {name: append, keys: 6, writes_per_key: 4, rate: 400}

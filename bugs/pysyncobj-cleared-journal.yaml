@@ -4,9 +4,10 @@ found_by: splitbrain
 status: not yet reported upstream
 links: []
 story: >-
-  A member writes a snapshot, and truncates its journal shortly afterwards. If it is killed in between, it finds on
-  restart that the snapshot and the journal begin at different entries, and clears the journal. That member loses the
-  entries committed after the snapshot. bugs/pysyncobj-cleared-journal.py reproduces the bug without the simulator.
+  A member writes a snapshot, and truncates its journal shortly afterwards. If the member is killed between these two
+  steps, its snapshot and journal begin at different entries. On restart, the member detects the mismatch and clears the
+  journal. That member loses the entries committed after the snapshot. bugs/pysyncobj-cleared-journal.py reproduces the
+  bug without the simulator.
 plan:
   target: {name: pysyncobj, snapshot_count: 5}
   workload: {name: set, keys: 1, rate: 60}

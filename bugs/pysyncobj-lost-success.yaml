@@ -4,9 +4,9 @@ found_by: splitbrain
 status: not yet reported upstream
 links: []
 story: >-
-  A former leader has unreplicated entries. When it receives a snapshot in several chunks, it advances its commit index
-  on the first chunk, treats its own entries as committed, and reports success. The last chunk then replaces those
-  entries. bugs/pysyncobj-lost-success.py reproduces the bug without the simulator.
+  A former leader has unreplicated entries, and receives a snapshot in several chunks. The first chunk advances its
+  commit index. The former leader therefore treats its own entries as committed, and reports success to the clients. The
+  last chunk then replaces those entries. bugs/pysyncobj-lost-success.py reproduces the bug without the simulator.
 plan:
   target: {name: pysyncobj, snapshot_count: 30, state_kb: 200}
   workload: {name: set, keys: 1, rate: 30}

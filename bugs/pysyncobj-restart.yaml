@@ -3,9 +3,9 @@ title: Committed writes are overwritten after all members restart
 found_by: taurus-forever, 2026
 links: [https://github.com/bakwc/PySyncObj/pull/202]
 story: >-
-  Members persist the log but not the term, which restarts at 0. A member that starts late therefore has the entry with
-  the highest term. It wins the election, and overwrites the entries that the other members have committed since the
-  restart.
+  Members persist their log but not their term, so terms count from 0 again after a restart. A member that restarts late
+  still has entries from before the restart, whose terms are higher than those of the newer entries. That member wins
+  the election, and overwrites the entries that the other members have committed since the restart.
 plan:
   target: pysyncobj
   workload: {name: set, keys: 1, rate: 10}

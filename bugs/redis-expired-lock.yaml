@@ -3,8 +3,9 @@ title: A lock expires while its holder is still working, and a second client acq
 found_by: Martin Kleppmann, 2016
 links: [https://martin.kleppmann.com/2016/02/08/how-to-do-distributed-locking.html]
 story: >-
-  A lock must expire, or a crashed client would hold it forever. A holder that is delayed beyond the expiry continues
-  while another client acquires the lock. In this plan, a short outage of the server causes the delay.
+  A lock must expire, or a crashed client would hold it forever. If the holder is delayed until the lock has expired, a
+  second client can acquire the lock while the first is still working. In this plan, a short outage of the server causes
+  the delay.
 plan:
   target: {name: redis, lock: 500ms}
   workload: {name: lock, keys: 20, rate: 50}

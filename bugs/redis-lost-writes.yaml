@@ -4,8 +4,8 @@ found_by: Kyle Kingsbury, 2013
 links: [https://aphyr.com/posts/283-call-me-maybe-redis, https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/]
 story: >-
   A primary acknowledges writes before it replicates them, even while it is isolated. Meanwhile, Sentinel promotes
-  another server. The old primary then becomes a replica and discards its unreplicated writes. Clients that wait for a
-  replica (`WAIT`) do not treat such writes as successful, although Redis documents `WAIT` as best effort.
+  another server. The old primary then becomes a replica and discards its unreplicated writes. A client that waits for a
+  replica with `WAIT` does not count such writes as successful. However, Redis documents `WAIT` as best effort.
 plan:
   target: redis
   workload: {name: set, keys: 2, rate: 20, mix: {add: 1, read: 0}}

@@ -4,8 +4,8 @@ found_by: Redis's own documentation
 links: [https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/, https://martin.kleppmann.com/2016/02/08/how-to-do-distributed-locking.html]
 story: >-
   The simplest lock in the Redis manual is a single key on the primary. Replication is asynchronous, so a partitioned
-  primary never replicates the key. The replica that Sentinel promotes then grants the lock to a second client while the
-  first still holds it. In this plan, locks do not expire before they are released.
+  primary never replicates the key. Sentinel promotes a replica, which grants the lock to a second client while the
+  first client still holds it. In this plan, locks do not expire before they are released.
 plan:
   target: {name: redis, lock: 1h}
   workload: {name: lock, keys: 100, rate: 50}

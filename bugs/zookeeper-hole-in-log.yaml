@@ -3,9 +3,9 @@ title: Servers lose acknowledged writes after other servers restart
 found_by: ZooKeeper's developers, 2025
 links: [https://issues.apache.org/jira/browse/ZOOKEEPER-4925, https://github.com/apache/zookeeper/pull/2254]
 story: >-
-  A restarted follower receives the transactions that it missed, but omits them from the list that it uses to
-  synchronize other servers. Once it becomes leader, it propagates the gap by truncating the logs of other servers or
-  sending them too few transactions. The clients of those servers permanently miss acknowledged writes.
+  A restarted follower receives the transactions that it missed. However, it omits them from the list that it uses to
+  synchronize other servers. If this follower becomes leader, the gap spreads: the new leader truncates the logs of
+  other servers, or sends them too few transactions. The clients of those servers permanently miss acknowledged writes.
 plan:
   target: {name: zookeeper, reads: sync}
   workload: {name: set, rate: 50}
