@@ -82,7 +82,7 @@ class Archive:
 
 @contextmanager
 def opened(source: Path | IO[bytes], label: str, name: str = "") -> Iterator[Archive]:
-    """Yields the image called `name` in an archive, or its only image for this machine if `name` is empty.
+    """Yields the image called `name` in an archive. Without a name, yields the only image for this machine.
 
     Raises `UsageError` if the archive is malformed, even if that is found inside the `with` block. `label` names the
     archive in the message.
@@ -170,7 +170,7 @@ def _fits(built_for: Mapping[str, str] | None) -> bool:
 
 
 def _only(images: list[tuple[list[str], Any]], name: str) -> Any:
-    """Returns the image that has `name` among its names, or the only image if `name` is empty."""
+    """Returns the image called `name`. If `name` is empty, returns the archive's only image."""
     matching = [image for names, image in images if not name or name in names or f"{name}:latest" in names]
     known = listed(one for names, _ in images for one in names)
     if not matching:

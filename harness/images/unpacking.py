@@ -36,7 +36,7 @@ class Tree:
         """A cache of resolved directory names. It is cleared whenever a link or directory is removed."""
         self._times: dict[Path, int] = {}
         self._written: set[Path] = set()
-        """The entries of the current layer and their parents. A whiteout does not apply to them."""
+        """The paths that the current layer has written, with their parent directories. Whiteouts must keep these."""
 
     def apply(self, layer: IO[bytes]) -> None:
         """Applies one uncompressed layer. Raises `tarfile.TarError`, OSError or ValueError."""

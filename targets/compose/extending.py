@@ -85,7 +85,8 @@ def _merged(inherited: Any, own: Any, field: tuple[str, ...]) -> Any:
 
 
 def _long_form(value: Any, field: tuple[str, ...]) -> Any:
-    """Returns the form in which the value of a service's field can be merged. Raises ValueError."""
+    """Converts a field's short form, such as a list of `NAME=VALUE`, to a form that can be merged. Raises
+    ValueError."""
     match field, value:
         case (("environment" | "labels" | "annotations",) | ("build", "args" | "labels"), list()):
             return fields.pairs(value)
@@ -101,7 +102,7 @@ def _long_form(value: Any, field: tuple[str, ...]) -> Any:
 
 
 def _anchored(service: dict[str, Any], folder: Path) -> dict[str, Any]:
-    """Returns a service of another file, with its host paths resolved against the directory of that file."""
+    """Makes the host paths of a service absolute. `folder` is the directory of the file that defines the service."""
 
     def anchored(entry: dict[str, Any], key: str) -> dict[str, Any]:
         return entry | {key: fields.host_path(folder, entry[key])} if isinstance(entry.get(key), str) else entry

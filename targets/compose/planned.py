@@ -131,7 +131,7 @@ def role_of(service: str) -> str:
 
 def escaped(value: Any) -> Any:
     r"""Returns a JSON value in which each `${` is written `$\{`. In a plan, `${NAME}` would refer to a variable of the
-    machine that executes the plan, whereas in a service it is meant for a shell in the container."""
+    machine that executes the plan, but a service's `${NAME}` is meant for its own shell."""
     return _replaced(value, r"\$(\\*\{)", r"$\\\1")
 
 

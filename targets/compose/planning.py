@@ -25,7 +25,7 @@ SPARING_LABELS = ("com.antithesis.exclude_from_faults", "com.antithesis.exclude.
 """The labels and annotations that list the faults from which a service is spared."""
 
 _FAMILIES = {"network": ("partition", "packet"), "kill": ("kill", "power"), "stop": (), "pause": ("pause",)}
-"""Maps each fault that Antithesis can exclude in one of `SPARING_LABELS` to splitbrain's fault families."""
+"""Maps Antithesis' fault names, such as `network`, to splitbrain's fault families."""
 
 _CONDITIONS: Mapping[str, Condition] = {
     "service_started": "started",

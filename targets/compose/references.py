@@ -48,8 +48,9 @@ def pool(content: ComposeFile) -> Pool | None:
 
 
 def nodes_of(name: str, service: Service) -> list[str]:
-    """Returns the names of a service's nodes: the service's own name, or else `NAME-1`, `NAME-2` and so on if the
-    service has several replicas or the simulator reserves its name."""
+    """Returns the names of a service's nodes, such as `web` for one replica, or `web-1` and `web-2` for two.
+
+    A name that the simulator reserves is numbered even for one replica."""
     if service.replicas == 1 and name not in RESERVED_NAMES:
         return [name]
     return [f"{name}-{number + 1}" for number in range(service.replicas)]
@@ -109,7 +110,8 @@ def _check_dependencies(document: Document, content: ComposeFile) -> None:
 
 
 def _check_networks(document: Document, content: ComposeFile) -> None:
-    """Checks that the services' networks exist, and that joining them into one changes no name and no address."""
+    """Checks that the services' networks exist, and that their aliases and addresses still work on one joined
+    network."""
     static: dict[str, None] = {}
     aliased: dict[str, tuple[str, str]] = {}
     for name, service in content.services.items():

@@ -23,8 +23,8 @@ from splitbrain.targets.program.fields import TestFields
 
 
 class Planned(TestFields):
-    """The option `compose` of a plan's target. `subnet` is set if a service has a static address. `files` lists the
-    source files of the plan; a run does not read them again."""
+    """A compose file in the form that a plan stores under `target.compose`. `subnet` is set if a service has a static
+    address. `files` lists the source files of the plan; a run does not read them again."""
 
     files: tuple[str, ...] = ()
     services: dict[ServiceName, PlannedService] = Field(min_length=1)

@@ -88,7 +88,7 @@ class Described:
         return self._fields.peers
 
     def completed(self, system: System) -> System:
-        """Returns the system with the file's setup, spared nodes, serving nodes, timeout and start date. Raises
+        """Applies the file's `setup`, `spare`, `clients`, `ready_timeout` and `start_date` to a system. Raises
         `PlanError` if the file names a role or node that the system lacks."""
         fields = self._fields
         try:
@@ -130,7 +130,7 @@ class Described:
         return Command(self.placeholders(place).words(words))
 
     def command_suite(self, nodes: Sequence[str]) -> CommandSuite:
-        """See `harness.contracts.command_suite.HasCommandSuite`. Only the workload `commands` uses the templates."""
+        """Returns the target's test commands. Test templates are included only for the workload `commands`."""
         templates = self._templates if self._workload == WORKLOAD else {}
         return suite.suite_of(self._fields, templates, system_of(self, nodes), self.command)
 

@@ -1,4 +1,4 @@
-"""The client of a target file that describes HTTP requests."""
+"""The client that sends the HTTP requests described in a target file."""
 
 from __future__ import annotations
 

@@ -16,8 +16,8 @@ from splitbrain.targets.program import templates
 YEARS = range(1971, 2200)
 
 MARGIN = timedelta(hours=1)
-"""The time between the start of a certificate's validity and the start of a simulation. This margin keeps the
-certificate valid when a fault sets a clock back."""
+"""How long after a certificate becomes valid the simulation starts. This margin keeps the certificate valid when a
+fault sets a clock back."""
 
 _SUFFIXES = (".crt", ".pem", ".cer", ".cert")
 _FILE_BYTES_MAX = 1 << 20

@@ -53,7 +53,8 @@ def has_load(fields: TestFields, in_images: Listings) -> bool:
 
 
 def promises(fields: TestFields) -> list[Promise]:
-    """Returns the claim to add for the workload `commands`: the first default claim that the file has not dropped."""
+    """Returns the implicit claim of the workload `commands`. That is `exit-codes`, or the next default claim if the
+    file drops `exit-codes`."""
     if EXIT_CODES in (Expectation.parse(one.expect).name for one in fields.claims):
         return []
     kept = [name for name in Commands.expectations if name not in fields.drop_claims]

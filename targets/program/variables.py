@@ -17,7 +17,7 @@ _REFERENCE = re.compile(r"\$\{([A-Za-z_]\w*)(?::-([^{}]*))?\}", re.ASCII)
 
 
 def substituted(text: str, *, defaults: bool = True) -> str:
-    """Returns `text` with defaults and short values in place of their references.
+    """Replaces each `${NAME}` whose value is short or comes from a default. Other references stay in `text`.
 
     If `defaults` is false, a reference with a default is left for the program that reads the text.
     """
@@ -35,6 +35,6 @@ def substituted(text: str, *, defaults: bool = True) -> str:
 
 
 def _is_secret_name(name: str) -> bool:
-    """Returns whether a longer value would be kept out of plans because of this name, such as `DB_PASSWORD`."""
+    """Returns whether a variable's name suggests a secret, as `DB_PASSWORD` does."""
     example = {name: "x" * CHARS_MIN}
     return bool(withheld(example, [], example) != example)

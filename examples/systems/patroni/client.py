@@ -1,4 +1,4 @@
-"""Registers in PostgreSQL, through psycopg. The connection goes to whichever node is the primary."""
+"""A psycopg client that stores each register as a row in PostgreSQL. It connects to the current primary."""
 
 import psycopg
 

@@ -1,4 +1,4 @@
-"""Registers in Valkey Cluster, through redis-py.
+"""A redis-py client that stores each register as a key in Valkey Cluster.
 
 `RedisCluster` retries commands, so a write could take effect twice. This client only follows redirections, which a node
 sends instead of executing a command.
