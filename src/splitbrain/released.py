@@ -35,6 +35,7 @@ MODULES_CHARS = 4096
 BEGIN_S = 1_767_225_602
 STANDARD_FAULTS: Mapping[str, Mapping[str, Any]] = {"partition": {}, "kill": {"targets": "all"}}
 STANDARD_SHARE = 4
+TIMES_S = (20.0, 30.0)
 
 Lines = Console
 lines = console
