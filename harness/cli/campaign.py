@@ -8,6 +8,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
+from zlib import crc32
 
 from splitbrain.harness.batch import machines
 from splitbrain.harness.batch.campaign import findings, runner
@@ -78,12 +79,18 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
 
 
 def _name(targets: Sequence[str], given: dict[str, Any]) -> str:
-    name = given["name"] or re.sub(r"[^A-Za-z0-9._+-]+", "_", "+".join((*targets, given["bug"] or ""))).strip("+._-")
+    name = given["name"] or _default_name("+".join((*targets, given["bug"] or "")))
     if not _NAME.fullmatch(name):
         raise UsageError(
             f"invalid --name {name!r}; expected up to 100 letters, digits and . _ + -, starting with a letter or digit"
         )
     return str(name)
+
+
+def _default_name(subject: str) -> str:
+    """Returns a valid campaign name for any text. A name that is too long is shortened, and ends with a checksum."""
+    name = re.sub(r"[^A-Za-z0-9._+-]+", "_", subject).strip("+._-")
+    return name if _NAME.fullmatch(name) else f"{name[:80] or 'campaign'}-{crc32(subject.encode(errors='replace')):08x}"
 
 
 def _menus(targets: Sequence[str], given: dict[str, Any]) -> list[SearchSpace]:

@@ -136,3 +136,8 @@ def test_mistakes_are_a_two_and_nothing_is_run(
 ) -> None:
     assert told in refused(splitbrain("campaign", *words), 2)
     assert not [*splitbrain.folder.iterdir()]
+
+
+def test_many_targets_need_no_name(splitbrain: Any) -> None:
+    found = splitbrain.json("campaign", *["raft", "primary-backup"] * 6, "--seeds", "1", *SHORT)
+    assert found["name"].startswith("raft+primary-backup+") and len(found["name"]) <= 100
