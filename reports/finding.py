@@ -74,8 +74,7 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
     yield f"{_escaped(sentence(run.history, anomaly) if anomaly else claim.why)}\n"
     yield f"This violates the claim {_code(claim.id)}, which expects {_code(_plain(claim.expect))}.\n"
     yield "## Versions\n"
-    packages = {package.package: package.version for package in plan.packages}
-    for name, version in {**packages, **versions, "splitbrain": run.version}.items():
+    for name, version in {**_releases(plan), **versions, "splitbrain": run.version}.items():
         yield f"- {_code(name)}: {_escaped(version)}"
     yield f"\n## What happened\n\n{_setting(plan)}\n"
     faults = sorted((fault for fault in run.faults if fault.status != "skipped"), key=lambda fault: fault.start_ns)
@@ -95,6 +94,13 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
     yield from fenced(yaml.safe_dump(fields, sort_keys=False, default_flow_style=None).splitlines(), "yaml")
     if plan.cluster.name != "sim":
         yield "\nThe run used real time, so a replay may need several attempts."
+
+
+def _releases(plan: Plan) -> dict[str, str]:
+    """Returns the versions that a plan names: those of its packages, and that of its target, as in `etcd@3.6.14`."""
+    name, _, version = plan.target.name.partition("@")
+    version = str(plan.target.options.get("version") or version)
+    return ({name: version} if version else {}) | {package.package: package.version for package in plan.packages}
 
 
 def _setting(plan: Plan) -> str:

@@ -8,7 +8,10 @@ import shutil
 from pathlib import Path
 from typing import Any
 
-from splitbrain.reports.finding import write_finding
+import pytest
+
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.reports.finding import _releases, write_finding
 
 STORED = Path(__file__).parents[1] / "stored" / "format1"
 LOSSY = ("crdt", "--bug", "forgets-removals", "--workload", "cart", "--nemesis", "partition", "--time", "3s")
@@ -51,3 +54,8 @@ def test_text_from_the_target_stays_text(tmp_path: Path) -> None:
     text = write_finding(folder, versions={"store": "1.2"}).read_text()
     assert "\\<b>x\\</b> \\# \\[link](y)" in text and "\x1b" not in text
     assert "- `store`: 1.2" in text
+
+
+@pytest.mark.parametrize("target", ["etcd@3.6.14", {"name": "etcd", "version": "3.6.14"}])
+def test_a_report_names_the_release_of_its_target(target: Any) -> None:
+    assert _releases(Plan.build({"target": target})) == {"etcd": "3.6.14"}

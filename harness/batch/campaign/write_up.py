@@ -50,10 +50,10 @@ def write_up(finding: Finding, folder: RunFolder) -> Path:
 
 
 def _versions(plan: Plan) -> dict[str, str]:
-    """Returns the versions that a plan tests. An installed program is identified by its hash instead of a release."""
+    """Returns the hashes of the installed programs that a plan tests. A downloaded release needs none."""
     target = resolve(plan).target
-    versions = {target.name: str(plan.target.options["version"])} if plan.target.options.get("version") else {}
-    if versions or packages_of(plan, target):
+    versions: dict[str, str] = {}
+    if packages_of(plan, target):
         return versions
     for (kind, name), identity in fingerprint.parts_of([(plan.target.name, target)]).items():
         if identity and name != "splitbrain":
