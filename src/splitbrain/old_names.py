@@ -183,7 +183,6 @@ RENAMED: dict[str, dict[str, str]] = {
         "STANDARD_FAULTS": "released:STANDARD_FAULTS",
         "STANDARD_SHARE": "released:STANDARD_SHARE",
         "TIMES_S": "released:TIMES_S",
-        "TIMES_S": "harness.batch.campaign.scheduled_plan:TIMES_S",
     },
     "checkers.counter_bounds": {"INT64_MAX": "released:INT64_MAX", "whole": "released:whole"},
     "checkers.linearizable": {
