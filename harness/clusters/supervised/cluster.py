@@ -106,6 +106,7 @@ class ProgramsCluster(Cluster):
                 "ms": [one / 1000 for one in _range_us("stall", stall_ms_min, stall_ms_max)],
             },
         }
+        self._sync_s = _range_us("sync", sync_ms_min, sync_ms_max)[1] / 1e6
         self._epoch_ns = time.monotonic_ns()
         self._clients_made = 0
         self._home = Path.cwd()
@@ -166,7 +167,7 @@ class ProgramsCluster(Cluster):
             self._nodes[name] = replace(node, daemons=self._daemons(target, node, path))
 
     def _make_processes(self, control: Control, streams: Streams) -> Processes:
-        return Processes(control)
+        return Processes(control, self._sync_s)
 
     # Inside the simulation
 

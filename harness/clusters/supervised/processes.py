@@ -28,6 +28,9 @@ RUNNING, PAUSED, STOPPED = "running", "paused", "stopped"
 START_S_MAX = 30.0
 """The virtual time within which a node must accept connections."""
 
+START_SYNCS = 3000
+"""The number of syncs for which a start gets time if syncs are slow. Creating a database can take a thousand."""
+
 POLL_S = 0.01
 POLL_SHARE = 0.05
 """The delay between polls of a slowly starting node, as a fraction of the time waited so far."""
@@ -39,11 +42,12 @@ class Processes:
     """The capability to start, kill, pause and resume simulated programs.
 
     The cluster's `create` sets `nodes`, `path` and `view`. `allowed_failure(node)` returns a reason if a
-    fault may keep the node from starting, and None otherwise.
+    fault may keep the node from starting, and None otherwise. `sync_s` is the longest duration of a sync.
     """
 
-    def __init__(self, control: Control) -> None:
+    def __init__(self, control: Control, sync_s: float = 0) -> None:
         self._control = control
+        self._start_s = max(START_S_MAX, START_SYNCS * sync_s)
         self.allowed_failure: Callable[[str], str | None] = lambda node: None
         self.nodes: Mapping[str, Node] = {}
         self.path = PATH
@@ -176,7 +180,7 @@ class Processes:
         """Waits for a node to start, and returns the reason if the start failed. Returns an empty string if the node
         started or a fault interrupted the start."""
         waiting = [daemon.port for daemon in node.daemons if daemon.port is not None]
-        limit_s = node.described.start_timeout_s or START_S_MAX
+        limit_s = node.described.start_timeout_s or self._start_s
         while True:
             while waiting and await _accepts(node.address, waiting[0]):
                 del waiting[0]
