@@ -22,6 +22,9 @@ FOLDER = Path(str(files("splitbrain"))) / "bugs"
 CAMPAIGNS = FOLDER / "campaigns" / "current.yaml"
 """The file that records the results of campaigns against the current versions of real systems."""
 
+FINDINGS = FOLDER / "findings" / "summary.md"
+"""The file that describes other failures that splitbrain has found, each with its cause."""
+
 OWN = "splitbrain"
 """The value of `found_by` for bugs that splitbrain discovered."""
 

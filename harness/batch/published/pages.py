@@ -7,7 +7,7 @@ from typing import Any
 
 import yaml
 
-from splitbrain.harness.batch.published.catalog import OWN, Campaign, PublishedBug, by_kind, campaigns
+from splitbrain.harness.batch.published.catalog import FINDINGS, OWN, Campaign, PublishedBug, by_kind, campaigns
 
 _INTRODUCTION = """# Real bugs
 
@@ -29,15 +29,7 @@ failed. An empty cell means that the control was run only a few times.
 
 _CURRENT = """## Current versions
 
-The table counts the results of `splitbrain campaign ARGUMENTS --seeds RUNS` in the simulator. Each run has its own workload and faults. `fail` means that a claim was violated, and `error` that a run could not be completed. These counts treat a node that cannot restart as an error, whereas `no-crash` reports it as a violation. A run is inconclusive if too little happened during one of its faults ([coverage](checkers.md#coverage)). Three nodes are too few for membership changes. The same seed can give a different run on another machine.
-"""  # noqa: E501
-
-
-_OTHER_FINDINGS = """Campaigns against two more systems found the following problems. `splitbrain run --plan FILE` runs the plans.
-
-**MariaDB 10.11.19.** After a power loss, the server can fail to restart, because InnoDB finds a corrupted page. One thread writes a page while another is in `fdatasync` on the same file. `fil_space_t::flush_low` then marks the file as synced, and the next checkpoint discards the redo log for a page that is not on disk. `bugs/findings/mariadb-unsynced-page.yaml` shows it with seeds 1 and 3 of the first three. The target turns off InnoDB's native AIO, and the problem was not tested on real hardware. Not yet reported upstream.
-
-**MariaDB with Galera 10.11.19.** Two nodes commit writes while the third is partitioned, and then lose power. The cluster forms again with the state of the third node, and a node that has the writes aborts (`Reversing history`). The power loss had reverted the unsynced rename of `gvwstate.dat`, which records the members. On ext4 and XFS, a later sync that commits the journal would save that rename. `bugs/findings/galera-reversed-history.yaml` loses 38 acknowledged writes with seed 1. Jepsen also reports lost writes under crashes and partitions (<https://jepsen.io/blog/2026-03-16-mariadb-galera-cluster-12.1.2>).
+The table counts the results of `splitbrain campaign ARGUMENTS --seeds RUNS` in the simulator. `fail` means that a claim was violated, and `error` that a run could not be completed. A run is inconclusive if too little happened during one of its faults ([coverage](checkers.md#coverage)). Another build of a system gives different runs.
 """  # noqa: E501
 
 
@@ -72,7 +64,7 @@ def page(bugs: Sequence[PublishedBug]) -> str:
     parts = [_INTRODUCTION.format(example=example)]
     for kind, group in by_kind(bugs).items():
         parts += [f"## {kind.value} ({len(group)})\n", _table(group)]
-    parts += [_CURRENT, _tested(campaigns()), _OTHER_FINDINGS]
+    parts += [_CURRENT, _tested(campaigns()), FINDINGS.read_text(encoding="utf-8")]
     parts += ["## Descriptions\n", *map(_story, bugs)]
     return "\n".join([*parts, _CUSTOM_BUGS])
 
