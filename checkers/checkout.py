@@ -84,8 +84,8 @@ class NoLostOrder:
     """Shop checkout: every acknowledged order is finally in the books, exactly once and unchanged.
 
     An acknowledged order is lost if a final read lacks it and no later read contains it. An order is doubled if one
-    read contains it twice. It is unwanted if it is in the books although it was refused, has different units, or had
-    not been placed when the read returned.
+    read contains it twice. An order in a read is unwanted in three cases: it was refused, it has different units, or it
+    had not yet been placed.
     """
 
     figures: ClassVar[Mapping[str, str]] = {

@@ -61,7 +61,8 @@ class Log(CollectionChecker):
     - `nonmonotonic-send`, `nonmonotonic-poll`: the offsets that one process sends or polls go backwards.
     - `poll-skip`: a process skips a known message. The prefix `int-` marks anomalies within one operation.
     - `precommitted-read`: a transaction polled a message that it sent itself.
-    - `aborted-read`, `thin-air`: a polled message had a failed send, or had not been sent.
+    - `aborted-read`: a poll returned a message whose send failed.
+    - `thin-air`: a poll returned a message that had not been sent.
     - `commit-ahead`: a listed committed offset is beyond every commit of its key.
 
     Args:

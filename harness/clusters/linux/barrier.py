@@ -18,8 +18,10 @@ from splitbrain.harness.clusters.linux import addresses, commands, ledger
 from splitbrain.harness.contracts.errors import ClusterError
 
 NUMBER = 91
-"""The routing rule's priority and protocol number (see rt_protos). As a priority, it puts the rule right after the rule
-for local addresses. As a protocol number, it marks the rule as splitbrain's."""
+"""One number that serves as both the priority of the routing rule and its protocol number (see rt_protos).
+
+The priority puts the rule right after the rule for local addresses. The protocol number marks the rule as splitbrain's.
+"""
 
 _RULE = ("priority", str(NUMBER), "to", str(addresses.ENCLOSED), "protocol", str(NUMBER), "unreachable")
 
