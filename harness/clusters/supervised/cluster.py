@@ -50,6 +50,9 @@ T = TypeVar("T")
 _SCARCE = ("memory", "cpu")
 """The capabilities that are available only if each node has its own machine."""
 
+_CLEAN_SYNC_S_MAX = 0.001
+"""The longest sync of a file without unsynced data. If other syncs are slower, the supervisor must track the disks."""
+
 _OF_DISKS = frozenset({"power-loss", "aimed-faults", *(f"disk-{kind}" for kind in IMPAIRMENTS)})
 """The disk faults for which the supervisor must track each node's files from the start of the run."""
 
@@ -145,7 +148,8 @@ class ProgramsCluster(Cluster):
         variables: Mapping[str, str],
     ) -> Mapping[str, Any]:
         """See `harness.contracts.cluster.SupervisedCluster`."""
-        path, system, disks = _path(target), system_of(target, self.nodes), bool(needs & _OF_DISKS)
+        path, system = _path(target), system_of(target, self.nodes)
+        disks = bool(needs & _OF_DISKS) or self._sync_s > _CLEAN_SYNC_S_MAX
         self._describe_nodes(home, target, path)
         folders = filter(None, [getattr(target, "folder", None), *getattr(target.service, "files", ())])
         nodes = lay_out(home, list(self._nodes.values()), path, disks=disks, folders=folders)

@@ -203,6 +203,10 @@ impl Disk {
         }
         Sync { scope, stamp: self.next_stamp() }
     }
+    /// Returns whether a sync is for a file that has no unsynced data.
+    pub fn is_clean(&self, sync: &Sync) -> bool {
+        matches!(&sync.scope, Scope::File { id, .. } if !self.files.contains_key(id))
+    }
     pub fn finish_sync(&mut self, Sync { scope, stamp }: Sync) {
         match scope {
             Scope::Everything => self.write_back(stamp),

@@ -179,7 +179,7 @@ impl Engine {
 
         let (mut ends, mut begun) = (self.clock.now(), None);
         if let Some((scope, delay)) = sync {
-            ends = self.sync_end(c.node, delay);
+            ends = self.sync_end(c.node, delay, false);
             begun = self.disks.get_mut(&c.node).map(|disk| disk.begin_sync(scope));
             self.world.events.add(ends, Event::Disk);
         }

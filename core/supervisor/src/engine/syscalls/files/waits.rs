@@ -5,6 +5,9 @@ use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::threads::WaitFor;
 use crate::engine::Engine;
 
+/// The longest duration of a sync on a file that has no unsynced data. Such a sync is fast even on a slow disk.
+const CLEAN_SYNC_NS_MAX: u64 = 1_000_000;
+
 /// The action that completes a thread's system call once its disk I/O has finished.
 pub(super) enum Work {
     Syncs(Vec<Sync>),
@@ -34,15 +37,20 @@ impl Engine {
             Effect::Wait => Err(retry_at(None)),
         }
     }
-    /// Returns the time at which a sync that begins now ends.
-    pub(super) fn sync_end(&mut self, node: usize, delay: u64) -> u64 {
+    /// Returns the time at which a sync that begins now ends. `is_clean` is true if the sync has no data to write.
+    pub(super) fn sync_end(&mut self, node: usize, delay: u64, is_clean: bool) -> u64 {
         let aimed = self.disks.get(&node).map_or(0, |disk| disk.aimed_delay());
-        self.clock.now() + self.disk_random.within(self.config.sync_ns) + delay + aimed
+        let time = self.disk_random.within(self.config.sync_ns);
+        self.clock.now() + if is_clean { time.min(CLEAN_SYNC_NS_MAX) } else { time } + delay + aimed
     }
 
     /// Blocks the caller for the duration of a sync.
     pub(super) fn wait_for_disk(&mut self, c: Caller, delay: u64, work: Work) -> Answer {
-        let ends = self.sync_end(c.node, delay);
+        let is_clean = match (&work, self.disks.get(&c.node)) {
+            (Work::Syncs(syncs), Some(disk)) => syncs.iter().all(|sync| disk.is_clean(sync)),
+            _ => false,
+        };
+        let ends = self.sync_end(c.node, delay, is_clean);
         self.forget_dead_waits();
         self.files.waits.insert(c.tid, DiskWait { caller: c, ends, work });
         retry_at(Some(ends))
