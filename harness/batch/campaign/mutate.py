@@ -8,7 +8,7 @@ from random import Random
 
 from splitbrain.harness.batch.campaign.observations import FAULTS_MAX, Derivation, FaultAt, Observations
 from splitbrain.harness.batch.campaign.random_plan import draw_or_try
-from splitbrain.harness.batch.campaign.search_space import STAYS, SearchSpace
+from splitbrain.harness.batch.campaign.search_space import NODES_MIN, SearchSpace
 from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.running.planning.plan import FaultTime, Plan
 
@@ -104,7 +104,7 @@ def made_of(menu: SearchSpace, varied: Derivation) -> Plan:
         for part in draw_or_try(menu, seed).nemeses:
             families = {one.name for one in (*nemeses, part)}
             fits = any(promised.issuperset(families) for promised in menu.promised[plan.workload.name])
-            roomy = plan.nodes > STAYS or part.name != "membership"
+            roomy = plan.nodes >= NODES_MIN.get(part.name, 1)
             if fits and roomy and len(families) > len(nemeses):
                 nemeses.append(part)
     load = None if varied.load == varied.seed else varied.load

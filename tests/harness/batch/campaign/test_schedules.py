@@ -10,6 +10,8 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch.campaign.mutate import made_of
+from splitbrain.harness.batch.campaign.observations import Derivation
 from splitbrain.harness.batch.campaign.random_plan import draw
 from splitbrain.harness.batch.campaign.schedules import SCHEDULES
 from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
@@ -183,3 +185,11 @@ def test_only_a_standalone_target_is_tested_on_a_single_node() -> None:
     assert single and all(set(plan.families) <= {"kill", "power"} for plan in single)
     assert all("replicas" not in claim.id for claim in resolve(single[0]).claims)
     assert min(plan.nodes for plan in plans(space())) == 3
+
+
+@needs_supervisor
+def test_a_single_node_gets_no_network_faults_from_other_plans() -> None:
+    offered = menu(PluginSpec(name="hashicorp-raft"), Bounds())
+    base = next(plan.seed for plan in plans(offered) if plan.nodes == 1)
+    combined = made_of(offered, Derivation(base, tuple(ROUNDS), base, base))
+    assert combined.nodes == 1 and {"kill", "power"} <= set(combined.families) <= {"kill", "power", "clock"}
