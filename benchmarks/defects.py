@@ -46,8 +46,9 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="splitbrain-defects-") as temporary:
         work = (options.work or Path(temporary)).resolve()
         for bug in (fixed[name] for name in options.names or ([SMOKE_DEFECT] if options.smoke else fixed)):
-            target = f"{bug.plan_of(bug.broken, 0).target.name}@{bug.broken.version}"
-            experiment = resolve(Plan.build({"target": target}))
+            plan = bug.plan_of(bug.broken, 0)
+            target = f"{plan.target.name}@{bug.broken.version}"
+            experiment = resolve(Plan.build({"target": target, "workload": plan.workload.name}))
             download(experiment)  # beforehand, so that it is not measured
             is_sought = partial(shows, bug, experiment)
             done = search(target, work / bug.name, options.seed, options.budget, options.runs, is_sought=is_sought)
