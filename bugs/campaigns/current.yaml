@@ -17,3 +17,9 @@
   passed: 25
   failed: 0
   unanswered: 0
+- system: hashicorp/raft
+  version: 1.7.3
+  arguments: hashicorp-raft
+  passed: 25
+  failed: 0
+  unanswered: 0
