@@ -34,15 +34,23 @@ def shows(bug: catalog.PublishedBug, experiment: Experiment, run: Run) -> bool:
     return not symptoms.isdisjoint(bug.shows_as) and (is_alike or not plan.families)
 
 
-def main() -> None:
-    fixed = {bug.name: bug for bug in map(catalog.load, catalog.names()) if bug.kind is catalog.Kind.FIXED}
+def fixed_defects() -> dict[str, catalog.PublishedBug]:
+    return {bug.name: bug for bug in map(catalog.load, catalog.names()) if bug.kind is catalog.Kind.FIXED}
+
+
+def parser() -> Parser:
     parser = Parser(__doc__, runs=1)
-    parser.add_argument("names", nargs="*", metavar="NAME", type=one_of(*fixed), help="by default, all defects")
+    parser.add_argument("names", nargs="*", metavar="NAME", type=one_of(*fixed_defects()), help="by default, all")
     parser.add_argument("--budget", type=positive, default=600, help="CPU seconds per campaign")
     parser.add_argument("--runs", type=positive, default=APART, help="maximum number of runs per campaign")
     parser.add_argument("--seed", type=positive, default=1, help="first seed")
     parser.add_argument("--work", type=Path, help="directory that retains the runs")
-    options = parser.parse()
+    return parser
+
+
+def main() -> None:
+    options = parser().parse()
+    fixed = fixed_defects()
     with tempfile.TemporaryDirectory(prefix="splitbrain-defects-") as temporary:
         work = (options.work or Path(temporary)).resolve()
         for bug in (fixed[name] for name in options.names or ([SMOKE_DEFECT] if options.smoke else fixed)):
