@@ -47,7 +47,10 @@ class Backdrop:
 
     @classmethod
     def of(cls, series: Series, faults: Sequence[FaultRecord], span_ns: int | None = None) -> Backdrop:
-        """Builds the chart backdrop of a run. Pass the same `span_ns` for several runs to align their time axes."""
+        """Builds the backdrop for the charts of a run.
+
+        To align the time axes of several runs, give them the same `span_ns`.
+        """
         families = sorted({fault.family for fault in faults}, key=lambda name: (name not in FAMILIES, name))
         return cls(Scale(0, span_ns or series.span_ns, 0, 100), faults, families, series.phases.get("heal"))
 

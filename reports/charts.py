@@ -20,7 +20,10 @@ from markupsafe import Markup, escape
 from splitbrain.reports.text import neutral, show
 
 UNITS = 1000.0
-"""The width of a chart in SVG units. Hatch patterns are distorted if this is far from the real width in pixels."""
+"""The width of a chart in SVG units.
+
+Hatch patterns are distorted if this value differs greatly from the pixel width.
+"""
 
 PAPER_HEIGHT = 850.0
 """Height of a printed page in pixels, excluding the margins and a caption."""

@@ -31,14 +31,14 @@ DIFFERENCE_MIN = 0.1
 """The page shows read and write availability separately if they differ by at least this much."""
 
 CONSISTENT = ("strict serializable", "linearizable", "serializable")
-"""Consistency models that no store can provide while serving both sides of a partition.
+"""Consistency models that a store cannot provide while it serves both sides of a partition.
 
 Consistency in the CAP theorem is linearizability (Gilbert and Lynch, SIGACT News 2002). Serializability is also
 incompatible with high availability (Bailis et al., "Highly Available Transactions", VLDB 2014).
 """
 
 TARGETS_ACROSS_MAX = 4
-"""Maximum number of targets for a table with one column per target. Larger tables have one row per target."""
+"""Maximum number of targets that a table shows as columns. With more targets, the table has one row per target."""
 
 QUESTIONS = (
     ("stance", "Choice under partition", "Choice"),

@@ -85,7 +85,7 @@ class FaultRecord:
 
     @property
     def hit(self) -> list[str]:
-        """The nodes that the fault affected. Falls back to the nodes with evidence if `resolved` names none."""
+        """The nodes that the fault affected. If `resolved` names no nodes, returns the nodes that have evidence."""
         named = self.resolved.get("drops") or self.resolved.get("nodes") or self.nodes
         return sorted(str(name) for name in named)
 

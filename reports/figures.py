@@ -40,7 +40,7 @@ class Table:
 
 @dataclass(frozen=True, slots=True)
 class Figure:
-    """A chart with its title and caption. `legend` holds (swatch, label) pairs, and `table` the underlying data."""
+    """A chart with its title and caption. `legend` holds (swatch, label) pairs, and `table` holds the chart's data."""
 
     id: str
     title: str
@@ -183,7 +183,7 @@ _PERCENTILES = ("p50 (median)", "p95", "p99")
 
 
 def latency_bounds(every: Sequence[Series]) -> tuple[float, float]:
-    """Returns the lowest p50 and the highest p99 latency of any time bucket, in ns."""
+    """Returns the lowest p50 latency and the highest p99 latency among all time buckets, in ns."""
     known = [one for series in every for one in series.latency if one]
     return (
         max(min((one.p50 for one in known), default=1_000_000), 100),

@@ -97,7 +97,7 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
 
 
 def _releases(plan: Plan) -> dict[str, str]:
-    """Returns the versions that a plan names: those of its packages, and that of its target, as in `etcd@3.6.14`."""
+    """Returns the versions of a plan's packages and target. The target's name may include a version: `etcd@3.6.14`."""
     name, _, version = plan.target.name.partition("@")
     version = str(plan.target.options.get("version") or version)
     return ({name: version} if version else {}) | {package.package: package.version for package in plan.packages}

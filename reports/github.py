@@ -23,7 +23,7 @@ _KINDS = {"fail": "error", "error": "error", "inconclusive": "warning"}
 
 
 def tell(answer: Mapping[str, Any], environment: Mapping[str, str]) -> None:
-    """Prints annotations, and appends to the summary and output files named in the job's environment.
+    """Prints annotations, and appends to the job's summary file and output file. `environment` holds their paths.
 
     Annotations go to standard error, so that they do not mix with the output of `--json`.
     """
@@ -67,7 +67,7 @@ def _property(text: str) -> str:
 
 
 def _summarise(path: Path, text: str) -> None:
-    """Appends as much of `text` to the step summary as fits. GitHub discards a summary that is too long."""
+    """Appends `text` to the step summary, truncating the text to fit. GitHub discards a summary that is too long."""
     there = path.stat().st_size if path.exists() else 0
     _append(path, bounded(text, SUMMARY_BYTES_MAX - there))
 

@@ -207,7 +207,7 @@ def coverage(claim: ClaimRecord) -> list[tuple[str, str]]:
 
 
 def gap(claim: ClaimRecord) -> str:
-    """Returns the reason why the run did not exercise a claim enough, as recorded in the claim's coverage.
+    """Returns the reason why the run did not test a claim sufficiently. The claim's coverage records this reason.
 
     Returns an empty string if there is no such reason, or if `claim.why` already includes the reason.
     """

@@ -29,7 +29,7 @@ READ_BYTES_MAX = 8 << 20
 """Maximum number of bytes read from the end of a log file."""
 
 MARGIN_NS = 1_000_000_000
-"""Log excerpts include the lines written up to this long before or after a violation."""
+"""The margin of a log excerpt. An excerpt begins this long before a violation, and ends this long after it."""
 
 _HEAD = 100
 _VIRTUAL = re.compile(r"^(\d{1,10})\.(\d{6}) ")

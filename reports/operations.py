@@ -35,7 +35,7 @@ REASON_CHARS_MAX = 4000
 TEXTS_CHARS_MAX = 1_500_000
 NAME_CHARS_MAX = 80
 MARKS_MAX = 2000
-"""Maximum number of faults, and of violations, that the timeline marks."""
+"""Maximum number of faults that are marked on the timeline. The same limit applies separately to violations."""
 
 COLUMNS = ("start", "lasted", "kind", "worker", "key", "event")
 OUTCOMES = ("ok", "refused", "fail", "info", "open")
@@ -62,7 +62,10 @@ class Violation:
 
 @dataclass(frozen=True, slots=True)
 class Operations:
-    """The timeline's operations, encoded by `reports.packing`. `shown` counts those included; `all` is the total."""
+    """The timeline's operations, encoded by `reports.packing`.
+
+    `shown` is the number of operations that are included, and `all` is the total number.
+    """
 
     text: str
     shown: int

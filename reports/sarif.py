@@ -30,7 +30,10 @@ _UNDECIDED = {
     "inconclusive": "A claim that could not be judged",
     "error": "The harness failed, so the claim was not judged",
 }
-"""The SARIF rule descriptions for results that are not violations. A violation's rule is named after its anomaly."""
+"""The descriptions of the SARIF rules for results other than violations.
+
+The rule for a violation is named after the anomaly.
+"""
 
 
 def sarif(answer: Mapping[str, Any]) -> str:

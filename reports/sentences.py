@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from splitbrain.reports.cycles import Edge
 
 STEPS_MAX = 3
-"""Maximum number of cycle edges that a sentence describes individually."""
+"""The number of edges in the longest cycle that a sentence describes edge by edge."""
 
 MESSAGE_CHARS_MAX = 4000
 """Maximum length of a message that `plain` rewrites."""

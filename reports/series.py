@@ -92,7 +92,7 @@ class NodeUse:
 
     @property
     def overall(self) -> tuple[int, int]:
-        """The numbers of served and total operations over the whole run."""
+        """The number of served operations and the total number of operations, over the whole run."""
         return sum(self.served), sum(self.total)
 
 

@@ -24,7 +24,10 @@ _DIGITS = re.compile(r"\d+")
 
 
 def clean(text: str, chars_max: int = TEXT_CHARS_MAX) -> str:
-    """Escapes harmful characters (as in `\\u202e`), and cuts text longer than `chars_max`, adding a note."""
+    """Escapes harmful characters (as in `\\u202e`).
+
+    Text longer than `chars_max` is truncated and followed by a note.
+    """
     kept = neutral(text[:chars_max])
     return kept if len(text) <= chars_max else f"{kept} … (the first {chars_max:,} of {len(text):,} characters)"
 

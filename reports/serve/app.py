@@ -30,7 +30,7 @@ from splitbrain.reports.text import count
 
 REPORT_BYTES_MAX = 64 << 20
 LIVE_S, FIRST_LOOK_S, JUDGED_S = 2, 1, 2
-"""Page reload intervals in seconds: for a live run, for the run list during indexing, and for a recheck."""
+"""Reload intervals in seconds: for a live run, for the run list during indexing, and for a run being checked again."""
 
 _KNOWN_WORDS = {"running": "running", "unfinished": "without a verdict", "unreadable": "unreadable"}
 
@@ -129,7 +129,7 @@ class Site:
         )
 
     def check(self, request: Request) -> Response:
-        """Queues a finished run to be checked again."""
+        """Queues a job that checks a finished run again."""
         name, facts = self._run(request)
         if facts.state(time.time()) == "running":
             raise HTTPException(409, "the run cannot be checked again until it has finished")

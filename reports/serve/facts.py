@@ -35,7 +35,10 @@ _BUG = re.compile(r" --bug ([A-Za-z0-9_.-]+)")
 _PLANNED_BUG = re.compile(r"^  bug: ([A-Za-z0-9_.-]+)$", re.MULTILINE)
 _STAMP = re.compile(r"(\d{8}T\d{6})-")
 STATES = (*(verdict.value for verdict in Verdict), "running", "unfinished", "unreadable")
-"""The possible states of a run: its verdict or, if it has none, a status such as `running`."""
+"""The possible states of a run.
+
+The state is the run's verdict, or a status such as `running` if there is no verdict.
+"""
 
 Signature = tuple[int, int, int, bool]
 """A value that changes when a run's files change.

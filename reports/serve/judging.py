@@ -71,7 +71,7 @@ class Judge:
         return self._submit(Job("again", name, _again, folder, AGAIN_S_MAX))
 
     def so_far(self, name: RunName, folder: RunFolder, every_s: float = 5.0) -> Job:
-        """Returns a job that checks a live run's claims. Reuses the last job for `every_s` seconds after it ends."""
+        """Returns a job that checks the claims of a live run. A finished job is reused for `every_s` seconds."""
         job = self.job("so-far", name)
         if job and (job.open or time.monotonic() - job.ended_s < every_s):
             return job

@@ -359,7 +359,7 @@ class Shared:
 
 
 class _WithOldAttributes:
-    """A loader wrapper that keeps a module's former attribute names working. Names are resolved on first use."""
+    """A loader wrapper that makes a module's former attribute names available. Names are resolved on first use."""
 
     def __init__(self, loader: Any, places: dict[str, str]) -> None:
         self._loader = loader
