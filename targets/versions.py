@@ -43,7 +43,7 @@ def at_least(system: str, version: Any, first: tuple[int, ...]) -> bool:
 
 
 def _etcd(version: str) -> Packages:
-    """Returns the packages of an etcd release: a Go module for 3.5 and later, and a conda package before 3.5."""
+    """Returns the packages of an etcd release: a Go module for 3.5 and later, and otherwise a conda package."""
     if not at_least("etcd", version, (3, 5)):
         return ({"conda": "etcd"},)
     return ({"go": "go.etcd.io/etcd/server/v3", "name": "etcd"},)

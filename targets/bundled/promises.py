@@ -74,5 +74,8 @@ def trial(
 
 
 def in_turn(*trials: Trial) -> tuple[Trial, ...]:
-    """Divides the seeds among self-test runs. With two runs, one gets the even seeds and the other the odd seeds."""
+    """Divides the seeds among self-test runs.
+
+    With two runs, one gets the even seeds and the other gets the odd seeds.
+    """
     return tuple(replace(each, turn=turn, turns=len(trials)) for turn, each in enumerate(trials))

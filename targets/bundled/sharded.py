@@ -43,7 +43,7 @@ def sharded(
 
 
 SHARDS = 20
-"""The number of shards needed for an even load. With at least this many, no node owns over 1.5 times the average.
+"""The minimum number of shards for an even load. No node then owns more than 1.5 times the average number of shards.
 
 The bound holds for up to ten nodes, even while shards move.
 """

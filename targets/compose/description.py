@@ -39,7 +39,7 @@ With `test: []`, only crashes and assertions are checked, as suits a system that
 
 
 def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns a plan's `target`, with the images fetched and the secrets left out. Raises `PlanError`."""
+    """Fetches the images, and returns the `target` field of a plan, without any secrets. Raises `PlanError`."""
     project, document = settings.read(file, options)
     folder = file.parent.resolve()
     # Only the client runs on this machine. The paths in all other commands are paths in an image.

@@ -57,7 +57,7 @@ def read(file: Path, outer: Lookup) -> dict[str, str]:
 
 
 def _skip(text: str, position: int) -> int:
-    """Returns the first position from `position` on that is neither white space nor a comment."""
+    """Skips the white space and comments that begin at `position`, and returns the position after them."""
     skipped = _SKIPPED.match(text, position)
     return skipped.end() if skipped else position
 

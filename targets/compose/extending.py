@@ -14,7 +14,7 @@ from splitbrain.targets.compose import fields, references
 EXTENDS = "extends"
 
 _REPLACED = {("command",), ("entrypoint",), ("healthcheck", "test")}
-"""The fields whose list replaces the inherited list. For all other fields, the two lists are concatenated."""
+"""The fields in which a service's own list replaces the inherited list. Other fields concatenate the two lists."""
 
 
 def resolved(document: Document, read: Callable[[Path], Document]) -> Document:

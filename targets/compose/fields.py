@@ -51,7 +51,7 @@ class Section(BaseModel):
 
 
 def _short(kind: type, long_form: Callable[[Any], object]) -> BeforeValidator:
-    """Returns a validator that converts a value of the type `kind` with `long_form`."""
+    """Returns a validator that calls `long_form` to convert any value of the type `kind`."""
     return BeforeValidator(lambda raw: long_form(raw) if isinstance(raw, kind) else raw)
 
 

@@ -22,7 +22,7 @@ def substitute(text: str, lookup: Lookup, depth: int = 0) -> str:
     Raises ValueError for a malformed expression, and for a required variable that is not set.
     """
     if depth > DEPTH_MAX:
-        raise ValueError(f"more than {DEPTH_MAX} variables are nested")
+        raise ValueError(f"variables are nested more than {DEPTH_MAX} levels deep")
     result, position = "", 0
     while found := _START.search(text, position):
         result += text[position : found.start()]

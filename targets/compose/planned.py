@@ -30,7 +30,7 @@ class _Strict(BaseModel):
 
 
 class PlannedHealth(_Strict):
-    """A health check. Times are seconds."""
+    """A health check. All times are in seconds."""
 
     argv: tuple[str, ...]
     interval: float
@@ -44,7 +44,7 @@ class PlannedHealth(_Strict):
 
     @property
     def longest_s(self) -> float:
-        """The longest time that the start period and all retries can take."""
+        """The maximum total duration of the start period and all retries."""
         return self.start_period + self.retries * (self.interval + self.timeout)
 
 
@@ -125,13 +125,16 @@ class PlannedService(_Strict):
 
 
 def role_of(service: str) -> str:
-    """Returns the role of a service, which is its name without a final number."""
+    """Returns the role of a service. The role is the service's name without any trailing number."""
     return re.sub(r"[._-]?[0-9]+$", "", service) or service
 
 
 def escaped(value: Any) -> Any:
-    r"""Returns a JSON value in which each `${` is written `$\{`. In a plan, `${NAME}` would refer to a variable of the
-    machine that executes the plan, but a service's `${NAME}` is meant for its own shell."""
+    r"""Returns a copy of a JSON value in which each `${` is replaced by `$\{`.
+
+    In a plan, `${NAME}` would refer to a variable of the machine that executes the plan. In a service, however,
+    `${NAME}` is meant for the service's own shell.
+    """
     return _replaced(value, r"\$(\\*\{)", r"$\\\1")
 
 

@@ -22,7 +22,7 @@ PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 TEMPLATES = "/opt/antithesis/test/v1"
 
 SPARING_LABELS = ("com.antithesis.exclude_from_faults", "com.antithesis.exclude.faults")
-"""The labels and annotations that list the faults from which a service is spared."""
+"""The labels and annotations that list the faults from which a service is exempt."""
 
 _FAMILIES = {"network": ("partition", "packet"), "kill": ("kill", "power"), "stop": (), "pause": ("pause",)}
 """Maps Antithesis' fault names, such as `network`, to splitbrain's fault families."""
@@ -34,7 +34,7 @@ _CONDITIONS: Mapping[str, Condition] = {
 }
 
 _HEALTH_S, _HEALTH_RETRIES = 30.0, 3
-"""Docker's default interval and timeout of a health check, and its default number of retries."""
+"""Docker's defaults for a health check. `_HEALTH_S` is both the interval and the timeout."""
 
 
 def planned(
@@ -116,7 +116,7 @@ def _planned(project: Project, name: str, node: str, image: Image, source: str, 
 
 
 def _argv(service: Service, defaults: Defaults) -> list[str]:
-    """Returns the entrypoint and the command. A service's own entrypoint discards the image's command."""
+    """Returns the entrypoint and the command. If a service sets its own entrypoint, the image's command is ignored."""
     entrypoint = (defaults.entrypoint or []) if service.entrypoint is None else service.entrypoint
     command = service.command or (not service.entrypoint and defaults.cmd) or []
     argv = [*([] if entrypoint == [""] else entrypoint), *command]
@@ -126,7 +126,7 @@ def _argv(service: Service, defaults: Defaults) -> list[str]:
 
 
 def _aliases(project: Project, name: str, node: str) -> list[str]:
-    """Returns the other host names of a node. A replica also has its service name and its container name."""
+    """Returns the aliases of a node. The aliases of a replica include its service name and its container name."""
     service = project.content.services[name]
     container = service.container_name or f"{project.name}-{node}".lstrip("-")
     own = [name, container] if node != name else [service.container_name]
@@ -181,7 +181,7 @@ def _spared(labels: Mapping[str, str | None]) -> list[str]:
 
 
 def _tests(image: Image) -> dict[str, bool]:
-    """Returns the files of the image's test templates as `TEMPLATE/NAME`, and whether each is executable."""
+    """Maps each file in the image's test templates, named as `TEMPLATE/NAME`, to True if the file is executable."""
 
     def names(path: str) -> list[str]:
         directory = image.find(path)

@@ -1,4 +1,4 @@
-"""Loads a compose file: variables, profiles, environment files and relative paths, as `docker compose config` does."""
+"""Loads a compose file as `docker compose config` does: resolves variables, profiles, environment files and paths."""
 
 from __future__ import annotations
 
@@ -97,7 +97,7 @@ def _check_services(document: Document) -> None:
 
 
 def _extended_file(environment: Environment, files: list[Path], file: Path) -> Document:
-    """Reads a file that `extends` names, replaces the variables in its services, and adds it to `files`."""
+    """Reads a file that is named by `extends`, and replaces the variables in its services. Adds the path to `files`."""
     _check_services(document := syntax.read(file))
     files.append(file)
     services = interpolated(document, document.value["services"], ("services",), environment.get)
@@ -145,7 +145,7 @@ def _active(document: Document, profiles: Collection[str]) -> dict[str, Any]:
 
 
 def _validated(document: Document, value: dict[str, Any], ignored: Collection[str]) -> ComposeFile:
-    """Validates the file. Every unsupported field is reported by name, unless it is among the `ignored` ones."""
+    """Validates the file. Reports each unsupported field by name, except for the fields in `ignored`."""
     try:
         return ComposeFile.model_validate(value)
     except ValidationError as problem:
@@ -183,7 +183,7 @@ def _unsupported(document: Document, locations: Sequence[Location]) -> PlanError
 def _completed(
     document: Document, name: str, service: Service, folder: Path, environment: Environment, files: list[Path]
 ) -> Service:
-    """Returns a service with its environment files read, its inherited variables set, and absolute host paths."""
+    """Reads a service's environment files, sets its inherited variables, and makes its host paths absolute."""
 
     def inherited(variables: Mapping[str, str | None]) -> dict[str, str | None]:
         return {key: environment.get(key) if value is None else value for key, value in variables.items()}

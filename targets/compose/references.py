@@ -1,4 +1,4 @@
-"""Checks what the services of a compose file refer to: other services, volumes, networks and addresses."""
+"""Checks the references from the services of a compose file to other services, volumes, networks and addresses."""
 
 from __future__ import annotations
 
@@ -110,8 +110,10 @@ def _check_dependencies(document: Document, content: ComposeFile) -> None:
 
 
 def _check_networks(document: Document, content: ComposeFile) -> None:
-    """Checks that the services' networks exist, and that their aliases and addresses still work on one joined
-    network."""
+    """Checks that the networks of the services exist.
+
+    Also checks that the aliases and addresses of the services still work when all networks are joined into one.
+    """
     static: dict[str, None] = {}
     aliased: dict[str, tuple[str, str]] = {}
     for name, service in content.services.items():

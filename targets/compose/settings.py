@@ -47,10 +47,10 @@ class Settings(Reading, TestFields):
 
 
 def read(file: Path, options: Mapping[str, Any]) -> tuple[Project, Document]:
-    """Loads a compose file and its settings. `file` is the compose file or a separate settings file. Raises
-    `PlanError`.
+    """Loads a compose file and its settings. Raises `PlanError`.
 
-    Returns the project, and the settings as a document whose value is a mapping. `options` override the settings.
+    `file` is either the compose file or a separate settings file. Returns the project, and the settings as a document
+    whose value is a mapping. `options` override the settings.
     """
     document = syntax.read(file)
     top = document.value if isinstance(document.value, dict) else {}

@@ -35,7 +35,10 @@ _MERGE = "<<"
 
 @dataclass(frozen=True, slots=True)
 class _Node:
-    """A YAML scalar, list or mapping. `line` is the line of the value's key, or of the value if it has no key."""
+    """A YAML scalar, list or mapping.
+
+    `line` is the line of the value's key, or the value's own line if there is no key.
+    """
 
     value: Any
     line: int
@@ -59,7 +62,7 @@ def read(path: Path) -> Document:
 
 
 def text_of(value: object) -> object:
-    """Returns a Boolean or a number as Compose passes it to a program. Returns any other value unchanged."""
+    """Converts a Boolean or a number to the text that Compose passes to a program. Other values are unchanged."""
     if isinstance(value, bool | int):
         return str(value).lower()
     if not isinstance(value, float):

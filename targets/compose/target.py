@@ -23,8 +23,11 @@ from splitbrain.targets.program.fields import TestFields
 
 
 class Planned(TestFields):
-    """A compose file in the form that a plan stores under `target.compose`. `subnet` is set if a service has a static
-    address. `files` lists the source files of the plan; a run does not read them again."""
+    """A compose file, in the form in which a plan stores it under `target.compose`.
+
+    `subnet` is set if a service has a static address. `files` lists the source files of the plan. A run does not read
+    those files again.
+    """
 
     files: tuple[str, ...] = ()
     services: dict[ServiceName, PlannedService] = Field(min_length=1)
@@ -56,7 +59,7 @@ class Compose(Described):
 
     @staticmethod
     def read(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
-        """Returns a plan's `target` for a compose file, after fetching its images. Raises `PlanError`."""
+        """Fetches the images of a compose file, and returns the `target` field of the plan. Raises `PlanError`."""
         from splitbrain.targets.compose import description  # not needed to execute a plan
 
         return description.of(file, options)
@@ -80,7 +83,10 @@ class Compose(Described):
         return self._fields.port if is_chosen or own is None else own
 
     async def ready(self, cluster: Cluster) -> None:
-        """Waits until the services that serve clients accept connections, and then for the `ready` check."""
+        """Waits until the services that serve clients accept connections.
+
+        Then waits for the `ready` check to succeed.
+        """
         for node in self._clients:
             if port := self.port_of(node):
                 failure = f"{node} did not accept connections on port {port}"
@@ -89,7 +95,7 @@ class Compose(Described):
 
 
 def _node(name: str, planned: Planned) -> SystemNode:
-    """Returns a service as a node. By default, faults spare a service that exists only to run the test templates."""
+    """Converts a service to a node. By default, a service is exempt from faults if it only runs the test templates."""
     service = planned.services[name]
     node = service.node(name)
     has_servers = any(not other.tests and not other.one_shot for other in planned.services.values())

@@ -41,7 +41,7 @@ async def statuses(cluster: Cluster) -> dict[str, dict[str, Any]]:
 
 
 def leaders(found: Mapping[str, Mapping[str, Any]]) -> list[str]:
-    """Returns the nodes whose status reports them as the leader. `found` maps each node to its status.
+    """Returns the nodes that report being the leader. `found` maps each node to its status.
 
     If several nodes do, returns only the nodes with the highest term.
     """

@@ -21,10 +21,10 @@ PEER_PORT = 2380
 CONFIG = "etcd.yml"
 
 SNAPSHOT_COUNT = 1_000
-"""The number of log entries between snapshots. etcd's default of 100,000 is too high for a test to reach."""
+"""The number of log entries between snapshots. A test would never reach etcd's default of 100,000 entries."""
 
 CATCH_UP_ENTRIES = ("SnapshotCatchUpEntries", "experimental-snapshot-catch-up-entries")
-"""The etcd setting for how many log entries are kept for lagging followers, under its old and its new name.
+"""The two names of the etcd setting that controls how many log entries are kept for lagging followers.
 
 The setting was renamed in etcd 3.5.
 """

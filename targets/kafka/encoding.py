@@ -41,7 +41,7 @@ class Reader:
         return int(self.fields(layout)[0])
 
     def take(self, size: int) -> bytes:
-        """Reads `size` bytes. A negative size denotes null, for which the result is empty bytes."""
+        """Reads `size` bytes. A negative size denotes null, which is returned as empty bytes."""
         return bytes(self.fields(f"{max(size, 0)}s")[0])
 
     def string(self) -> str:

@@ -9,7 +9,7 @@ from splitbrain.harness.running.execution import traffic
 from splitbrain.harness.running.execution.traffic import LEAD as LEAD
 
 LISTEN_S = 1.0
-"""The time in seconds for which messages are counted to find the leader.
+"""The duration, in seconds, of the period in which messages are counted to find the leader.
 
 Even an idle leader is assumed to send messages within this period.
 """

@@ -43,7 +43,7 @@ If the release is unknown, the target makes only the claims that hold regardless
 """
 
 _UNSAFE = {"0": ("kill", "power"), "2": ("power",)}
-"""The faults that can lose commits, for each unsafe value of `innodb_flush_log_at_trx_commit`."""
+"""Maps each unsafe value of `innodb_flush_log_at_trx_commit` to the faults under which commits can be lost."""
 
 
 def mariadb(

@@ -77,7 +77,7 @@ async def statuses(cluster: Cluster) -> dict[str, dict[str, Any]]:
 
 
 def leaders(found: Mapping[str, Mapping[str, Any]]) -> list[str]:
-    """Returns the nodes whose status reports them as primary. `found` maps each node to its status.
+    """Returns the nodes that report being primary. `found` maps each node to its status.
 
     If several nodes do, returns only the nodes with the highest term.
     """

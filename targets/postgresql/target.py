@@ -106,7 +106,7 @@ def postgresql(
 
 
 def _unsafe(given: Mapping[str, str]) -> Sequence[str]:
-    """Returns the faults that can lose commits, given the server's settings.
+    """Returns the faults under which a server with the given settings can lose commits.
 
     See "Non-Durable Settings" in the PostgreSQL manual.
     """

@@ -101,7 +101,7 @@ class Working:
 
 
 def _with_nodes(make: Callable[..., Any], request: Mapping[str, Any]) -> Callable[..., Any]:
-    """Passes the list of nodes to the constructor of the user's class, if it has a parameter `nodes`."""
+    """Passes the list of nodes to the constructor of the user's class, if that constructor has a parameter `nodes`."""
     with suppress(ValueError, TypeError):  # a class that is written in C may have no signature
         if "nodes" in inspect.signature(make).parameters:
             return partial(make, nodes=[Node(**node) for node in request["nodes"]])

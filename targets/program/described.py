@@ -126,7 +126,7 @@ class Described:
         return Placeholders(self._fields, system, place, self.port_of, self.peers_of(place.node))
 
     def command(self, words: Sequence[str], place: Place) -> Command:
-        """Returns a command of the file, with the placeholders of a node replaced."""
+        """Returns a command from the target file, after replacing its placeholders with the values for one node."""
         return Command(self.placeholders(place).words(words))
 
     def command_suite(self, nodes: Sequence[str]) -> CommandSuite:
@@ -158,7 +158,7 @@ class Described:
         if not isinstance(cluster, StartsClients):
             raise Unsupported(
                 f"cluster {cluster.name} cannot start a client program or a Python client class: use HTTP "
-                "requests there, or --cluster sim, process or docker"
+                "requests, or choose --cluster sim, process or docker"
             )
         if self._programs is None:
             self._programs = Programs(shared=described.shared or described.python is not None)

@@ -23,7 +23,7 @@ NODE = (*ONE, "data", "nodes", "peers", "first", "folder")
 """The placeholders available in a server's command and environment."""
 
 CLIENT = (*ONE, "workload", "nodes", "folder")
-"""The placeholders available in a client program's command. They describe the node to connect to and the workload."""
+"""The placeholders that a client program's command may use. They describe the workload and the client's node."""
 
 FOLDER = "folder"
 """The placeholder for the directory of the target file."""
@@ -42,7 +42,7 @@ def missing(location: Location) -> ValidationError:
 
 
 def folder_of(info: ValidationInfo) -> Path | None:
-    """Returns the directory of the target file being read, or None if the fields do not come from a file."""
+    """Returns the directory of the current target file, or None if the fields do not come from a file."""
     return info.context.get(FOLDER) if info.context else None
 
 
@@ -54,7 +54,7 @@ def beside(folder: Path, name: str) -> Path:
 
 
 def _words(raw: object, info: ValidationInfo) -> object:
-    """Splits a command into words. A word that names a file next to the target file becomes an absolute path."""
+    """Splits a command into words. If a word names a file beside the target file, the word becomes an absolute path."""
     folder = folder_of(info)
     if isinstance(raw, str):
         raw = command_line.split(raw, folder)
@@ -99,7 +99,7 @@ def _listed(raw: object) -> object:
 
 
 def _scripts(files: dict[str, str], info: ValidationInfo) -> dict[str, str]:
-    """Escapes node variables such as `${PORT}` in those `files` that are shell scripts.
+    """Escapes node variables such as `${PORT}` in each shell script in `files`.
 
     splitbrain then leaves the variables for the shell to expand.
     """
@@ -142,7 +142,7 @@ def _file_name(path: str) -> str:
 
 
 class Strict(BaseModel):
-    """A group of fields that rejects unknown names."""
+    """A group of fields. Unknown field names are rejected."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 

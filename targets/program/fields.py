@@ -61,7 +61,7 @@ _HEADER = re.compile(r"[\w!#$%&'*+.^`|~-]+: [^\r\n\0]*", re.ASCII)
 
 
 def _statuses(raw: object) -> object:
-    """Expands the shorthands `200` and `[200, 204]` to a mapping from each status to the result path `body`."""
+    """Expands a shorthand such as `200` or `[200, 204]`. The result maps each status to the result path `body`."""
     if isinstance(raw, int):
         return {raw: "body"}
     return dict.fromkeys(raw, "body") if isinstance(raw, list) else raw
@@ -199,7 +199,7 @@ class Client(Strict):
         if len(kinds) != 1:
             raise ValueError(f"write one of http, command and python, not {' and '.join(kinds) or 'none'}")
         if self.http is not None and self.workloads:
-            raise ValueError("workloads: not allowed with http, which already lists its workloads")
+            raise ValueError("workloads: not allowed with http, because http already lists the workloads")
         if self.shared and self.command is None:
             raise ValueError("shared: only allowed with command")
         return self
@@ -237,7 +237,7 @@ class Promise(Strict):
 
 
 class Leader(Strict):
-    """The HTTP request that asks a node for the leader, on `port` or on the clients' port.
+    """The HTTP request that asks a node for the leader. The request is sent to `port`, or else to the clients' port.
 
     The response holds the leader's name or address, or a value that indicates whether the responding node is the
     leader. With `equals`, a node is the leader if its response holds that text.
@@ -252,8 +252,8 @@ class Leader(Strict):
 def _ready(raw: object) -> object:
     if isinstance(raw, str) and not raw.startswith("/"):
         raise ValueError(
-            "write a path that every node answers with 200 once it is ready, such as /health, or {command: ...} or "
-            f"{{operation: write}}, not {raw!r}"
+            "write a path that every node answers with 200 once it is ready, such as /health, or else write "
+            f"{{command: ...}} or {{operation: write}}; got {raw!r}"
         )
     return {"path": raw} if isinstance(raw, str) else raw
 
@@ -282,8 +282,10 @@ def _step(raw: object) -> object:
 
 
 class Step(Strict):
-    """An entry in the `setup` list. The command runs on `node`. If `node` is a role, it runs on the role's first
-    node."""
+    """An entry in the `setup` list.
+
+    The command runs on `node`. If `node` is a role, the command runs on the first node of that role.
+    """
 
     command: NodeWords
     node: str | None = None
@@ -291,7 +293,7 @@ class Step(Strict):
 
 
 def _spared(raw: object) -> object:
-    """Expands a role, or a list of roles and nodes, to a mapping that exempts each of them from all faults."""
+    """Expands a role, or a list of roles and nodes, to a mapping. The mapping exempts each name from all faults."""
     names = [raw] if isinstance(raw, str) else raw
     return dict.fromkeys(map(str, names), ALL_FAULTS) if isinstance(names, list) else raw
 

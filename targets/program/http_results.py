@@ -32,7 +32,7 @@ returned a value.
 
 
 class HttpResults:
-    """An extractor of operation results from the HTTP responses of one workload.
+    """Extracts the results of operations from the HTTP responses of one workload.
 
     All clients of a run share an instance.
     """
@@ -87,7 +87,7 @@ class HttpResults:
         found = result(answer, path, op.key)
         if op.f not in self._proven and (encoding := self._encoding(op, found)):
             raise Unsupported(
-                f"{self._field(op)}: {path} is {found!r:.100}, a written value encoded in {encoding}: "
+                f"{self._field(op)}: {path} is {found!r:.100}, which is a written value encoded in {encoding}: "
                 f"write {path}|{encoding}"
             )
         if not is_result(self._workload, "read" if op.f == "cas" else op.f, found):
@@ -116,8 +116,8 @@ class HttpResults:
         if self._unusable[op.f] >= UNUSABLE_MAX:
             raise Unsupported(
                 f"{self._field(op)}: none of {UNUSABLE_MAX} responses held a result. In the last one, {problem}. Give "
-                "the path to the result and its encoding, such as body.value or body.0.Value|base64, and add "
-                "optional: true if it may be absent (docs/target-file.md)"
+                "the result's path and encoding, such as body.value or body.0.Value|base64. Add "
+                "optional: true if the result may be absent (docs/target-file.md)"
             )
 
     def _note(self, key: Any, value: Any) -> None:

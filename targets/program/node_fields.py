@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 _NAMING = ("name", "number", "role")
 _MERGED = ("environment", "files", "programs", "after")
-"""The fields whose entries a role or an override adds to the defaults. All other fields replace their defaults."""
+"""The fields in which a role or an override adds entries to the defaults. In other fields, the default is replaced."""
 
 
 def _each(each: str) -> str:
@@ -185,7 +185,7 @@ def check_nodes(fields: Fields) -> None:
     """Raises `ValidationError` if the nodes of a target file are incomplete or contradict each other."""
     for name in ("count", "overrides") if fields.roles else ():
         if getattr(fields, name):
-            raise invalid((name,), "not allowed beside roles: move it into a role")
+            raise invalid((name,), "not allowed beside roles: move this field into a role")
     nodes = nodes_of(fields)
     if len(nodes) > NODES_MAX:
         raise invalid(("roles",), f"a system has at most {NODES_MAX} nodes, but the roles have {len(nodes)}")

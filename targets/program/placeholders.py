@@ -18,8 +18,10 @@ def number_of(name: str, role: str) -> str:
 
 
 class Placeholders:
-    """The placeholders of the node `place.node`. `port_of` returns a node's port, and `peers` is the format of
-    `{peers}` and `{nodes}`."""
+    """The placeholders of the node `place.node`.
+
+    `port_of` returns a node's port. `peers` is the format of `{peers}` and `{nodes}`.
+    """
 
     def __init__(
         self, fields: TestFields, system: System, place: Place, port_of: Callable[[str], int | None], peers: Peers

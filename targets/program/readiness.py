@@ -19,14 +19,16 @@ KEY = 999_999_999
 """The key of the operation that checks readiness. No workload uses this key."""
 
 SUCCESSES = 3
-"""The number of times in a row that the operation must succeed. A system that is starting may serve one request, and
-then none for many seconds."""
+"""The number of times in a row that the operation must succeed.
+
+During startup, a system may serve one request and then stop responding for many seconds.
+"""
 
 ATTEMPT_S_MAX = 10.0
 RETRY_S = 0.25
 
 Attempt = Callable[[], Awaitable[str | None]]
-"""One attempt of a check. It returns None on success, and otherwise a description of the result."""
+"""A function that attempts a check once. It returns None on success, and otherwise a description of the result."""
 
 _closing: set[asyncio.Task[None]] = set()
 

@@ -16,8 +16,10 @@ from splitbrain.targets.program import templates
 YEARS = range(1971, 2200)
 
 MARGIN = timedelta(hours=1)
-"""How long after a certificate becomes valid the simulation starts. This margin keeps the certificate valid when a
-fault sets a clock back."""
+"""The time from the moment when a certificate becomes valid to the start of the simulation.
+
+This margin keeps the certificate valid when a fault sets a clock back.
+"""
 
 _SUFFIXES = (".crt", ".pem", ".cer", ".cert")
 _FILE_BYTES_MAX = 1 << 20
@@ -46,9 +48,10 @@ def seconds(date: str) -> int:
 
 
 def after_certificates(fields: Any, folder: Path) -> str | None:
-    """Returns a start date at which all PEM certificates in the fields, or in files that the fields name, are valid.
+    """Returns a start date at which all PEM certificates are valid.
 
-    Returns None if they are already valid at the default start date.
+    The certificates may be in the fields themselves, or in files that are named in the fields. Returns None if the
+    certificates are already valid at the default start date.
     """
     texts = [text.replace("{folder}", str(folder)) for _, text in templates.strings_in(fields)]
     paths = {Path(path) for text in texts for path in _PATH.findall(text)} - {folder}
@@ -58,7 +61,10 @@ def after_certificates(fields: Any, folder: Path) -> str | None:
 
 
 def _certificate_files(path: Path, folder: Path) -> Iterator[str]:
-    """Yields the text of a certificate file, or of each certificate file in a subdirectory of `folder`."""
+    """Yields the text of the certificate file at `path`.
+
+    If `path` is a directory inside `folder`, yields the text of each certificate file in that directory.
+    """
     with suppress(OSError, ValueError):
         for file in path.iterdir() if path.is_relative_to(folder) and path.is_dir() else [path]:
             if file.suffix in _SUFFIXES and file.is_file() and file.stat().st_size <= _FILE_BYTES_MAX:

@@ -22,7 +22,7 @@ TEMPLATES = "/opt/antithesis/test/v1"
 """The directory of the test templates in an image."""
 
 Listings = Mapping[str, Mapping[str, bool]]
-"""The files below `TEMPLATES` on each node, as `TEMPLATE/NAME`, and whether each is executable."""
+"""For each node, a map of the files below `TEMPLATES`. A key is `TEMPLATE/NAME`, and True marks an executable file."""
 
 _PREFIXES: Mapping[str, Kind] = {
     "first_": "first",
@@ -53,8 +53,10 @@ def has_load(fields: TestFields, in_images: Listings) -> bool:
 
 
 def promises(fields: TestFields) -> list[Promise]:
-    """Returns the implicit claim of the workload `commands`. That is `exit-codes`, or the next default claim if the
-    file drops `exit-codes`."""
+    """Returns the implicit claim of the workload `commands`.
+
+    The claim is `exit-codes`. If the file drops `exit-codes`, the next default claim is used instead.
+    """
     if EXIT_CODES in (Expectation.parse(one.expect).name for one in fields.claims):
         return []
     kept = [name for name in Commands.expectations if name not in fields.drop_claims]
@@ -64,7 +66,7 @@ def promises(fields: TestFields) -> list[Promise]:
 def suite_of(
     fields: TestFields, in_images: Listings, system: System, placed: Callable[[Sequence[str], Place], Command]
 ) -> CommandSuite:
-    """Returns the test commands. `placed` replaces the placeholders of a command.
+    """Returns the test commands. `placed` is a function that replaces the placeholders in a command.
 
     Raises `UsageError` for an invalid template or an unknown node.
     """
@@ -89,8 +91,11 @@ def suite_of(
 
 
 def _nodes(entry: SuiteEntry, system: System) -> tuple[str, ...]:
-    """Returns the nodes on which a `test` entry may run. The default is the first node that no fault affects, or else
-    the first node that serves clients."""
+    """Returns the nodes on which a `test` entry may run.
+
+    The default is the first node that is exempt from all faults. If there is no such node, the default is the first
+    node that serves clients.
+    """
     lasting = [node for node in system.nodes if not node.one_shot]
     if entry.node is None:
         return (next((node.name for node in lasting if ALL_FAULTS in node.spared), system.serving[0]),)
@@ -121,7 +126,7 @@ def _of_templates(directory: str, files: Mapping[str, bool], nodes: tuple[str, .
 
 
 def _merged(commands: Sequence[SuiteCommand]) -> list[SuiteCommand]:
-    """Combines the commands that several nodes have, and checks that each template has something to run."""
+    """Merges commands of the same name from different nodes. Checks that each template has something to run."""
     merged: dict[str, SuiteCommand] = {}
     for one in commands:
         merged[one.name] = replace(one, nodes=(*merged[one.name].nodes, *one.nodes)) if one.name in merged else one

@@ -1,4 +1,4 @@
-"""The fields of a target file that describe its test commands, and the default claims that it drops."""
+"""The fields with which a target file describes its test commands and drops default claims."""
 
 # ruff: noqa: RUF012  (pydantic copies mutable defaults)
 
@@ -45,7 +45,7 @@ class SuiteEntry(Strict):
     @model_validator(mode="after")
     def _is_consistent(self) -> Self:
         if (self.command is None) == (self.templates is None):
-            raise ValueError("write one of command and templates")
+            raise ValueError("set exactly one of command and templates")
         if self.templates is not None:
             if extra := sorted(self.model_fields_set & {"when", "name"}):
                 raise ValueError(f"{extra[0]}: not allowed with templates, whose file names determine when they run")

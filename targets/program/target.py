@@ -80,7 +80,10 @@ class Program(Described):
         yield from filter(None, [self._file.ready and self._file.ready.command])
 
     def _files(self, commands: Sequence[Sequence[str]]) -> tuple[str, ...]:
-        """Returns the files to copy into a Docker image: command arguments, and paths that begin with `{folder}`."""
+        """Returns the files to copy into a Docker image.
+
+        These are the files that are named by a command's arguments, or by a path that begins with `{folder}`.
+        """
         texts = (text for _, text in templates.strings_in(self._file.model_dump(exclude_unset=True)))
         in_folder = (f"{self.folder}{path}" for text in texts for path in _FILE_IN_FOLDER.findall(text))
         paths = dict.fromkeys([*(word for words in commands for word in words), *in_folder])

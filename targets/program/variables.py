@@ -1,4 +1,4 @@
-"""References to splitbrain's own environment in a target file: `${NAME}` and `${NAME:-default}`.
+"""References from a target file to splitbrain's own environment variables: `${NAME}` and `${NAME:-default}`.
 
 A reference normally stays in the plan and is resolved for each run, because the value may be a secret
 (`harness.running.planning.confidential`). A default, or a value that is too short to be treated as a secret, is

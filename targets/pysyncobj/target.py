@@ -41,7 +41,7 @@ class PySyncObj:
 
     @property
     def claims(self) -> Sequence[Claim]:
-        """The claims of Raft. They exclude power loss, because PySyncObj does not sync its journal to disk."""
+        """The guarantees of Raft. They do not cover power loss, because PySyncObj does not sync its journal to disk."""
         return registers.claims(self.name, FAULTS)
 
     def client(self, workload: str, cluster: Cluster, node: str) -> registers.KeyClient:

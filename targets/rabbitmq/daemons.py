@@ -56,7 +56,7 @@ Serves = fun(_) ->
 end.
 filelib:is_dir(os:getenv("RABBITMQ_MNESIA_BASE")) orelse lists:any(Serves, lists:seq(1, 90)).
 """)
-"""Erlang code that delays a new node's start until the cluster's first node accepts clients, for at most 18 s.
+"""Erlang code that makes a new node wait up to 18 s for the cluster's first node to accept clients.
 
 RabbitMQ 3.10 fails to start if it joins a node that is still enabling feature flags.
 """

@@ -138,7 +138,7 @@ class TxnClient(SqlClient):
     """
 
     kind = "numbers"
-    """The name prefix of the tables that this client reads."""
+    """The prefix in the name of each table that this client reads."""
 
     async def txn(self, op: Operation) -> Any:
         writes = not _only_reads(op)

@@ -50,7 +50,7 @@ class Database:
     after_crash: Mapping[str, Any] | None = field(default=None, kw_only=True)
     """The properties to check under `kill` and `power` faults. If None, the properties in `expected` apply."""
     unsafe: Collection[str] = field(default=(), kw_only=True)
-    """The faults that can lose commits with this server's durability settings."""
+    """The faults under which this server can lose commits because of its durability settings."""
 
     @property
     def claims(self) -> Sequence[Claim]:

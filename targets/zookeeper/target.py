@@ -24,7 +24,7 @@ from splitbrain.workloads.register import Register
 FAULTS = ("partition", "kill", "pause", "clock", "packet", "power", "membership")
 
 CRASHES = ("kill", "power")
-"""The faults that end a node's process. A leader deposed in this way is not running, so it serves no stale reads."""
+"""The faults that end a node's process. A leader that has crashed cannot serve stale reads."""
 
 READY_S_MAX = 60.0
 POLL_S = 0.1

@@ -28,7 +28,7 @@ _encode = json.JSONEncoder(separators=(",", ":"), ensure_ascii=True, check_circu
 
 
 COMPACT_BYTES_MIN = 16 * 1024
-"""A journal below this size is never compacted."""
+"""The minimum size for compaction, in bytes. A smaller journal is never compacted."""
 
 COMPACT_GROWTH = 4
 """The growth factor that triggers compaction. With 4, a journal compacted to 1 MB is compacted again at 4 MB."""

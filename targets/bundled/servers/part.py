@@ -1,4 +1,4 @@
-"""Support for nesting nodes inside another node, which combines existing stores into one system.
+"""Support for nesting nodes inside another node. Nesting combines existing stores into one system.
 
 A part is a complete node that shares its machine's clocks, disk and random number generator. A part communicates with
 the parts of the same name on other machines. The messages have the form `{"type": "part", "part": name, "body": ...}`,

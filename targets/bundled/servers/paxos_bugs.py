@@ -70,7 +70,7 @@ class FlushesLater(Paxos):
 
 
 class ReadsUnfinished(Paxos):
-    """A server whose reads return the newest state in a majority's responses, even if that state is undecided.
+    """A server that polls a majority for a read, and returns the newest state even if that state is undecided.
 
     The next read may therefore miss the state, as with quorum reads that have no second round.
     """

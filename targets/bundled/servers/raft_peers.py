@@ -25,7 +25,7 @@ class Progress:
     probing: bool = False
     """True while the leader searches for the point where both logs match. No entries are sent meanwhile."""
     beaten: int = -1
-    """The value of `match` at the last heartbeat. The value is -1 if the follower had acknowledged all entries sent."""
+    """The value of `match` at the last heartbeat, or -1 if the follower had no unacknowledged entries at that time."""
 
     def skip_to(self, next: int) -> None:
         """Moves the follower's next index past the compacted entries. Probing restarts from that index."""
@@ -100,7 +100,7 @@ class Peers:
         return True
 
     def retreat(self) -> None:
-        """Arranges for unacknowledged entries to be sent again to each stalled follower.
+        """Makes the leader resend the unacknowledged entries to each stalled follower.
 
         A follower is stalled if it has acknowledged none of its outstanding entries since the last heartbeat.
         """
@@ -116,7 +116,10 @@ class Peers:
         return self._of_majority(_HEARD, since_ns) >= since_ns
 
     def held_by_majority(self, own: int) -> int:
-        """Returns the highest log index that a majority has on disk. The leader's disk has the log up to `own`."""
+        """Returns the highest log index that a majority has written to disk.
+
+        `own` is the leader's last durable index.
+        """
         return self._of_majority(_MATCH, own)
 
     def confirmed_round(self) -> int:

@@ -63,7 +63,10 @@ class RaftServer(Voter):
         """Returns the state machine's state as a JSON value that is never modified afterwards."""
 
     def restored(self, state: Any) -> None:
-        """Restores the state machine from a snapshot. `state` is a result of `outcome`, possibly from a peer."""
+        """Restores the state machine from a snapshot.
+
+        `state` was returned by `outcome`, on this server or on a peer.
+        """
 
     def confirmed(self, round: int) -> None:
         """Called when a majority has answered the broadcast numbered `round`.

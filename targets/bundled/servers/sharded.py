@@ -51,7 +51,10 @@ PAUSE_S = 0.02
 
 @dataclass(slots=True)
 class Work:
-    """One attempt at a transaction. `places` maps each server to its keys, and each key to True if it is written."""
+    """One attempt at a transaction.
+
+    `places` maps each server to a dictionary of its keys. A key's value is True if the transaction writes that key.
+    """
 
     name: str
     places: dict[str, dict[Key, bool]]
@@ -144,7 +147,7 @@ class Sharded(Owner):
                 work.tickets[node] = answer["ticket"]
 
     async def _finish(self, work: Work, written: dict[Key, Any]) -> None:
-        """Commits the transaction. First checks that its locks are still held on servers where it only reads.
+        """Commits the transaction, after checking that it still holds its locks on the servers where it writes nothing.
 
         Writes on a single owner are committed directly. Writes on several owners use two-phase commit.
         """

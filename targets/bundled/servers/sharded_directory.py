@@ -96,7 +96,7 @@ class Directory(RaftServer):
         self.suggest(body["command"], body["hops"])
 
     def applied(self, index: int, command: Any) -> None:
-        """Applies a shard move or a transaction outcome from the log.
+        """Applies a log entry, which either moves a shard or records the outcome of a transaction.
 
         The leader then promptly broadcasts its commit index, because shard owners hold locks until they learn the
         outcome.

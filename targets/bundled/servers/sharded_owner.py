@@ -31,7 +31,7 @@ from splitbrain.targets.bundled.servers.ring import shard_of
 from splitbrain.targets.bundled.servers.sharded_directory import Directory
 
 HOLD_S = 0.5
-"""The time limit in seconds for preparing a transaction after its lock request. The locks are then released."""
+"""The time in seconds within which a transaction must prepare after requesting locks. Otherwise it loses the locks."""
 
 DOUBT_S = 0.25
 """The interval between proposals to abort a prepared transaction whose outcome is still unknown."""

@@ -84,7 +84,7 @@ class Shipping(Node):
         """Called on a follower when the leader reports that entries up to `index` are safe from rollback."""
 
     def outcome_of_settled(self) -> Any:
-        """Returns the state machine's state as of the log index `settled`. The JSON result is never modified."""
+        """Returns the state of the state machine at the log index `settled`, as a JSON value that is never modified."""
         raise NotImplementedError
 
     # Compaction -------------------------------------------------------------------------------------------------------
@@ -110,7 +110,10 @@ class Shipping(Node):
     # Leading ----------------------------------------------------------------------------------------------------------
 
     def lead(self) -> None:
-        """Becomes leader of the current term, and appends a no-op. Followers drop entries that conflict with it."""
+        """Becomes leader of the current term, and appends a no-op.
+
+        Followers drop entries that conflict with the no-op.
+        """
         self.leader = self.name
         self.log(f"leads term {self.state.term}")
         self.progress.restart(self.nodes, self.state.last_index + 1, self.clock.monotonic())

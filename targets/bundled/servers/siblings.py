@@ -48,7 +48,7 @@ def merge(ours: Siblings, theirs: Siblings) -> Siblings:
 
 
 def without(held: Siblings, context: Clock) -> Siblings:
-    """Removes the values that the vector clock `context` covers from a copy of `held`, and returns the copy.
+    """Returns a copy of `held` without the values that are covered by the vector clock `context`.
 
     The copy's clock includes `context`, so a covered value that arrives later also counts as overwritten.
     """
