@@ -1,4 +1,4 @@
-"""Shopping carts: a cart finally contains exactly the items that were added and not removed.
+"""Shopping carts: at the end, a cart contains exactly the items that were added and not removed.
 
 The key identifies the cart. `add` takes an item that is unique in the history. `remove` takes an item and returns that
 item, or null if the item was not in the cart. `read` returns the list of items.
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class Cart:
-    """Shopping carts: a cart finally contains exactly the items that were added and not removed.
+    """Shopping carts: at the end, a cart contains exactly the items that were added and not removed.
 
     An item is `lost` if it was acknowledged and never removed, but is missing from a final read. It `came-back` if a
     final read contains it after an acknowledged removal. It is `doubled` if one read contains it twice, and

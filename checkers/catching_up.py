@@ -103,7 +103,10 @@ class CatchingUp:
 
 @dataclass(slots=True)
 class _Backlog:
-    """The reads that followed one heal. `reads` is their number, and `latest` is the last one that missed an update."""
+    """The reads that followed one heal.
+
+    `reads` is the number of these reads, and `latest` is the last read that missed an update.
+    """
 
     stretch: Stretch
     reads: int = 0
@@ -119,7 +122,7 @@ class _Backlog:
         return self.stretch.healed_ns <= time_ns and (self.stretch.last or time_ns < self.stretch.end_ns)
 
     def take(self, miss: Miss) -> None:
-        """Keeps the latest read that missed an update. Ignores updates that became known after the heal."""
+        """Keeps `miss` if it is the latest so far. Ignores it if the missed update became known after the heal."""
         healed_ns, read = self.stretch.healed_ns, miss.read
         if miss.update.known_ns > healed_ns or not self.spans(read.start_ns):
             return

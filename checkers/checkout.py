@@ -31,7 +31,7 @@ Order = tuple[Any, int]
 
 
 class NoOversell:
-    """Shop checkout: the units sold of an item never exceed its stock.
+    """Shop checkout: the sales of an item never exceed its stock.
 
     Args:
         stock: number of units of each item.
@@ -81,7 +81,7 @@ class NoOversell:
 
 
 class NoLostOrder:
-    """Shop checkout: every acknowledged order is finally in the books, exactly once and unchanged.
+    """Shop checkout: every acknowledged order is eventually recorded, exactly once and unchanged.
 
     An acknowledged order is lost if a final read lacks it and no later read contains it. An order is doubled if one
     read contains it twice. An order in a read is unwanted in three cases: it was refused, it has different units, or it
@@ -129,7 +129,7 @@ class NoLostOrder:
 
 
 def _look(order: Order, again: bool, placed: Request | None, read: Request, findings: Findings) -> None:
-    """Records an anomaly if an order that `read` returned is a duplicate, or differs from the order that was placed."""
+    """Records an anomaly if `read` returned an order twice, or returned an order that differs from what was placed."""
     id, units = order
     where = f"order {id} of item {read.key}"
     if again:
@@ -179,7 +179,7 @@ class _Books:
         self.orders[asked["id"]] = request
 
     def sold(self) -> dict[str | None, list[Request]]:
-        """Returns the sold orders of each item.
+        """Returns, for each item, the orders that count as sold.
 
         An acknowledged order is sold. An indeterminate order is sold if a read returned that order.
         """

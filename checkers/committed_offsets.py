@@ -41,12 +41,12 @@ class _Key:
     """The highest offset committed so far, and the history row of that commit."""
     is_acknowledged: bool = False
     current: dict[int, tuple[int, float]] = field(default_factory=dict)
-    """The commits that could be the most recent one. Each is stored as (offset, row of its acknowledgement).
+    """The candidates for the most recent commit. Each is stored as (offset, row of its acknowledgement).
 
     The row is infinity for a commit that has not been acknowledged.
     """
     floors: dict[int, int] = field(default_factory=dict)
-    """For each pending read of the committed offset, the lowest offset that would not be stale.
+    """For each pending read of the committed offset, the lowest offset that the read can return without being stale.
 
     Operations that began before any commit was acknowledged have no entry.
     """
@@ -106,7 +106,7 @@ def check(history: History) -> tuple[list[Anomaly], int]:
 
 
 def _ahead(history: History, row: int, key: str, offset: int, state: _Key) -> Anomaly | None:
-    """Returns an anomaly if the response in `row` reports an offset more than 1 above the highest committed offset."""
+    """Returns an anomaly if the offset in the response at `row` exceeds the highest committed offset by more than 1."""
     highest, commit = state.highest
     if offset <= highest + 1:
         return None

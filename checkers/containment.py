@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 DEVIATIONS = 3
-"""Chance can put more keys on a node than expected. The checker tolerates this many standard deviations."""
+"""A node may hold more keys than expected by chance alone. The checker tolerates this many standard deviations."""
 
 WITNESSES_MAX = 8
 """Maximum number of unanswered operations included in an anomaly."""

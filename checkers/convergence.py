@@ -166,7 +166,7 @@ def _judged(key: _Key, heal_ns: int, limit_ns: int | None) -> _Finding:
 
 
 def _agreed_by_s(reads: Sequence[_Read], value: str, heal_ns: int) -> float:
-    """Returns the seconds from the heal until every node had returned `value`.
+    """Returns the time, in seconds after the heal, by which every node had returned `value`.
 
     A read of a different value resets the measurement, so only later reads count.
     """

@@ -24,7 +24,7 @@ UNCONFIRMED = "a violation was found that a second check rejected: this is a def
 
 
 def linearizable(ops: Mapping[str | None, int], model: str, *, seconds: float) -> Result:
-    """Builds the passing result for registers that the Rust core has already proved linearizable.
+    """Builds a passing result for registers after the Rust core has proved that they are linearizable.
 
     `ops` holds the number of operations on each key.
     """

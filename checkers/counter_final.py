@@ -78,7 +78,10 @@ class CounterFinal:
 
 
 def _sums(summands: list[int]) -> int:
-    """Returns every sum that a subset of `summands` can have. Bit i is set if the lowest sum plus i is possible."""
+    """Returns the sums of all subsets of `summands` as a bit mask.
+
+    Bit i is set if some subset adds up to `lowest + i`, where `lowest` is the lowest possible sum.
+    """
     sums = 1
     for summand in summands:
         sums |= sums << abs(summand)

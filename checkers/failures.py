@@ -24,7 +24,7 @@ STARTUP_NS = 2_000_000_000
 """The startup time allowed for a node that has no readiness check."""
 
 AFTERMATH_NS = 5_000_000_000
-"""If a node exits within this time after a fault ends, the fault may be the cause."""
+"""If a node exits within this time after the end of a fault, the fault may have caused the exit."""
 
 
 @dataclass(frozen=True, slots=True)

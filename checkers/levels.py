@@ -239,7 +239,7 @@ def forbidden(level: str) -> frozenset[str]:
 
 
 def deciding(level: str) -> tuple[str, str] | None:
-    """Returns the entry of `DECIDED` to use for an isolation level, as (property to check, transaction order).
+    """Looks up an isolation level in `DECIDED`. Returns the property to check and the order of transactions.
 
     If `level` has no entry, the weaker levels are tried, strongest first. Returns None if no weaker level has an entry.
     """

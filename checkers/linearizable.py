@@ -43,7 +43,7 @@ VERDICTS = {
 """Maps the Rust core's results to verdicts. The core returns None for a history without keys."""
 
 MONITORS_ONLY = Budget(seconds=0.0)
-"""A budget of zero seconds. The specialized algorithms (monitors) still run with this budget, but long searches do not.
+"""A budget of zero seconds. It allows the specialized algorithms (monitors) to run, but rules out long searches.
 
 Monitors ignore the budget, whereas a search stops deterministically after a few hundred states.
 """

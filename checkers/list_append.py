@@ -77,6 +77,9 @@ class ListAppend:
         return answer(report, model="list-append", level=self.level, seconds=seconds, unseen=UNSEEN)
 
     def stream(self, so_far: Callable[[], History]) -> PrefixStream | None:
-        """Returns an incremental checker for a live run, or None if no anomaly can be reported early at this level."""
+        """Returns an incremental checker for a live run.
+
+        Returns None if this isolation level has no anomaly that can be reported before the run ends.
+        """
         kinds = final(self.level)
         return PrefixStream(self, kinds, so_far) if kinds else None

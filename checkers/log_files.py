@@ -116,7 +116,7 @@ class LogFiles:
 
 
 def _files(logs: Path) -> list[Path]:
-    """Returns the sorted regular files under a directory, skipping symlinks."""
+    """Returns the regular files under a directory in sorted order. Skips symbolic links."""
     if not logs.is_dir():
         raise UsageError(f"log-files: {logs} is not a folder")
     return sorted(file for file in logs.rglob("*") if file.is_file() and not file.is_symlink())

@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 
 GROWTH = 8
-"""Sets how often the history is rechecked. With 8, a check runs each time the history has grown by an eighth."""
+"""The history is rechecked each time its length has grown by the fraction `1 / GROWTH`."""
 
 EVENTS_MIN = 1_000
 """Minimum number of new events between two checks."""

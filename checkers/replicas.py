@@ -83,7 +83,10 @@ def _anomaly(
 
 
 def _text(text: str | None) -> str:
-    """Formats a name or value for a message. Quotes text that would be invisible or mistaken for an absent entry."""
+    """Formats a name or value for a message.
+
+    Text is quoted if it would otherwise be invisible or look like an absent entry.
+    """
     if text is None:
         return "missing"
     return json.dumps(text, ensure_ascii=False) if text in ("", "missing") or text != text.strip() else text

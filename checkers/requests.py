@@ -71,7 +71,7 @@ class Requests(list[Request]):
     ended: bool = False
 
     def unread(self, what: str) -> str:
-        """Returns the message that no final read was answered. `what` names the unread objects, such as "2 carts"."""
+        """Returns a message saying that no final read was answered. `what` names the objects, such as "2 carts"."""
         unread = f"no final read of {what} was answered"
         if self.ended:
             return unread

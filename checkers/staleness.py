@@ -29,7 +29,7 @@ _VERSIONS = Kind("a positive integer", lambda value: is_whole(value) and value >
 
 
 class Staleness:
-    """Staleness: reads return values that were current at most a given time before.
+    """Staleness: reads are out of date by at most a given time.
 
     Without options, the checker only measures staleness.
 
@@ -96,7 +96,7 @@ class Staleness:
         return proven(Result(verdict, "staleness", [*late, *behind][:ANOMALIES_MAX], stats, why), history)
 
     def _is_late(self, key: _core.RegisterStaleness) -> bool:
-        """Returns whether a key was staler than the option `max` allows. With no limit set, any staleness counts."""
+        """Returns whether a key's staleness exceeds the option `max`. If no limit is set, any staleness counts."""
         if self.max_ns is None and self.max_versions is not None:
             return False
         return key["answer"] == "unbounded" or key["delta_ns"] > (self.max_ns or 0)

@@ -33,7 +33,7 @@ Value = int | str
 
 
 class Kind(Enum):
-    """The kind of a stored object: register, collection or siblings. The kind is inferred from what reads return."""
+    """The kind of a stored object: register, collection or siblings. It is inferred from the results of reads."""
 
     REGISTER = "register"
     COLLECTION = "collection"
@@ -87,7 +87,7 @@ class Miss:
 
 
 class Unfit(Exception):
-    """The error raised if a history's reads cannot be matched to the updates that they returned."""
+    """The error raised if the values that reads returned cannot be matched to the updates in the history."""
 
 
 def things(history: History, read: str) -> list[Thing]:
@@ -116,7 +116,7 @@ def things(history: History, read: str) -> list[Thing]:
 
 
 def misses(thing: Thing) -> Iterator[Miss]:
-    """Yields a `Miss` each time a read of the object `thing` missed a known update. The latest read comes first."""
+    """Yields a `Miss` for each known update that a read of `thing` failed to see. The latest read comes first."""
     reflected = [_reflected(thing, read) for read in thing.reads]
     by_end = sorted(zip(thing.reads, reflected, strict=True), key=lambda each: each[0].end_ns)
     later: set[Value] = set()
@@ -167,7 +167,7 @@ def _is_value(value: Any) -> bool:
 
 
 def _learn(thing: Thing) -> None:
-    """Moves an update's `known_ns` earlier if a read returned the update's value before that time.
+    """Lowers an update's `known_ns` to the time at which a read first returned its value, if that time is earlier.
 
     This also applies to updates that were never acknowledged.
     """

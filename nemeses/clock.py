@@ -29,7 +29,7 @@ KINDS = ("bump", "strobe", "reset", "drift")
 TARGETS = ("one", "minority", "majority", "primaries", "all")
 HALVINGS_MAX = 10
 PERIODS_MS = (10, 20, 50, 100, 200, 500)
-"""The possible intervals at which a strobe fault flips a clock between the true time and a wrong time."""
+"""The possible intervals of a strobe fault. After each interval, a clock switches between true and wrong time."""
 
 
 @dataclass(slots=True)
@@ -143,7 +143,7 @@ class Clock(Targeted):
 
 
 async def _end(strobe: _Strobe) -> str:
-    """Stops the task that flips the clocks.
+    """Stops the task that switches the clocks between the true time and a wrong time.
 
     Returns a description of the error if the task had already failed. Otherwise returns an empty string.
     """

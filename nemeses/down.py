@@ -33,7 +33,7 @@ def want(cluster: Cluster, fault: str, nodes: Sequence[str]) -> None:
 
 
 def settle(cluster: Cluster, fault: str, evidence: Mapping[str, Evidence]) -> None:
-    """Removes the nodes on which `fault` was skipped from the list of nodes that it keeps down."""
+    """Updates the list of nodes that `fault` keeps down, by removing the nodes on which the fault was skipped."""
     wanted = _record(cluster)
     nodes = wanted.get(fault, [])
     wanted[fault] = [node for node in nodes if node not in evidence or evidence[node].status is not Status.SKIPPED]

@@ -110,7 +110,7 @@ def draw(name: str, nodes: Sequence[str], random: random.Random, primaries: Coll
     if name not in NODES_MIN:
         raise UsageError(f"unknown grudge (partition shape) {name!r}: choose from {', '.join(NAMES)}")
     if len(nodes) < NODES_MIN[name]:
-        raise UsageError(f"the grudge {name} needs at least {NODES_MIN[name]} nodes, this cluster has {len(nodes)}")
+        raise UsageError(f"the grudge {name} needs at least {NODES_MIN[name]} nodes, but this cluster has {len(nodes)}")
     if name == "primaries":
         return split(nodes, [[node for node in nodes if node in primaries]]) if primaries else one(nodes, random)
     return _DRAWS[name](nodes, random)

@@ -63,7 +63,7 @@ class Limit(Targeted):
         return {"kind": kind, _AMOUNT[kind]: amount} | self.victims.draw(random)
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        """Counts nodes with a memory limit as down, because the kernel may kill their services.
+        """Counts a node as down if its memory is limited, because the kernel may kill the node's service.
 
         The limit does not prevent a restart, so healing any other fault may restart those services.
         """

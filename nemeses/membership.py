@@ -98,7 +98,7 @@ class Members(Targeted):
                 raise HarnessError(f"{node} could not join the cluster again: {evidence.why}")
 
     async def _join(self, cluster: Cluster, node: str) -> Evidence:
-        """Adds `node` to the cluster, retrying until the node is a member or the `patience` timeout expires."""
+        """Adds `node` to the cluster. Retries until the node is a member or the `patience` timeout expires."""
         deadline = asyncio.get_running_loop().time() + self.patience_s
         while True:
             try:

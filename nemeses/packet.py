@@ -1,4 +1,4 @@
-"""Packet faults: messages that some nodes send are delayed, lost, duplicated, reordered or rate-limited.
+"""Packet faults: messages from some nodes are delayed, lost, duplicated, reordered or rate-limited.
 
 Each fault has one of these effects. The default amounts are the same as in Jepsen. They are noticeable, but still let a
 majority make progress.
@@ -24,7 +24,7 @@ TARGETS = ("one", "minority", "majority", "primaries", "all")
 
 
 class Packet(Targeted):
-    """Packet faults: messages that some nodes send are delayed, lost, duplicated, reordered or rate-limited.
+    """Packet faults: messages from some nodes are delayed, lost, duplicated, reordered or rate-limited.
 
     The options are named as in `tc netem`.
 

@@ -69,7 +69,7 @@ class Partition:
         self._others: Sequence[str] = ()
 
     def isolate_from(self, others: Sequence[str]) -> None:
-        """Records the nodes of other roles. A partition also cuts the targeted nodes off from these nodes.
+        """Records the nodes that have other roles. A partition also separates them from the targeted nodes.
 
         If there are such nodes, the default changes from partition shapes to isolating nodes, because a shape cuts
         only the links within the targeted roles.

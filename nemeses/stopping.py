@@ -26,13 +26,13 @@ PATIENCE_S_MAX = 5.0
 """The maximum time that a fault waits for its trigger event. The option `interval` also limits the wait."""
 
 GRACES_S = (0.0, 0.01, 0.05)
-"""The possible grace periods. After one node triggers a fault, the other affected nodes run for this much longer.
+"""The possible grace periods. Once one node has triggered a fault, the other affected nodes keep running this long.
 
 A grace period lets the other nodes process the first node's last messages.
 """
 
 SYNC_DELAYS_S = (0.0, 0.005, 0.03)
-"""The possible extra delays of each sync while a fault waits for its trigger.
+"""The possible delays that are added to each sync while a fault is waiting for its trigger.
 
 Slower syncs keep data unsynced for longer.
 """
@@ -94,7 +94,7 @@ class Stopping(Targeted):
         return {**draw, "aim": random.choice(self.events)} if self.events else draw
 
     async def await_event(self, cluster: Cluster, fault: Fault, nodes: Sequence[str]) -> Hits:
-        """Waits for the fault's trigger event, if any. Each node is paused when the event occurs on it."""
+        """Waits for the fault's trigger event, if any. Each node is paused as soon as the event occurs on that node."""
         event = fault.draw.get("aim")
         if event is None:
             return Hits()

@@ -43,7 +43,7 @@ Spec = str | tuple[str, ...]
 
 @dataclass(frozen=True, slots=True)
 class Victims:
-    """The node selections, such as `minority`, that a nemesis may target. Each fault uses one, chosen at random."""
+    """The groups of nodes that a nemesis may target, such as `minority`. Each fault picks one group at random."""
 
     owner: str
     specs: tuple[Spec, ...]
@@ -82,7 +82,8 @@ def require_nodes(family: str, least: int, nodes: Sequence[str], error: type[Too
     """Raises `error` if the cluster has fewer than `least` nodes."""
     if len(nodes) < least:
         raise error(
-            f"{family} needs at least {least} nodes, this cluster has {len(nodes)}: add nodes, or choose another fault"
+            f"{family} needs at least {least} nodes, but this cluster has {len(nodes)}: "
+            "add nodes, or choose another fault"
         )
 
 

@@ -36,7 +36,7 @@ ON_SALE = 5
 """Number of items on sale at a time."""
 
 PER_ITEM = 20
-"""The number of operations before the next item goes on sale. This value makes demand 1.5 times the stock."""
+"""The number of operations before the next item goes on sale. With this value, the demand is 1.5 times the stock."""
 
 
 class Checkout(BaseWorkload):

@@ -24,7 +24,7 @@ def committing(load: Generator, keys: int, concurrency: int) -> Generator:
 
 
 def list_committed(keys: int) -> Operation:
-    """Returns an operation that lists the committed offsets of all keys."""
+    """Returns an operation that asks for the committed offset of every key."""
     return Operation("committed", None, list(range(keys)))
 
 

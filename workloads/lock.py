@@ -91,8 +91,10 @@ class LockClient(Connected):
     """The `lock` client for bundled stores with compare-and-set. A lock is a register that holds a token or null."""
 
     async def invoke(self, op: Operation) -> Operation:
-        """Executes an `acquire` or `release`. Raises `Failed` or `Indeterminate` on error. The error of a rejected
-        operation has the stored token in `current`."""
+        """Executes an `acquire` or `release`. Raises `Failed` or `Indeterminate` on error.
+
+        If the operation is rejected, the error's field `current` holds the stored token.
+        """
         free, held = (None, op.value) if op.f == "acquire" else (op.value, None)
         await self.ask({"type": "cas", "key": op.key, "from": free, "to": held})
         return op.ok(op.value)

@@ -1,4 +1,4 @@
-"""Append-only logs: producers send messages to logs, and consumers poll what is new.
+"""Append-only logs: producers send messages to logs, and consumers poll for new messages.
 
 Every message is unique. A send returns the offset of its message. A poll returns the new messages, with their offsets,
 from each log assigned to the consumer. Lost, duplicated, moved and skipped messages can therefore be detected
@@ -29,7 +29,7 @@ KEYS_MAX = 500
 
 
 class Log(BaseWorkload):
-    """Append-only logs: producers send messages to logs, and consumers poll what is new.
+    """Append-only logs: producers send messages to logs, and consumers poll for new messages.
 
     Operations are `send` of `[["send", key, message]]`, completed as `[["send", key, [offset, message]]]`; `poll` of
     `[["poll"]]`, completed as `[["poll", {key: [[offset, message], ...]}]]`; and `assign` of the list of keys.

@@ -44,7 +44,7 @@ class Queue(BaseWorkload):
         "replicas-agree",
     )
     revealing: ClassVar[Sequence[Mapping[str, Any]]] = ({"mix": {"enqueue": 1, "dequeue": 0}},)
-    """Options that campaigns try in order to expose lost elements. They postpone all dequeues until the end.
+    """The options with which campaigns try to expose lost elements. These options postpone all dequeues until the end.
 
     Faults cause dozens of indeterminate dequeues, and the checker must tolerate one missing element for each.
     """

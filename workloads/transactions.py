@@ -32,7 +32,7 @@ class Transactions(BaseWorkload, ABC):
     writing: ClassVar[str]
     """The name of the write step, such as `w` or `append`."""
     revealing: ClassVar[Sequence[Mapping[str, Any]]] = ({"writes_per_key": 4},)
-    """Options that campaigns try in order to expose races between inserts. Such races occur only on new keys."""
+    """The options with which campaigns try to expose races between inserts. Such races occur only on new keys."""
 
     def __init__(
         self,
