@@ -35,7 +35,10 @@ def measured(plan: Plan, runs_root: Path, tell: Callable[[tuple[str, float]], No
 
 
 class _ProgressReporter:
-    """An observer that reports a run's progress at each new phase, and otherwise at most every `TELL_S` seconds."""
+    """An observer that reports a run's progress.
+
+    It reports the start of each phase. Within a phase, it reports at most once every `TELL_S` seconds.
+    """
 
     def __init__(self, tell: Callable[[tuple[str, float]], None]) -> None:
         self._report = tell
@@ -69,7 +72,7 @@ def everybody() -> list[str]:
 
 
 def judged_on_something(plan: Plan) -> Plan:
-    """Ensures that a plan has a claim to check. Adds `availability` if the plan and the target provide none.
+    """Ensures that a plan has a claim to check. Adds `availability` if neither the plan nor the target has a claim.
 
     Every run needs a claim, although a comparison ignores the verdict.
     """

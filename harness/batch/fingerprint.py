@@ -24,7 +24,7 @@ Parts = Mapping[tuple[str, str], str]
 
 
 def parts_of(targets: Iterable[tuple[str, Target]]) -> Parts:
-    """Returns this machine's fingerprints of the code and programs that the given targets need."""
+    """Returns the fingerprints of the code and programs that the given targets need, as installed on this machine."""
     targets = list(targets)
     names = {(CODE, package) for package in _packages()}
     names |= {(CODE, name.partition(":")[0].partition(".")[0]) for name, _ in targets if ":" in name}

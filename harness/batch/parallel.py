@@ -15,7 +15,10 @@ LOST_MAX = 5
 """Maximum number of worker crashes to tolerate. More crashes suggest a problem that would kill every worker."""
 
 CLEANUP_S = 2.0
-"""The time limit for an interrupted task to stop. It is short: a simulation needs no teardown, and may stall."""
+"""The time within which an interrupted task must stop.
+
+The limit is short because a simulation needs no teardown, and because a simulation may stall.
+"""
 
 
 def processors() -> int:
@@ -81,7 +84,7 @@ def spread(
 
 
 def _starter(tasks: Iterable[Task], pool: WorkerPool) -> Callable[[], bool]:
-    """Returns a function that starts one task each time it is called, and returns False once no task is left."""
+    """Returns a function that starts the next task on each call. The function returns False once no task is left."""
     waiting = iter(tasks)
 
     def begin_next() -> bool:

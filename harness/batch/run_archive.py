@@ -13,7 +13,7 @@ BYTES_MAX = 256 << 20
 
 
 def pack(folder: Path) -> bytes:
-    """Returns a ZIP archive of a directory. Adds the smallest files first, and stops at `BYTES_MAX` in total."""
+    """Returns a ZIP archive of a directory. Adds the smallest files first, up to a total size of `BYTES_MAX`."""
     files = sorted(
         (path.stat().st_size, path) for path in folder.rglob("*") if path.is_file() and not path.is_symlink()
     )

@@ -13,10 +13,10 @@ from splitbrain.harness.contracts.renamed import renamed_attributes
 from splitbrain.harness.contracts.verdict import Verdict
 
 INCONCLUSIVE_SHARE_MAX = 0.02
-"""The largest fraction of inconclusive runs with which a selftest can pass."""
+"""A selftest cannot pass if more than this fraction of its runs is inconclusive."""
 
 WHYS_MAX = 5
-"""For each of a target's predefined tests, the scorecard explains at most this many runs that did not pass."""
+"""The maximum number of non-passing runs that the scorecard explains for each predefined test of a target."""
 
 
 @dataclass(frozen=True, slots=True)

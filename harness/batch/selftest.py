@@ -147,7 +147,7 @@ def tasks(
 
 
 def unreachable(only: Sequence[str], nodes: Mapping[str, Any]) -> list[str]:
-    """Returns the planted bugs that cannot be triggered when nodes run in the way that `nodes` selects.
+    """Returns the planted bugs that cannot be triggered with the plan fields `nodes`, which set how the nodes run.
 
     Each item is a target name and a bug name, such as `raft applies-repeats`.
     """
@@ -186,7 +186,7 @@ def hunt(target: str, bug: Bug, first_seed: int, seeds_max: int, nodes: Mapping[
 
 
 def clean(target: str, place: int, seed: int, nodes: Mapping[str, Any] = OBJECTS) -> CleanRun:
-    """Runs the target's predefined test number `place`, with no planted bug enabled."""
+    """Runs the target's predefined test with the index `place`. No planted bug is enabled."""
     began = time.monotonic()
     trial = plugins.load("targets", target)().trials[place]
     outcome = _attempt(resolve(Plan.build({**trial.plan(target, seed), **nodes})))

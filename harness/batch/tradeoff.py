@@ -51,7 +51,7 @@ def refusals(workload: Any, history: History) -> Refusals:
 
 
 def sentence(target: str, column: Mapping[str, Any]) -> str:
-    """Returns one sentence on the requests that a target refused and on the damage, such as lost writes.
+    """Returns one sentence that summarizes a target's refused requests and its damage, such as lost writes.
 
     The worst damage is listed first.
 

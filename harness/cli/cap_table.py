@@ -15,7 +15,7 @@ from splitbrain.harness.contracts.errors import UsageError
 Column = Mapping[str, Any]
 
 TARGETS_ACROSS_MAX = 4
-"""The maximum number of targets for a table with one column per target. More targets get one row each."""
+"""The maximum number of targets that are shown as columns. If there are more, each target gets a row instead."""
 
 BEGIN, END = "<!-- compare: table -->", "<!-- compare: end -->"
 

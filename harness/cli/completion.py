@@ -58,7 +58,7 @@ def bugs(context: Context, parameter: Parameter, incomplete: str) -> list[Comple
 
 
 def runs(context: Context, parameter: Parameter, incomplete: str) -> list[CompletionItem]:
-    """Completes run directories, or file names if no run matches."""
+    """Offers run directories as shell completions. Offers file names instead if no run matches."""
     root = Path(context.params.get("runs_root") or "runs")
     found = sorted(root.glob("*/*/plan.yaml"), key=lambda file: file.parent.name, reverse=True)
     folders = [str(file.parent) for file in found if str(file.parent).startswith(incomplete)]

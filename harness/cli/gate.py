@@ -83,7 +83,7 @@ def _admitted(path: Path, only: tuple[str, ...]) -> list[Case]:
 
 
 def _remembered(memory: Path) -> dict[str, int]:
-    """Reads the seeds that caused violations from the result file of the previous `splitbrain gate`.
+    """Reads the result file of the previous `splitbrain gate`, and returns the seeds that caused violations.
 
     The seeds are only a hint, so an unreadable file is ignored.
     """

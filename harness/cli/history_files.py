@@ -39,7 +39,7 @@ def model_and_level(path: Path, model: str | None, level: str | None) -> tuple[s
 
 
 def notes(history: History) -> list[str]:
-    """Returns a note for each correction made while reading a history, and a note if the file was truncated."""
+    """Returns one note for each correction that was made to the history, plus a note if its file was truncated."""
     cut = ["the end of the file is missing: it was read up to the last complete event"] if history.truncated else []
     return [*history.notes, *cut]
 

@@ -120,7 +120,7 @@ def several(plans: Sequence[Plan], root: Path, as_json: bool, store: Store | Non
 
 
 def _save(store: Store | None, outcome: Outcome) -> Path | None:
-    """Copies a run to Maelstrom's `store` directory, and returns the path of the copy or None.
+    """Copies a run to Maelstrom's `store` directory. Returns the path of the copy, or None if no copy was made.
 
     A write error is reported but does not change the exit code, because the store holds only copies.
     """

@@ -131,7 +131,7 @@ def write_for_compose(folder: Path, compose: Path, language: str, client: str | 
 
 
 def _client(language: str, kind: str) -> tuple[str, dict[str, str], list[str]]:
-    """Returns the YAML of the target file's `client` field, the client's source templates and its build commands."""
+    """Returns the target file's `client` field as YAML, the client's source templates, and its build commands."""
     if kind == "python":
         return "client:\n  python: client.py:Client\n", {"client.py": "python/class_client.py"}, []
     if kind == "json-lines":

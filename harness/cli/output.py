@@ -28,7 +28,7 @@ _PLAIN = {"✓": "+", "✗": "x", "·": "-", "–": "-", "…": "..."}
 """ASCII replacements for the symbols that splitbrain prints. Other unencodable characters are escaped."""
 
 _READER_CLOSED = {errno.EPIPE, errno.ECONNRESET}
-"""The write errors that occur when the reader has closed the stream. They do not count as failures."""
+"""The errno values of a write to a stream whose reader has closed it. These errors do not count as failures."""
 
 
 class _Sink(FileIO):

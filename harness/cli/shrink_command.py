@@ -100,7 +100,7 @@ def command(
 
 
 def _confirmed(plan: Plan, repeats: int, runs_root: Path) -> tuple[Outcome, int]:
-    """Runs a plan `repeats` times. Returns one of the runs and the number of failed runs.
+    """Runs a plan `repeats` times. Returns a pair: one of the runs, and the number of runs that failed.
 
     The returned run is the first that failed. If no run failed, it is the first run.
     """

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 EXCUSED = "maybe_taken"
-"""The name of the statistic that counts excused missing values.
+"""The name of the statistic that counts the missing values that a checker has excused.
 
 A checker excuses a missing value, and still passes, if an indeterminate operation may have removed the value.
 """

@@ -13,7 +13,7 @@ from splitbrain.harness.contracts.operation import Operation
 
 
 class Failed(Exception):
-    """An error that guarantees the operation did not take effect. `error` is a JSON value stored in the history.
+    """An error that guarantees that the operation had no effect. `error` is a JSON value for the history.
 
     For a rejected compare-and-set, `error` is `{"current": value}` with the value that the store held. Checkers treat
     such an error as a read of that value.

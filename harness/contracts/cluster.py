@@ -350,7 +350,7 @@ class StartsClients(Protocol):
 
 @runtime_checkable
 class RunsCommands(Protocol):
-    """A cluster that can run commands on its nodes, next to the nodes' programs."""
+    """A cluster that can run commands on its nodes while the nodes' own programs are running."""
 
     def place(self, node: str) -> Place:
         """Returns the addresses and the data directory with which the programs of `node` were configured."""
@@ -383,7 +383,7 @@ class HasKinds(Protocol):
     """A cluster class that delegates to one of several other cluster classes, depending on the target."""
 
     def kind_for(self, target: Deployable, options: Mapping[str, Any]) -> type[Cluster]:
-        """Returns the cluster class that runs `target`. Implemented as a class method."""
+        """Returns the cluster class that runs `target`. This is a class method."""
         ...
 
     def kinds(self) -> Mapping[str, type[Cluster]]:
@@ -428,7 +428,7 @@ class SupervisedCluster(Protocol):
 
 @runtime_checkable
 class ChecksOptions(Protocol):
-    """A cluster class that validates its options before the harness saves them in a run directory."""
+    """A cluster class that validates its options before the harness saves those options in a run directory."""
 
     def check_options(self, nodes: Sequence[str], options: Mapping[str, Any]) -> None:
         """Raises `UsageError` if a cluster option is invalid. This is a class method."""

@@ -1,4 +1,4 @@
-"""A target's own test commands: executables that generate load or check the system. Each must exit with 0."""
+"""A target's own test commands: executables that generate load or check the system, and must exit with status 0."""
 
 from __future__ import annotations
 

@@ -140,7 +140,7 @@ class CutsLinks(Protocol):
     """A nemesis that can cut off the nodes of one role from the nodes of other roles."""
 
     def isolate_from(self, others: Sequence[str]) -> None:
-        """Sets the nodes to cut off from the nemesis's targets. Called before the run starts.
+        """Sets the nodes that a partition separates from the targeted nodes. Called before the run starts.
 
         `others` excludes the nodes that are exempt from faults.
         """

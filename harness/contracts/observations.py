@@ -43,7 +43,7 @@ CRASH, FAILED_RESTART = "crash", "failed-restart"
 """The anomaly types that the `no-crash` checker reports."""
 
 MUST_BE_HIT = ("always", "sometimes", "reachable", COMMAND)
-"""The kinds of property that at least one run of a campaign or gate must satisfy."""
+"""The kinds of property that must be satisfied in at least one run of a campaign or gate."""
 
 
 def markers(history: History, f: str) -> Iterator[Operation]:

@@ -25,7 +25,7 @@ class Streams:
         self.seed = seed
 
     def stream(self, name: str) -> random.Random:
-        """Returns an independent generator, seeded with the SHA-256 hash of the run's seed and `name`."""
+        """Returns an independent generator. Its seed is a SHA-256 hash that covers both the run's seed and `name`."""
         digest = hashlib.sha256(f"{self.seed}/{name}".encode()).digest()
         return random.Random(int.from_bytes(digest, "big"))
 

@@ -71,7 +71,7 @@ class JsonText:
 
 
 class DuplicateKey(ValueError):
-    """The error raised if two differently spelled keys of a mapping convert to the same value.
+    """The error raised if two keys of a mapping are spelled differently but convert to the same value.
 
     `location` is the path to the second key.
     """

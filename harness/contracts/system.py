@@ -32,7 +32,7 @@ has also succeeded, if it has one. It has `completed` once its programs have exi
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """The addresses and the data directory that the cluster assigned for a node.
+    """The addresses and the data directory that the cluster assigned to a node.
 
     `addresses` covers all nodes. `data` is the path that this node's programs see.
     """
@@ -216,7 +216,7 @@ class SystemNode:
         return status == 0 and (self.one_shot or self.may_finish)
 
     def expects(self, status: int | None) -> bool:
-        """Returns whether an exit with `status` is expected, because it is a normal finish or triggers a restart."""
+        """Returns whether an exit with `status` is expected, which means that it is normal or causes a restart."""
         return self.finishes(status) or self.restart.follows(status)
 
 

@@ -91,7 +91,7 @@ def _sides(active: Sequence[FaultSpan], nodes: Sequence[str]) -> dict[str, Side]
 def sides(
     nodes: Sequence[str], down: Collection[str], cut: Collection[tuple[str, str]], roles: Sequence[Sequence[str]] = ()
 ) -> dict[str, Side]:
-    """Returns the side of the partition that each node is on.
+    """Returns a map from each node to its side of the partition.
 
     `down` holds the stopped nodes, and `roles` holds the nodes of each role. `cut` holds the cut links as (receiver,
     sender) pairs. A link that is cut in one direction counts as cut in both.

@@ -58,7 +58,7 @@ class RunTest:
 
 
 class StartCluster:
-    """The `cluster` fixture, which starts the marker's target and runs a coroutine function against the cluster.
+    """The `cluster` fixture. It starts the target that is named in the marker, and runs a coroutine function.
 
     The function receives the cluster (see `harness.contracts.cluster`). The cluster is always destroyed afterwards.
     Simulated clusters use virtual time. If the function injects faults, list their families in the marker's `nemeses`,

@@ -1,4 +1,4 @@
-"""Describes the installed plugins from their code, for `splitbrain list` and the pages in docs/reference."""
+"""Generates descriptions of the installed plugins from their code, for `splitbrain list` and docs/reference."""
 
 from splitbrain.harness.reference.entries import KINDS, Entry, Setting, describe, names, summary
 

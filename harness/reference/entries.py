@@ -51,7 +51,7 @@ class Setting:
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """The description of a plugin or nemesis package. `facts` holds JSON details for its kind of plugin.
+    """The description of a plugin or nemesis package. `facts` holds JSON details that depend on the kind of plugin.
 
     - targets: `workloads`, `clusters`, `claims`, `bugs`
     - workloads: `model`, `expectations`

@@ -70,7 +70,7 @@ def _options(options: Iterable[Setting]) -> str:
 
 
 def _facts(entry: Entry) -> Iterator[str]:
-    """Yields the lists and tables that are specific to the entry's plugin kind."""
+    """Yields the lists and tables that only this kind of plugin has."""
     for title, words in wording.lists(entry):
         yield f"{title}: {', '.join(map(_code, words))}."
     facts = entry.facts

@@ -76,7 +76,7 @@ def decide(experiment: Experiment, runs_root: Path, progress: Progress | None = 
 
 
 def _watched(experiment: Experiment, progress: Progress | None) -> Mapping[str, Watched]:
-    """Returns the claims to check during the run, either to stop at a violation or to display live progress."""
+    """Returns the claims to check during the run. The checks stop the run at a violation, or show live progress."""
     if experiment.plan.stop_on_violation:
         return ending(experiment)
     return watching(experiment) if progress and progress.event else {}

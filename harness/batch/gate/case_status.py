@@ -69,7 +69,7 @@ class CaseStatus:
 
     @property
     def missed(self) -> list[Property]:
-        """The assertions or test commands that must be hit, but that no run of this gate case has hit yet."""
+        """The required assertions or test commands that have not yet been hit in any run of this gate case."""
         expect = self.case.expect
         if expect.name not in (ASSERTIONS, EXIT_CODES) or not expect.options.get("require_hits", True):
             return []

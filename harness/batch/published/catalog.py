@@ -23,7 +23,7 @@ CAMPAIGNS = FOLDER / "campaigns" / "current.yaml"
 """The file that records the results of campaigns against the current versions of real systems."""
 
 FINDINGS = FOLDER / "findings" / "summary.md"
-"""The file that describes other failures that splitbrain has found, each with its cause."""
+"""The file that describes the other failures that splitbrain has found, and the cause of each failure."""
 
 OWN = "splitbrain"
 """The value of `found_by` for bugs that splitbrain discovered."""
@@ -68,7 +68,7 @@ class Release(_Strict):
 
 
 class Control(_Strict):
-    """The number of passing and inconclusive runs of a bug's fixed version. Failing runs are not allowed."""
+    """The numbers of passing and inconclusive runs for a bug's fixed version. No run of that version may fail."""
 
     passed: int = Field(ge=1)
     unanswered: int = Field(0, ge=0)
@@ -121,7 +121,7 @@ class PublishedBug(_Strict):
 
 
 class Campaign(_Strict):
-    """The results of a campaign against a current version of a system, as the number of runs with each verdict.
+    """The number of runs with each verdict in a campaign that tested the current version of a system.
 
     `arguments` are the command's arguments, and `finding` explains the failures and errors.
     """
@@ -141,7 +141,10 @@ class Campaign(_Strict):
 
 
 def campaigns() -> list[Campaign]:
-    """Returns the campaigns against current versions, sorted by system. Raises `PlanError` or `ValidationError`."""
+    """Returns the campaigns that tested the current versions of real systems, sorted by system.
+
+    Raises `PlanError` or `ValidationError`.
+    """
     found = documents.read(CAMPAIGNS).value
     return sorted(map(Campaign.model_validate, found), key=lambda campaign: campaign.system.lower())
 

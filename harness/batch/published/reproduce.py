@@ -1,4 +1,4 @@
-"""Reproduction of a published bug: tries seeds until the bug occurs, then checks that the fixed version passes."""
+"""Reproduces a published bug by trying seeds until the bug occurs, and then checks that the fixed version passes."""
 
 from __future__ import annotations
 

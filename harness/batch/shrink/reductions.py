@@ -130,7 +130,7 @@ class _Shrinking:
                 passing_s = half_s
 
     def _earlier(self) -> None:
-        """Searches for a timing-dependent failure in short runs with other load seeds.
+        """Tries to reproduce a timing-dependent failure by executing short runs with other load seeds.
 
         This search runs only if the failure disappears when either of the first two faults is removed. Such a failure
         probably depends on timing, not on those faults. Removing any other fault would also hide the failure, so short
@@ -163,7 +163,10 @@ def _with_faults(plan: Plan, ids: Sequence[str]) -> Plan:
 
 
 def _without_extension(plan: Plan) -> Iterator[Plan]:
-    """Yields copies of the plan that never extend the load phase. An extension would undo any shortening of the run."""
+    """Yields copies of the plan in which the load phase is never extended.
+
+    An extension would undo any shortening of the run.
+    """
     for time_s in (plan.time, plan.time + plan.extend) if plan.extend else ():
         yield plan.model_copy(update={"time": time_s, "extend": 0.0})
 

@@ -62,7 +62,7 @@ def _counted(healed: Mapping[str, Evidence], counts: Callable[[str], bool]) -> f
 
 
 def _shaped(healed: Mapping[str, Evidence], shape: Mapping[str, Any]) -> float | None:
-    """Returns the number of packets that a packet fault lost, duplicated or reordered.
+    """Returns how many packets were lost, duplicated or reordered by a packet fault.
 
     Only the effects that are enabled in `shape` are counted. If the evidence has no counter for those effects, returns
     the sum of all packet counters.

@@ -27,7 +27,7 @@ class Kept:
 
 
 class Tap:
-    """A recorder that selects the network messages to save during a run. The selection is deterministic.
+    """A recorder that decides during a run which network messages to save. Its decisions are deterministic.
 
     `caller` returns the client process that is currently sending a request. `hide` redacts a message body. Nothing is
     recorded until `epoch_ns` is set to the cluster's time at the start of the run.
@@ -147,7 +147,7 @@ class _Candidates:
 
 @runtime_checkable
 class Tapped(Protocol):
-    """A cluster that can report the messages it carries."""
+    """A cluster that can report its network messages."""
 
     def tap(self, tap: MessageObserver) -> None:
         """Reports all later messages to `tap`, without changing the run. Must be called before `run`."""

@@ -30,7 +30,10 @@ def has_coverage(history: History, families: Collection[str], keys: int = 0) -> 
 
 
 def extended(load: Generator, time_s: float, extend_s: float, is_covered: Callable[[], bool]) -> Generator:
-    """Runs `load` for `time_s` seconds. Then continues for up to `extend_s` more, until `is_covered` returns true."""
+    """Runs `load` for `time_s` seconds, and then until `is_covered` returns true.
+
+    The extension lasts at most `extend_s` seconds.
+    """
     if not extend_s:
         return time_limit(time_s, load)
     step_ns = max(round(extend_s * 1e9 / CHECKS), 1)

@@ -5,7 +5,10 @@ from __future__ import annotations
 import gc
 
 OBJECTS = 100_000
-"""The number of allocations between garbage collections. With Python's default of 700, they take 5% of a simulation."""
+"""The number of allocations between garbage collections.
+
+With Python's default of 700, garbage collection takes 5% of the time of a simulation.
+"""
 
 
 def collect_rarely() -> None:

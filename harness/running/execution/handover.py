@@ -32,7 +32,7 @@ def hands_over(nemesis: Nemesis, streams: Streams) -> bool:
 
 
 def quiet_in_handovers(load: Generator) -> Generator:
-    """Returns a generator that pauses `load` while the nemesis waits for a new leader to target.
+    """Returns a generator that pauses `load` while the nemesis is waiting for the election of a new leader.
 
     A write would let the second leader replicate an entry before it is targeted. It would also give the third leader an
     entry of its own term, with which it could commit the older entries safely. Either would hide the defect.

@@ -51,7 +51,7 @@ def healing(injectors: Iterable[FaultInjector]) -> Generator:
 @renamed_attributes(workers="injectors")
 @node
 class Healing(Generator):
-    """A generator that heals the faults that are active when the generator is first polled."""
+    """A generator that heals faults. It heals every fault that is active at the time of its first poll."""
 
     injectors: tuple[FaultInjector, ...]
 

@@ -1,4 +1,4 @@
-"""Records node observations and test commands in the history. These events do not come from the generator."""
+"""Adds events to the history for test commands and for observations of nodes. The generator does not produce them."""
 
 from __future__ import annotations
 

@@ -88,7 +88,10 @@ class Standing:
 
 
 class Standings(Protocol):
-    """Provides the current status of each claim during a run: a `Watch`, or a proxy for one in another process."""
+    """A source of the current status of each claim during a run.
+
+    The source is either a `Watch`, or a proxy for a `Watch` that runs in another process.
+    """
 
     @property
     def standings(self) -> Sequence[Standing]: ...

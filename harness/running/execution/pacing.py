@@ -85,8 +85,9 @@ class _Paced(Generator):
 
 @node
 class _Awaiting(Generator):
-    """A fault schedule that is waiting for recovery. Its next timer starts only once it receives `completion`.
+    """A fault schedule that is waiting for recovery.
 
+    The schedule does not start its next timer until it receives `completion`.
     The wait ends at `deadline`, or after `needed` more successes. Only the processes in `asking` count, because they
     invoked their operations after the wait began.
     """

@@ -22,7 +22,10 @@ from splitbrain.harness.running.execution.schedule import ROTATION, draw_of
 from splitbrain.harness.running.execution.series import Step, series
 
 GRACE_S = 0.1
-"""The delay between the two faults of a round. It lets the running nodes process the stopped nodes' last messages."""
+"""The delay between the two faults of a round.
+
+During this delay, the running nodes process the last messages from the nodes that were stopped.
+"""
 
 
 def rotates(nemesis: Nemesis, streams: Streams) -> bool:
@@ -33,7 +36,7 @@ def rotates(nemesis: Nemesis, streams: Streams) -> bool:
 def rotation(
     nemesis: Nemesis, streams: Streams, nodes: Sequence[str], only: Collection[str] = (), patience_s: float = 0
 ) -> Generator:
-    """Returns an endless generator of faults that rotate the running majority of `nodes`.
+    """Returns an endless generator of faults that keep a different majority of `nodes` running in each round.
 
     If `only` is not empty, only the faults that it lists are injected. Each new majority gets up to `patience_s`
     seconds to serve requests, and then runs for about one interval.

@@ -37,7 +37,7 @@ ELECTION = "election"
 """A fault parameter value that delays the fault until a new leader is elected."""
 
 HANDOVER = "handover"
-"""A fault parameter value that makes three consecutive faults each target a new leader (see `handover`).
+"""A fault parameter value that selects a series of three faults, each targeting a new leader (see `handover`).
 
 A fault with the parameter `reign_s` waits until a new leader has led for that many seconds, and then targets that
 leader.
@@ -151,7 +151,7 @@ def draw_of(nemesis: Nemesis, streams: Streams, number: int) -> Mapping[str, Any
 
 
 def opening(nemesis: Nemesis, random: _random.Random) -> Mapping[str, Any]:
-    """Returns the parameters of a family's first fault, preferring a fault that targets the primaries.
+    """Returns the parameters of a family's first fault. A fault that targets the primaries is preferred.
 
     A short run has only one or two faults per family, and a fault on the leader is the most informative.
     """

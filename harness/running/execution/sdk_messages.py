@@ -15,7 +15,10 @@ IDLE_POLL_S, POLL_S = 0.5, 0.05
 """Polling uses `IDLE_POLL_S` until the first SDK message arrives, and then `POLL_S`. Most systems send no messages."""
 
 RECORDED_MAX, VIOLATIONS_MAX = 50_000, 1000
-"""Limits on distinct assertion messages and violations. An assertion's text may contain a changing value."""
+"""The maximum numbers of distinct assertion messages and of violations to record.
+
+The limits are needed because an assertion's text may contain a value that keeps changing.
+"""
 
 _BUILT_WITH_CGO = "Go application under test compiled with CGO enabled"
 """The text of an assertion that fails when the Go SDK lacks its native library. splitbrain does not need the

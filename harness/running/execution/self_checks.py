@@ -88,8 +88,10 @@ class SelfChecks:
             raise NodeError(f"{awaited} within {self._suite.timeout_s:g} s") from None
 
     def load(self, load: Generator, injectors: Sequence[FaultInjector]) -> Generator:
-        """Returns the generator of the load phase. Test commands can pause or end the phase if they are the
-        workload."""
+        """Returns the generator of the load phase.
+
+        If the workload consists of test commands, those commands can pause or end the phase.
+        """
         runner = self._runner
         if runner is None or not self._is_workload:
             return load

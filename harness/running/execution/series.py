@@ -14,7 +14,10 @@ from splitbrain.harness.contracts.operation import Operation, Type
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A step that injects fault `number` after `delay_s`. If the parameters `draw` are None, it heals the fault."""
+    """A step that injects or heals fault `number` after `delay_s`.
+
+    `draw` holds the parameters of the fault to inject. If `draw` is None, the step heals the fault.
+    """
 
     delay_s: float
     number: int

@@ -149,8 +149,10 @@ class Startup:
                 raise await self._not_started(node.name, problem)
 
     async def _await_steady(self, node: str) -> None:
-        """Waits until a node has stayed up for `STEADY_S` or has exited with status 0. This detects a program that
-        keeps crashing and being restarted."""
+        """Waits until a node has stayed up for `STEADY_S` or has exited with status 0.
+
+        The wait detects a program that crashes again after every restart.
+        """
         assert self._cluster.processes is not None
         now = asyncio.get_running_loop().time
         since_s, seen = now(), 0
@@ -171,7 +173,10 @@ class Startup:
         return [ended for ended in exits if ended.node == node]
 
     async def _not_started(self, node: str, problem: str) -> NodeError:
-        """Returns the error for a node that did not become ready. It quotes the log of the node's last exit, if any."""
+        """Returns the error for a node that did not become ready.
+
+        If the node has exited, the error quotes the log from its last exit.
+        """
         exits = await self._exits_of(node)
         if exits:
             last = exits[-1]

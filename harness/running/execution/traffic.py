@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.cluster import Cluster, Shape
 from splitbrain.harness.contracts.target import Target
 
 LEAD = 1.5
-"""The factor by which a node must send more messages than every other node to be considered the leader."""
+"""A node is considered the leader if it sends more than `LEAD` times as many messages as any other node."""
 
 SAMPLE_S = 0.2
 """The time for which `InferredLeaders` counts messages. A leader under load sends many messages in this time."""
@@ -44,7 +44,7 @@ async def busiest(cluster: Cluster, seconds: float, candidates: Sequence[str] = 
 
 
 def _messages(measured: Mapping[str, Any]) -> int:
-    """Returns the number of messages that a node sent, according to a network fault's measurements.
+    """Returns how many messages a node sent, according to the measurements of a network fault.
 
     Different clusters store this number under different keys.
     """

@@ -49,7 +49,7 @@ _log = logging.getLogger("splitbrain")
 
 @dataclass(slots=True)
 class _Down:
-    """The state of a node that crashed without a fault."""
+    """The state of a node whose crash was not caused by a fault."""
 
     reported: bool = False
     restarts: int = 0
@@ -110,7 +110,7 @@ class Watchdog:
         return self._is_crash is not None and not self._in_force.held(name) and not await self._is_crash(name)
 
     def end(self) -> None:
-        """Stops reporting and restarting services, at the end of the run."""
+        """Stops the reporting of crashes and the restarting of services. Called at the end of the run."""
         self._over = True
 
     def operations(self) -> Generator:
@@ -121,8 +121,10 @@ class Watchdog:
         return on_nemesis(WATCHDOG, Watching(self))
 
     def next(self, now_ns: int) -> Operation | None:
-        """Returns the next operation that is due, without side effects. Raises `StopIteration` once `end` was
-        called."""
+        """Returns the next operation that is due. Has no side effects.
+
+        Raises `StopIteration` if `end` has been called.
+        """
         if self._over:
             raise StopIteration
         for name, one in self._down.items():

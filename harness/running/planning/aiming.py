@@ -32,7 +32,7 @@ OPTIONS = (ROLES, SPARE)
 
 
 def aimed(nemesis: Nemesis, system: System, options: Mapping[str, Any]) -> Nemesis:
-    """Restricts a nemesis to the nodes that both its `options` and the system description allow.
+    """Restricts a nemesis to the nodes that are allowed both by `options` and by the system description.
 
     Raises `UsageError` for an unknown role or node.
     """
@@ -80,7 +80,7 @@ class Aimed:
 
     def check_nodes(self, nodes: Sequence[str]) -> None:
         if not self.nodes:
-            raise TooFewNodes(f"{self._nemesis.family} can affect no node: all the nodes that it aims at are spared")
+            raise TooFewNodes(f"{self._nemesis.family} can affect no node: all of its target nodes are spared")
         if isinstance(self._nemesis, ChecksNodes):
             try:
                 self._nemesis.check_nodes(self.nodes)

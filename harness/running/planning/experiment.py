@@ -321,7 +321,7 @@ def _check_nemesis(nemesis: Nemesis, plan: Plan) -> None:
         nemesis.check_nodes(plan.node_names)
     if plan.keep_quorum and plan.nodes < 3 and nemesis.family in STOPS:
         raise AlwaysSkipped(
-            f"{nemesis.family} with keep_quorum needs at least 3 nodes, this cluster has {plan.nodes}: "
+            f"{nemesis.family} with keep_quorum needs at least 3 nodes, but this cluster has {plan.nodes}: "
             "every fault would be skipped"
         )
 

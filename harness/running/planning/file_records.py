@@ -66,7 +66,7 @@ def is_of_target(path: str, folders: Iterable[str]) -> bool:
 
 @functools.cache
 def _installations(downloads: Path) -> list[str]:
-    """Returns the resolved installation directories of Python and splitbrain, and the download cache."""
+    """Returns the resolved paths of the Python installation, the splitbrain installation and the download cache."""
     package = Path(splitbrain.__file__).parent
     links = (part for part in package.iterdir() if part.is_symlink())
     return [os.path.realpath(place) for place in (Path(sys.prefix), Path(sys.base_prefix), downloads, package, *links)]

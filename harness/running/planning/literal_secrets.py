@@ -71,7 +71,7 @@ def withheld(value: Any, files: Iterable[Path], variables: Mapping[str, str] | N
 
 
 def look_up(name: str) -> str | None:
-    """Returns the secret that a reference names.
+    """Returns the secret that the reference `name` refers to.
 
     Returns None if the reference is invalid or the file no longer contains the secret.
     """

@@ -32,13 +32,13 @@ SLOW_MS = 100.0
 """The network latency of every `lin-kv` run except the first. It is high enough to make elections overlap."""
 
 LEADERLESS = ("all", "primaries")
-"""The partition nemesis's `targets` that isolate every node, or only the leader.
+"""Values for the option `targets` of the partition nemesis. They isolate either every node or only the leader.
 
 After such a partition, several nodes start elections at once. Simultaneous elections expose nodes that vote twice.
 """
 
 HANDOVER_NODES, HANDOVER_CLIENTS, HANDOVER_S = 3, 10, 4.0
-"""The node count, clients per node and fault interval of runs that isolate each new leader.
+"""The number of nodes, the number of clients per node, and the fault interval for runs that isolate each new leader.
 
 With three nodes, every majority without the isolated leader includes the former leader. With ten clients per node, some
 clients are free to send requests while others wait for responses.
@@ -51,8 +51,10 @@ RATE, BUSY_RATE = 5.0, 100.0
 """Two rates in requests per second. `RATE` is the default, and `BUSY_RATE` makes transactions overlap."""
 
 WRITES_PER_KEY, FEW_WRITES = 16, 2
-"""The number of writes per key: the default, and a low number for finding dirty writes. Only a key's last writes can
-prove a dirty write, so that search needs many keys."""
+"""The default number of writes per key, and a lower number that is used to find dirty writes.
+
+Only the last writes to a key can prove a dirty write, so the search for dirty writes needs many keys.
+"""
 
 ONE_EACH = "1n"
 """The default number of clients."""
@@ -61,7 +63,7 @@ SLOW_RATE = 20.0
 """The maximum request rate that is chosen automatically when the network is slow."""
 
 KEPT_SHARE = 0.7
-"""The probability that a run injects a given requested fault family. The first run injects all of them."""
+"""The probability that a run injects each of the requested fault families. The first run injects all families."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +81,7 @@ STRAINS = (
     Strain(10, "exponential", SLOW_RATE, "2n"),
     Strain(SLOW_MS, "uniform", RATE, ONE_EACH),
 )
-"""The latency and load settings that later runs use in rotation. Race conditions need high load or high latency."""
+"""The latency and load settings that later runs cycle through. Race conditions need high load or high latency."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -205,7 +207,7 @@ def plans_of(options: Options, cluster: str, seed: int | None, count: int) -> li
 
 
 def _strained(options: Options, strain: Strain) -> Options:
-    """Applies the latency and load of `strain`, but keeps any options that the user changed.
+    """Applies the latency and load of `strain` to the options that the user has not changed.
 
     Changes nothing if `--availability` is given, because that requirement holds only for the requested latency and
     load.
@@ -255,8 +257,8 @@ def _nodes(options: Options) -> tuple[int, int]:
         if not options.nodes or set(options.nodes) == {f"n{first + place}" for place in range(count)}:
             return first, count
     raise UsageError(
-        f"invalid --nodes {','.join(options.nodes)!r}; expected consecutive names from n0 or n1 on, such as n1,n2,n3, "
-        "or a number with --node-count"
+        f"invalid --nodes {','.join(options.nodes)!r}; expected consecutive names that start at n0 or n1, "
+        "such as n1,n2,n3, or a number with --node-count"
     )
 
 
@@ -319,7 +321,7 @@ def _program(name: str) -> str:
 
 
 def _obstacle(path: Path) -> str:
-    """Returns the reason why a script cannot be started, or an empty string for a valid script or a binary."""
+    """Returns the reason why a script cannot be started. Returns "" if the file is a valid script or a binary."""
     with path.open("rb") as file:
         first, end, _ = file.read(LINE_BYTES_MAX).partition(b"\n")
     if b"\0" in first:

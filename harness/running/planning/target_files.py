@@ -73,7 +73,7 @@ def definition(options: Mapping[str, Any]) -> str | None:
 
 
 def make(name: str, options: Mapping[str, Any]) -> Any:
-    """Creates the target described by the option `program` or `compose`. Raises `UsageError`."""
+    """Creates a target from the description in the option `program` or `compose`. Raises `UsageError`."""
     kind = definition(options) or PROGRAM
     if others := [option for option in options if option != kind]:
         raise UsageError(f"{name} has no option {others[0]!r}: it is configured by its target file")
@@ -94,7 +94,10 @@ def plan_defaults(target: Any) -> dict[str, Any]:
 
 
 def usual_workload(target: Any) -> str | None:
-    """Returns the first workload of a target that is defined inside the plan, or None without a valid definition."""
+    """Returns the first workload of a target that is defined inside the plan.
+
+    Returns None if the target's definition is missing or invalid.
+    """
     return plan_defaults(target).get("workload")
 
 
@@ -172,7 +175,7 @@ def _checked(fields: Mapping[str, Any], folder: Path, document: Document | None)
 
 
 def _copied(fields: Mapping[str, Any]) -> Iterator[str]:
-    """Yields the name of each file that is included with `{from: NAME}`, including in roles and overrides."""
+    """Yields the names of the files that `{from: NAME}` entries refer to. Also searches roles and overrides."""
     yield from (str(file["from"]) for file in fields.get("files", {}).values() if isinstance(file, Mapping))
     for inner in (*fields.get("roles", {}).values(), *fields.get("overrides", {}).values()):
         yield from _copied(inner)

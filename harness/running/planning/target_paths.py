@@ -39,7 +39,7 @@ _OBJECT = re.compile(r"([A-Za-z_]\w*)[\w.]*:[\w.]+")
 
 
 def inputs_of(fields: Mapping[str, Any]) -> Inputs:
-    """Returns the run's inputs as far as the plan's `fields` determine them. Load the plugins first."""
+    """Returns the inputs of a run that can be derived from the plan's `fields`. The plugins must already be loaded."""
     folders: list[str] = []
     named: list[str] = []
     mounted: list[str] = []
@@ -79,7 +79,10 @@ def _paths(text: str) -> list[str]:
 
 
 def _modules(fields: Mapping[str, Any]) -> dict[str, list[str]]:
-    """Returns the Python source files of the target and the plan's `module:name` objects, by `sys.path` entry."""
+    """Returns the Python source files that define the target and the plan's `module:name` objects.
+
+    The files are grouped by their entry in `sys.path`.
+    """
     names = {found[1] for word in re.findall(r"'([\w.:]+)'", repr(fields)) if (found := _OBJECT.fullmatch(word))}
     if _name(fields["target"]) in plugins.names("targets"):
         names.add(str(plugins.load("targets", _name(fields["target"])).__module__).partition(".")[0])
@@ -143,7 +146,7 @@ def _substitute(text: str, places: Mapping[str, str]) -> str:
 
 
 def _map_host_texts(value: Any, change: Callable[[str, str], str], field: str = "", in_compose: bool = False) -> Any:
-    """Applies `change(text, field)` to each string in a target's settings that may contain a host path."""
+    """Applies `change(text, field)` to a target's settings. Skips the strings that cannot hold a host path."""
     if isinstance(value, Mapping):
         return {
             name: _map_host_texts(inner, change, name, in_compose or name == "compose") for name, inner in value.items()

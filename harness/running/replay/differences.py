@@ -103,7 +103,10 @@ def _variables(inputs: Inputs) -> dict[str, str]:
 
 
 def _files(then: Mapping[str, File], now: Mapping[str, File]) -> Iterator[str]:
-    """Describes the files that differ between two runs. Compares contents, because paths depend on the machine."""
+    """Describes the files that differ between two runs.
+
+    Files are compared by their contents, because their paths depend on the machine.
+    """
     gone, new = _only_in(then, now), _only_in(now, then)
     unhashed = {PurePosixPath(path).name for path, file in then.items() if not file.sha256 and file.kind != "examined"}
     new = [path for path in new if PurePosixPath(path).name not in unhashed]

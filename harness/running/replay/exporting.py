@@ -35,7 +35,7 @@ RUN_FILES = (
     "messages.jsonl",
     "trace.txt",
 )
-"""The files of a run directory that are exported in addition to the logs.
+"""The files to export from a run directory, in addition to the logs.
 
 Snapshots are left out, because secrets are not redacted from them.
 """
@@ -46,8 +46,9 @@ SMALL_BYTES_MAX = 16 << 20
 
 @dataclass(frozen=True, slots=True)
 class Export:
-    """A summary of an export. `withheld` maps each file that was left out as a possible secret to the reason.
+    """A summary of an export.
 
+    `withheld` lists the files that were left out because they may hold a secret, and gives the reason for each file.
     `included` and `programs_left_out` are numbers of files.
     """
 
@@ -65,8 +66,9 @@ class Export:
 
 
 def export(run: RunFolder, file: Path, *, programs: bool, public: Collection[Path] = ()) -> Export:
-    """Exports a run to `file`, with the target's scripts and data. `programs` adds every other file the run used.
+    """Exports a run to `file`, together with the target's scripts and data.
 
+    If `programs` is true, the export also includes every other file that the run used.
     The files in `public` are included even if they seem to hold secrets. Raises `UsageError` if a file to include has
     changed since the run, and `RecordingError` if writing fails.
     """
@@ -115,7 +117,7 @@ def _is_small(file: File) -> bool:
 
 
 def _source(path: str, file: File, inputs: Inputs, run: RunFolder) -> str | None:
-    """Finds a file whose contents match the recorded hash of `path`. Returns its path, or None."""
+    """Returns the path of a file whose contents match the recorded hash of `path`, or None if there is no such file."""
     moved = os.path.normpath(run.path.resolve() / os.path.relpath(path, inputs.run or "/"))
     for place in (path, f"{run.files}{path}", moved):
         with suppress(OSError):

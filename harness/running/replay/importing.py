@@ -38,7 +38,7 @@ TEXT_BYTES_MAX = 64 << 20
 
 IMPORTED = "imported"
 _REPLACED = "replaced.json"
-"""The name of the file that lists which top-level host paths the imported copies replace.
+"""The name of the file that lists the top-level host paths that are replaced by imported copies.
 
 The file is written only if the import has every program that the run used.
 """
@@ -68,7 +68,7 @@ class Imported:
 
 
 def is_export(path: Path) -> bool:
-    """Returns whether `path` is an exported run, and not a run directory or a file in one."""
+    """Returns whether `path` is an exported run. Returns False for a run directory and for the files in it."""
     if not path.is_file():
         return False
     with path.open("rb") as file:
@@ -103,7 +103,7 @@ def unpack(file: Path, runs_root: Path) -> Imported:
 
 
 def as_recorded(run: RunFolder) -> AbstractContextManager[None]:
-    """Returns a context manager that shows an imported run's files, if any, to the simulated nodes."""
+    """Returns a context manager that makes an imported run's files, if any, visible to the simulated nodes."""
     inputs, marker = Inputs.read(run), run.path / _REPLACED
     if not inputs or not inputs.layout or not marker.is_file():
         return nullcontext()
@@ -148,7 +148,9 @@ def _require_space(size: int, run: RunFolder) -> None:
     if size > BYTES_MAX:
         raise ValueError(f"the archive unpacks to more than {BYTES_MAX >> 30} GiB")
     if size > shutil.disk_usage(run.path).free:
-        raise RecordingError(f"the export unpacks to {size >> 20:,} MiB, more than is free in {run.path.parent}")
+        raise RecordingError(
+            f"unpacking the export needs {size >> 20:,} MiB, which exceeds the free space in {run.path.parent}"
+        )
 
 
 def _create(path: Path, content: IO[bytes] | None) -> None:
@@ -168,7 +170,7 @@ class _Tree:
         self._included = {path for path, file in self._files.items() if f"{FILES}/{file.sha256}" in names}
 
     def build(self) -> list[str]:
-        """Copies the run's files. Returns the paths found neither in the export nor on this machine."""
+        """Copies the run's files. Returns the paths that are missing both from the export and from this machine."""
         inputs = self._inputs
         if len(inputs.files) + len(inputs.links) + len(inputs.directories) > FILES_MAX:
             raise ValueError(f"the archive lists more than {FILES_MAX:,} files")

@@ -24,7 +24,10 @@ LINES = ":0"
 
 @dataclass(frozen=True, slots=True)
 class Repetition:
-    """A finished replay. `messages` is the supervisor's message log, and `epoch_ns` is the run's start in that log."""
+    """A finished replay.
+
+    `messages` is the supervisor's message log. `epoch_ns` is the time in that log at which the run started.
+    """
 
     messages: Path
     epoch_ns: int

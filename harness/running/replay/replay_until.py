@@ -93,7 +93,7 @@ def keep(
             if not _repeat(experiment, run, history, transcript, at_ns, draft, progress, core_nodes):
                 raise ClusterError(
                     "the replay diverged from the recorded run, so the state at that time is unknown; "
-                    "`splitbrain replay` without --until says where and why"
+                    "run `splitbrain replay` without --until to see where and why it diverged"
                 )
             transcript.close()
         events = bisect_right(times, at_ns)

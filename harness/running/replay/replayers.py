@@ -141,7 +141,7 @@ class Listener(_Until, Generic[Recorder]):
 
 
 class Overhearing:
-    """A replayer for real programs that passes their messages to `tap`. It stops after the last violation's scene.
+    """A replayer that passes the messages of real programs to `tap`. The replay stops after the last scene.
 
     A scene is the part of a run that surrounds one violation.
     """

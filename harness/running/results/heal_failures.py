@@ -28,7 +28,7 @@ SHOWN_MAX = 3
 _STARTS_NODES = RESTARTS | {"disk"}
 _DISTURBS_NODES = _STARTS_NODES | {"pause", "limits"}
 _NEEDS_THE_NODE = _STARTS_NODES | {"pause", "limits", "clock"}
-"""The fault families whose heal acts on a node's processes, for example by restarting them.
+"""The fault families for which healing acts on a node's processes, for example by restarting those processes.
 
 Such a heal cannot be confirmed while another fault affects the node.
 """
@@ -72,7 +72,7 @@ def _unhealed(events: Sequence[Operation], faults: Sequence[FaultSpan], crashed:
 
 
 def _stayed_down(events: Sequence[Operation], faults: Sequence[FaultSpan]) -> Iterator[str]:
-    """Describes the nodes that crashed right after a heal, and the nodes that the watchdog failed to restart."""
+    """Describes each node that crashed right after a heal, or that the watchdog could not restart."""
     started: dict[str, Operation] = {}
     down: dict[str, str] = {}
     for op in events:

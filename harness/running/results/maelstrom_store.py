@@ -1,4 +1,4 @@
-"""Copies a run's results to the layout of Maelstrom's `store` directory, for scripts written for Maelstrom.
+"""Copies a run's results into the layout of Maelstrom's `store` directory, so that Maelstrom scripts can read them.
 
 Maelstrom itself may use the same directory. To protect Maelstrom's files, nothing is deleted, and each run gets a new
 subdirectory. Only symbolic links that splitbrain created are replaced. The destination path of such a link contains
@@ -73,7 +73,10 @@ class Store:
         return problems
 
     def _new_folder(self) -> Path:
-        """Creates a directory named after the current time. If that name is taken, tries the following milliseconds."""
+        """Creates a directory that is named after the current time.
+
+        If that name is taken, advances the time by one millisecond and tries again.
+        """
         (self.root / self.name).mkdir(parents=True, exist_ok=True)
         now = datetime.now(UTC)
         for later in range(ATTEMPTS_MAX):

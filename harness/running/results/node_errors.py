@@ -18,7 +18,7 @@ _TRACEBACK = re.compile(r"Traceback \(most recent call last\):\n(?:[ \t].*\n)*([
 
 
 def explained(claims: Sequence[ClaimVerdict], logs: Path) -> list[ClaimVerdict]:
-    """Adds the nodes' last logged exception to each verdict that is inconclusive because of low coverage."""
+    """Finds the last exception in the node logs, and adds it to each verdict that low coverage made inconclusive."""
     lacking = [claim.verdict is Verdict.INCONCLUSIVE and not claim.coverage.get("complete", True) for claim in claims]
     found = last_error(logs) if any(lacking) else ""
     return [

@@ -1,4 +1,4 @@
-"""Passes progress reports out of a simulation: the harness inside writes JSON lines that the controller reads.
+"""Passes progress reports out of a simulation. The simulated harness writes JSON lines, and the controller reads them.
 
 A file is used instead of a pipe because a write to a file takes the same time with or without a reader. Every event is
 written even if no progress is displayed, so that the display cannot affect the run.

@@ -117,7 +117,10 @@ def on_host(node: Mapping[str, Any], path: str) -> tuple[str | None, bool]:
 
 
 def interpreters(program: str) -> Iterator[str]:
-    """Yields a program's interpreter or dynamic loader. No system call names this file, as the kernel opens it."""
+    """Yields a program's interpreter or dynamic loader.
+
+    The kernel opens this file itself, so its name appears in no system call.
+    """
     with Path(program).open("rb") as file:
         head = file.read(_HEAD_BYTES)
         names = head[2:].partition(b"\n")[0].split()[:1] if head.startswith(b"#!") else []

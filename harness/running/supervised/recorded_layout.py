@@ -31,7 +31,7 @@ _PASSED = (OWN_MODULES, "LD_LIBRARY_PATH")
 
 @dataclass(frozen=True, slots=True)
 class Copies:
-    """The files of an imported run, stored in the directory `tree`. They replace the top-level paths in `replaced`."""
+    """The files of an imported run, stored under `tree`. `replaced` lists the top-level paths that they replace."""
 
     tree: Path
     layout: Layout

@@ -1,4 +1,4 @@
-// A key-value store over HTTP: the first node has the data, the others forward requests to it.
+// A key-value store over HTTP: the first node has the data, and the others forward requests to it.
 // java Server ADDRESS PORT FIRST-ADDRESS LOG-FILE
 
 import com.sun.net.httpserver.HttpExchange;

@@ -1,4 +1,4 @@
-// A key-value store over HTTP: the first node has the data, the others forward requests to it.
+// A key-value store over HTTP: the first node has the data, and the others forward requests to it.
 // node server.js ADDRESS PORT FIRST-ADDRESS LOG-FILE
 
 const fs = require("node:fs");

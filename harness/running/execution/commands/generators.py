@@ -1,4 +1,4 @@
-"""Generators that let a target's test commands end the load phase or suspend faults."""
+"""Generators with which the test commands of a target can end the load phase or suspend faults."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from splitbrain.harness.running.execution.commands.launcher import Launcher
 from splitbrain.harness.running.execution.commands.selection import Commands, Selection
 
 LOAD_S = "SPLITBRAIN_LOAD_S"
-"""The environment variable that tells a test command how many whole seconds of the load phase remain."""
+"""The environment variable that gives a test command the remaining time of the load phase, in whole seconds."""
 
 
 class Runner:
@@ -69,7 +69,7 @@ class Runner:
             task.cancel()
 
     async def finish(self) -> None:
-        """Waits for the running commands or kills them, and then runs the final commands."""
+        """Waits for the running commands to end, or kills them. Then runs the final commands."""
         ending = self._selection.ending
         if self._running and not (ending and ending.kind == "eventually"):
             await asyncio.wait(self._running, timeout=self._timeout_s)

@@ -25,7 +25,7 @@ _OK, _FAIL, _INFO = Type.OK, Type.FAIL, Type.INFO
 _NAME = "worker"
 
 Perform = Callable[[Operation], Awaitable[Any]]
-"""A nemesis as the interpreter calls it: a function that takes an invocation and returns a JSON completion value."""
+"""The interpreter's view of a nemesis: a function that takes an invocation and returns a JSON completion value."""
 
 
 def thread_of(task: asyncio.Task[Any] | None) -> int | None:
