@@ -1,14 +1,15 @@
 //! The columns of a history. The recorder and the readers fill growable columns, and then make them immutable.
 //!
-//! Columns use Arrow's memory layout, so they are written and shared with other libraries without conversion. Growable
-//! columns support reads, because a completion copies `f`, `key` and `node` from its invocation. They also support
-//! truncation, so that a reader can discard an incomplete row.
+//! Columns use Arrow's memory layout, so they are written and shared with other libraries without conversion. A
+//! growable column can also be read, because a completion copies `f`, `key` and `node` from its invocation. It can be
+//! truncated too, so that a reader can discard an incomplete row.
 
 use crate::arrow::Column;
 use crate::error::{Error, Result};
 use crate::kind::Kind;
 
-/// A growable column of nullable text. Callers must write only complete, valid UTF-8 to the buffer that `open` returns.
+/// A growable column of nullable text. The `open` method returns a buffer, to which callers must write only complete,
+/// valid UTF-8.
 pub struct Text {
     name: &'static str,
     offsets: Vec<i32>,
@@ -253,8 +254,8 @@ impl Columns {
         Ok(())
     }
 
-    /// Returns the number of complete rows. The `kind` column is the last to receive each row, so its length is that
-    /// number.
+    /// Returns the number of complete rows. This is the length of the `kind` column, because each row is added to that
+    /// column last.
     pub fn len(&self) -> usize {
         self.kind.len()
     }

@@ -71,7 +71,7 @@ impl History {
         self
     }
 
-    /// Adds a note that names the file from which the history was read. The note is for users who gave only a
+    /// Adds a note that names the file from which the history was read. The note is for users who specified only a
     /// directory.
     pub(crate) fn with_file(mut self, name: &str) -> History {
         self.notes.insert(0, Note { line: None, message: format!("the history was read from {name}") });
@@ -177,8 +177,8 @@ impl History {
         self.lines.as_ref().map(|lines| u64::from(lines[row]))
     }
 
-    /// Returns whether the events have meaningful times. They do not if the file has no timestamps or if all timestamps
-    /// are equal. Checkers can then use only the order of the events.
+    /// Returns whether the events have meaningful times. The times are meaningless if the file has no timestamps or if
+    /// all timestamps are equal. Checkers can then use only the order of the events.
     pub fn has_times(&self) -> bool {
         self.is_timed && !self.is_constant
     }

@@ -5,7 +5,7 @@
 //! `[5 [1 2]]` may be a compare-and-set on key 5, or a compare-and-set from 5 to `[1 2]`.
 //!
 //! Values are therefore treated as tuples only if two conditions hold. First, every invocation has a two-element list.
-//! Second, at least one list is a key without a value, such as `[5 nil]`. A compare-and-set with `[2 nil]` does not
+//! Second, at least one list holds a key without a value, such as `[5 nil]`. A compare-and-set with `[2 nil]` does not
 //! meet the second condition, because that list can mean "from 2 to nil". A compare-and-set with `[5 1 2]` meets both
 //! conditions, because that list can only be an operation on key 5.
 use std::borrow::Cow;

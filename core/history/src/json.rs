@@ -23,7 +23,8 @@ pub fn push_int(out: &mut Vec<u8>, value: i64) {
 /// Writes a float. Returns false and writes nothing for NaN and infinities, which JSON cannot represent.
 #[must_use]
 pub fn push_float(out: &mut Vec<u8>, value: f64) -> bool {
-    /// The limit for formatting a float as an `i64`. Larger floats are all integers, and may overflow an `i64`.
+    /// The largest float that is formatted as an `i64`. All larger floats are integers too, but they may overflow an
+    /// `i64`.
     const SHORT_MAX: f64 = 9_007_199_254_740_992.0;
     if !value.is_finite() {
         return false;
@@ -196,8 +197,8 @@ pub fn push_char_escape(out: &mut Vec<u8>, byte: u8) {
     out.extend_from_slice(&[b'\\', short]);
 }
 
-/// Writes a lowercase `\uXXXX` escape. Control characters need this escape. So do lone surrogates, because UTF-8 cannot
-/// encode a surrogate.
+/// Writes a lowercase `\uXXXX` escape. Control characters need this escape. Lone surrogates need it too, because UTF-8
+/// cannot encode a surrogate.
 pub fn push_unit_escape(out: &mut Vec<u8>, unit: u16) {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     out.extend_from_slice(b"\\u");

@@ -1,10 +1,10 @@
 //! Columnar histories: the recorder, the readers and writers, and the [`History`] type that checkers read.
 //!
-//! Columns are more compact than a vector of operations. A run of a million operations has two million events. As
-//! objects, events cost more than a kilobyte each in Python and a few hundred bytes in Rust. In columns an event costs
-//! about fifty bytes, the file has the same layout as memory, and pandas reads it without copying. The drawback is that
-//! values are JSON text, which callers must parse. Checkers that only compare values need not parse them, because equal
-//! values have identical text (see [`json`]).
+//! Columns are more compact than a vector of operations. A run of a million operations has two million events. An event
+//! that is stored as an object takes more than a kilobyte in Python, or a few hundred bytes in Rust. An event that is
+//! stored in columns takes about fifty bytes. The columns also have the same layout on disk as in memory, so pandas
+//! reads the file without copying. The drawback is that values are JSON text, which callers must parse. A checker that
+//! only compares values can skip the parsing, because equal values have identical text (see [`json`]).
 //!
 //! Malformed input never causes a panic. Every reader is fuzzed in `tests/fuzz.rs`.
 

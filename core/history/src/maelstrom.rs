@@ -1,8 +1,8 @@
 //! Translation of Maelstrom's operations into the operations that the checkers expect.
 //!
-//! A `broadcast` becomes an `add` to a set, and duplicate messages are removed from each read. A set read that returned
-//! null becomes a read of the empty list. The value of a completed `echo` is reduced from the whole response to the
-//! response's `echo` member.
+//! A `broadcast` becomes an `add` to a set, and duplicate messages are removed from each read. If a read of a set
+//! returned null, its value becomes the empty list. The value of a completed `echo` is the whole response, of which
+//! only the `echo` member is kept.
 
 use std::borrow::Cow;
 

@@ -28,11 +28,11 @@ pub struct Problem {
     pub fatal: bool,
 }
 
-/// Process numbers below this limit are looked up in a vector, and higher numbers in a hash map. The vector takes four
-/// bytes for every number up to the highest number seen.
+/// Process numbers below this limit are looked up in a vector, and higher numbers are looked up in a hash map. The
+/// vector takes four bytes for every number up to the highest number seen.
 const DIRECT_PROCESSES_MAX: i64 = 1 << 22;
 
-/// The open operation of every process.
+/// The operation that each process has invoked but not yet completed.
 #[derive(Default)]
 struct Open<'a> {
     direct: Vec<u32>,
@@ -93,7 +93,8 @@ pub(crate) fn walk(history: &History, mut found: impl FnMut(u32, u32), mut wrong
     }
 }
 
-/// Returns, for each event, the row of the other event of the same operation. The entry of an unpaired event is `NONE`.
+/// Returns the row of each event's partner, which is the other event of the same operation. The entry of an unpaired
+/// event is `NONE`.
 pub fn pair(history: &History) -> Vec<u32> {
     let mut partner = vec![NONE; history.len()];
     walk(

@@ -99,7 +99,8 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Creates a recorder that stores events in memory and, if given, in `file`, which must be empty.
+    /// Creates a recorder that stores events in memory. If `file` is given, the recorder also writes the events to that
+    /// file, which must be empty.
     pub fn new(file: Option<File>) -> Result<Recorder, Error> {
         Ok(Recorder {
             columns: Columns::new(),
@@ -224,8 +225,8 @@ impl Recorder {
         Ok(())
     }
 
-    /// Returns whether enough rows are unwritten that the caller should flush. After a failed flush, returns false
-    /// until another full batch of rows has been recorded.
+    /// Returns whether the caller should flush, because a full batch of rows has not been written yet. After a failed
+    /// flush, returns false until another full batch of rows has been recorded.
     pub fn wants_flush(&self) -> bool {
         self.sink.is_some() && self.len() >= self.next_flush_rows
     }

@@ -5,17 +5,18 @@
 //! therefore already in order if its timestamps ascend or are all equal. (Tools without timestamps write 0 or -1 for
 //! every event.) The events are reordered in two cases:
 //!
-//! - *Jitter.* Clients read the clock and then wait to log, so events of different processes can be out of order by
-//!   microseconds, or by milliseconds after a pause. Operation A then precedes operation B only if the timestamps and
-//!   the order of events agree. A completion's time is raised to the latest time among the earlier events. An
-//!   invocation's time is lowered to the earliest time among the later events. The adjustment never makes a process
-//!   overlap with itself. If two processes both began their next operation within the jitter, the timestamps decide.
+//! - *Jitter.* A client reads the clock some time before it logs the event, so events of different processes can be out
+//!   of order by microseconds, or by milliseconds after a pause. Operation A then precedes operation B only if the
+//!   timestamps and the order of events agree. A completion's time is raised to the latest time among the earlier
+//!   events. An invocation's time is lowered to the earliest time among the later events. The adjustment never makes a
+//!   process overlap with itself. If two processes both began their next operation within the jitter, the timestamps
+//!   decide.
 //! - *Logged at completion.* Some tools log an invocation and its completion together, when the operation ends. The
 //!   order of events then carries no information about invocations, so the timestamps decide.
 //!
 //! Timestamps may also decrease by more than the jitter limit, or decrease within one process. Such timestamps indicate
-//! different clocks. Only the order of events is then usable, and the user must explicitly choose to rely on that
-//! order.
+//! that several clocks were used. Only the order of events is then usable, and the user must explicitly choose to rely
+//! on that order.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -34,7 +35,7 @@ pub enum Timeline {
     Rows,
     /// The rows had to be sorted. Holds the sorted history and a note for the user.
     Reordered(Reordered),
-    /// The timestamps decrease, so the order in time is unknown and only the order of events is usable.
+    /// The timestamps decrease, so the real-time order is unknown. Only the order of the rows is usable.
     Backwards(Problem),
 }
 
@@ -139,8 +140,8 @@ fn are_pairs(history: &History) -> bool {
 
 /// Returns a `(time, flag)` sort key for each event. Events with equal keys keep their row order.
 ///
-/// Row order cannot break ties if operations were logged as pairs. The flag then sorts an invocation before a
-/// completion with the same time.
+/// If each invocation was logged together with its completion, row order cannot break ties. The flag then sorts an
+/// invocation before a completion with the same time.
 fn places(history: &History, are_pairs: bool) -> Vec<(i64, bool)> {
     let mut places = vec![(i64::MAX, false); history.len()];
     let mut earliest = i64::MAX;

@@ -50,7 +50,8 @@ impl Budget {
     }
 }
 
-/// How long a measurement of the available memory is cached. Measuring takes longer than checking a short history.
+/// The time for which a measurement of the available memory is cached. Measuring takes longer than checking a short
+/// history.
 const CACHE_TTL: Duration = Duration::from_millis(100);
 
 fn cached_free_memory() -> usize {

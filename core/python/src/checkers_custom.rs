@@ -21,8 +21,9 @@ pub struct PythonModel {
     memory: Mutex<Memory>,
 }
 
-/// The memory overhead of each state, in bytes. The figure covers the state's Python integer id, a list entry and a
-/// dictionary entry. It includes a margin because a growing container briefly holds both its old and its new table.
+/// The memory overhead of each state, in bytes. The figure covers the Python integer that identifies the state, a list
+/// entry and a dictionary entry. It includes a margin because a growing container briefly holds both its old and its
+/// new table.
 const STATE_BYTES: usize = 150;
 
 /// An operation as text: its function, its argument, and its result if known.

@@ -91,7 +91,7 @@ trait Question: Sized {
     ) -> PyResult<Self::Answer>;
 }
 
-/// Runs the check `question` with the model for the given object type.
+/// Runs `question`, which is a check, with the model of the given object type.
 fn of_type<Q: Question>(of: &Type<'_>, question: Q) -> PyResult<Q::Answer> {
     let before = of.before;
     match of.name {

@@ -17,7 +17,8 @@ pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(check_rw_register, module)?)
 }
 
-/// Returns the isolation level to check. `family` names the level, and `order` names the transaction order to preserve.
+/// Returns the isolation level to check. `family` names the level, and `order` names the order that transactions must
+/// respect.
 ///
 /// If the history is ordered only within sessions, session order replaces `order`. The tools that write such histories
 /// assume session order.
@@ -82,7 +83,7 @@ fn check_rw_register<'py>(
     judge(py, &rows, (initial, false), &budget, |events| check_registers(events, assume, level, budget.bounds()))
 }
 
-/// Runs `check` on a view of the events in which every key's initial value appears as an empty value.
+/// Runs `check` on a view of the events. In that view, the initial value of every key appears as an empty value.
 fn judge<'py, 'a>(
     py: Python<'py>,
     rows: &Timeline<'a>,

@@ -41,7 +41,7 @@ impl Column {
     }
 
     /// # Safety
-    /// Called by Python with a view to fill in.
+    /// Only Python may call this method. `view` is the view that the method must fill in.
     unsafe fn __getbuffer__(slf: Bound<'_, Self>, view: *mut ffi::Py_buffer, flags: c_int) -> PyResult<()> {
         if view.is_null() {
             return Err(PyBufferError::new_err("no view to fill"));
@@ -75,7 +75,7 @@ impl Column {
     }
 
     /// # Safety
-    /// Called by Python once per view that `__getbuffer__` filled.
+    /// Only Python may call this method, and only once for each view that `__getbuffer__` has filled in.
     unsafe fn __releasebuffer__(&self, view: *mut ffi::Py_buffer) {
         // SAFETY: `internal` is the box that `__getbuffer__` leaked for this view, and this is its only release.
         drop(unsafe { Box::from_raw((*view).internal.cast::<[ffi::Py_ssize_t; 2]>()) });

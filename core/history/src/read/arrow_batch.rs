@@ -13,8 +13,8 @@ use crate::limits::{exceeded, CELL_BYTES_MAX};
 
 /// The columns of a stream, in schema order.
 pub struct Layout {
-    /// For each column of the stream, the event field that it stores and its number of buffers. An ignored column has
-    /// no field.
+    /// One entry for each column of the stream: the event field that the column stores, and the column's number of
+    /// buffers. An ignored column has no field.
     columns: Vec<(Option<Field>, usize)>,
     /// True if the stream has no real timestamps. See `History::has_times`.
     pub timeless: bool,

@@ -203,8 +203,8 @@ impl Events {
     }
 
     /// Sets the draft's process from the string `name`. A string that starts with `nemesis` becomes process -1. A
-    /// numeric string becomes that number. Any other string is recorded as a name, and `number_processes` later assigns
-    /// it a number.
+    /// numeric string becomes that number. Any other string is recorded as a name, which `number_processes` later
+    /// replaces with a number.
     fn push_process(&mut self, cursor: &mut Cursor<'_>, draft: &mut Draft, name: &str) {
         draft.process = if name.starts_with("nemesis") { Some(-1) } else { parse_integer(name) };
         if draft.process.is_some() {

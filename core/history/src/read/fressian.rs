@@ -401,7 +401,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Writes a decimal number as JSON. The input holds the digits as an integer, followed by the number of decimal
+    /// Writes a decimal number as JSON. The input holds two integers: the digits, and then the number of decimal
     /// places.
     fn big_decimal(&mut self, out: &mut Vec<u8>) -> Done {
         const SCALE_MAX: i64 = 400;

@@ -88,8 +88,9 @@ pub fn read_history<R: Read>(source: Source<R>) -> Result<History> {
 
 /// Reads a history line by line, calling `event` for each line.
 ///
-/// The callback also receives a flag that is true if the previous event had an error. It returns the event's text, or
-/// `None` to skip the line. For an invalid line, it returns an error that describes the expected input.
+/// The callback also receives a flag that is true if the previous event had an error. The callback returns the event's
+/// text, or `None` to skip the line. For an invalid line, the callback returns an error that describes the expected
+/// input.
 fn read<R: Read>(
     mut source: Source<R>,
     event: impl Fn(&[u8], bool) -> std::result::Result<Option<&[u8]>, &'static str>,
@@ -139,10 +140,10 @@ fn push_text(events: &mut Events, cursor: &mut Cursor<'_>, start: usize, text: &
     })
 }
 
-/// Returns whether an event is certainly complete, although its line has no final newline.
+/// Returns whether an event is certainly complete, even though its line has no final newline.
 ///
-/// The event must be `:invoke` or `:ok`, because other types may have lost a trailing error field. Its value must be
-/// `nil` or end with a closing bracket or quote.
+/// The event must be `:invoke` or `:ok`, because an event of another type may have lost a trailing error field. The
+/// event's value must be `nil` or end with a closing bracket or quote.
 fn is_whole(event: &[u8]) -> bool {
     let event = event.trim_ascii_end();
     let mut words = event.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());

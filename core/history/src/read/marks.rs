@@ -21,8 +21,8 @@ pub fn phase_of(flag: &[u8]) -> Option<&'static str> {
 
 /// Inserts a marker event at the start of each phase, such as the final reads.
 ///
-/// The marker normally goes before the first invocation that has the phase's flag. If unflagged operations with the
-/// same function follow, the marker goes after those operations instead. Otherwise ordinary reads would count as final
+/// The marker normally goes before the first invocation that has the phase's flag. If later operations have the same
+/// function but no flag, the marker goes after those operations instead. Otherwise ordinary reads would count as final
 /// reads.
 pub fn insert(events: &mut Events) -> Result<()> {
     let flagged = std::mem::take(&mut events.flagged);

@@ -41,7 +41,8 @@ pub use folder::{describe, open};
 pub enum Format {
     /// An Arrow IPC stream, the format used in run directories.
     Arrow,
-    /// EDN events, as Jepsen's maps or as the vectors of early Knossos. A vector or list may enclose all events.
+    /// EDN events, written as Jepsen's maps or as the vectors that early versions of Knossos use. A vector or list may
+    /// enclose all events.
     Edn,
     /// JSON objects, which may be one per line, concatenated, or in an array.
     JsonLines,
@@ -53,7 +54,7 @@ pub enum Format {
     Txt,
     /// Jepsen's `test.jepsen`.
     Jepsen,
-    /// One `r(KEY,VALUE,SESSION,TRANSACTION)` or `w(...)` per line, without times.
+    /// A text format without times. Each line is `r(KEY,VALUE,SESSION,TRANSACTION)` or `w(...)`.
     Accesses,
     /// dbcop's `history.bincode` or JSON.
     Dbcop,

@@ -136,7 +136,8 @@ fn read_nothing_for_zero(events: &mut Events) -> Result<()> {
     Ok(())
 }
 
-/// Splits the JSON of a transaction into its reads and writes. Yields the function, key and value of each.
+/// Splits the JSON of a transaction into its reads and writes. Yields the function, key and value of each read or
+/// write.
 fn accesses(value: Option<&[u8]>) -> impl Iterator<Item = (&[u8], &[u8], &[u8])> {
     items(inside(value.unwrap_or_default())).filter_map(|access| {
         let mut parts = items(inside(access));

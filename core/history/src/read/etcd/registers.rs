@@ -201,8 +201,8 @@ impl<'a> Converter<'a> {
     /// Generates the operations on the register that holds the store's revision. A write request increments the
     /// revision, and any other request reads the revision.
     ///
-    /// A request may observe a revision that no acknowledged write created. An extra increment is then generated. The
-    /// increment completes as soon as any request has returned that revision.
+    /// A request may observe a revision that was not created by any acknowledged write. An extra increment is then
+    /// generated. The increment completes as soon as any request has returned that revision.
     fn revisions(&mut self, requests: &[Request]) {
         let mut by_revision: BTreeMap<i64, Vec<&Request>> = BTreeMap::new();
         for request in requests.iter().filter(|request| request.revision() > 0) {

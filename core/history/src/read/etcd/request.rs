@@ -1,7 +1,8 @@
 //! An etcd request and its response, parsed from canonical JSON.
 //!
-//! Early reports store a step's fields in the step itself and mark a range with `WithPrefix`. Later reports nest the
-//! fields under `Range`, `Put` and `Delete`. Fields with zero values may be absent.
+//! Early versions of the report format store a step's fields in the step itself, and they mark a range with
+//! `WithPrefix`. Later versions nest the fields under `Range`, `Put` and `Delete`. Fields with zero values may be
+//! absent.
 
 use crate::json::{inside, items, member, push_string};
 use crate::read::cursor::quote;
@@ -51,7 +52,7 @@ pub struct Range {
 pub enum Extent {
     Key,
     Prefix,
-    /// A range up to, but excluding, the given key. `"\0"` means that the range is unbounded.
+    /// A range that ends just before the given key. The key `"\0"` means that the range is unbounded.
     Until(String),
 }
 
@@ -143,8 +144,8 @@ impl Request {
             .flat_map(|response| self.branches[usize::from(response.is_failure)].iter().zip(&response.results))
     }
 
-    /// Returns the steps that an indeterminate request may have executed, from both branches. Returns nothing for a
-    /// request with a response.
+    /// Returns the steps of both branches of an indeterminate request, because either branch may have been executed.
+    /// Returns nothing for a request with a response.
     pub fn pending(&self) -> impl Iterator<Item = &Step> {
         self.branches.iter().flatten().filter(|_| self.response.is_none())
     }
@@ -204,8 +205,8 @@ fn outcome(json: &str) -> Parsed<Outcome> {
 }
 
 /// Returns the `Value` member of an object as JSON. A value of 20 bytes or more is replaced by its 32-bit FNV-1a hash.
-/// This makes all values comparable, because etcd's reports use the same hash for long values, except in the puts of a
-/// transaction.
+/// An etcd report replaces long values with the same hash, except in the puts of a transaction. Hashing the remaining
+/// long values makes all values comparable.
 fn value(json: &str) -> Parsed<String> {
     const HASHED_BYTES_MIN: usize = 20;
     let stored = field(json, "Value").unwrap_or("{}");

@@ -14,7 +14,8 @@ pub const ABSENT: &str = "null";
 pub struct Key<'a> {
     /// The value written at each revision.
     written: BTreeMap<i64, &'a str>,
-    /// For each value, the number of puts that wrote the value, and whether any of those puts has an unknown revision.
+    /// Maps each value to the number of puts that wrote it. The flag is true if one of those puts has an unknown
+    /// revision.
     puts: HashMap<&'a str, (usize, bool)>,
     /// The invocation time of the first put.
     pub first_put: Option<i64>,
@@ -23,7 +24,7 @@ pub struct Key<'a> {
 
 pub struct Versions<'a> {
     pub keys: BTreeMap<&'a str, Key<'a>>,
-    /// For each lease, the (key, value, revision) of every put that used it.
+    /// Maps each lease to the puts that used it. Each put is a (key, value, revision) tuple.
     pub leased: HashMap<i64, Vec<(&'a str, &'a str, i64)>>,
     /// The revisions created by acknowledged requests, in ascending order.
     acknowledged: Vec<i64>,
@@ -97,10 +98,10 @@ impl<'a> Versions<'a> {
         }
     }
 
-    /// Returns the value that `key` got when it was modified at `revision`.
+    /// Returns the value that was written to `key` at `revision`.
     ///
-    /// Returns `None` if the revision may belong to an indeterminate put that no client read. If no put can have
-    /// created the revision, returns a placeholder value that no request writes.
+    /// Returns `None` if the revision may belong to an indeterminate put that no client read. If the revision cannot
+    /// belong to any put, returns a placeholder value that no request writes.
     pub fn modified_at(&self, key: &str, revision: i64) -> Option<String> {
         let known = self.keys.get(key);
         match known.and_then(|key| key.written.get(&revision)) {
@@ -111,8 +112,7 @@ impl<'a> Versions<'a> {
         }
     }
 
-    /// Returns the revision that last modified the key, as of store revision `at`. Returns 0 if the key was absent
-    /// then.
+    /// Returns the latest revision up to `at` that modified the key. Returns 0 if the key was absent at revision `at`.
     ///
     /// Returns `None` if an unacknowledged write may have modified the key since its last known write.
     pub fn last_modified(&self, key: &str, at: i64) -> Option<i64> {
