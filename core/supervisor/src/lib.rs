@@ -20,7 +20,7 @@
 //! | `seed` | The integer from which all randomness is derived. |
 //! | `directory` | The default working directory of programs, and the default location of their logs. |
 //! | `nodes` | The nodes; see below. |
-//! | `programs` | `[{"name": "n1.etcd", "node": "n1", "argv": ["etcd", ...], "env": {"PATH": "/bin"}, "directory": "/x", "log": "/x/log", "at_ms": 0}, ...]`. A bare `argv[0]` is looked up in the program's `PATH`, and a missing `directory` is created. `log` is a path on the host; `null` sends output to the supervisor's own. `"talks": true` marks a Maelstrom program (see below). `user` and `group` are the IDs that the program sees. Default: 1000. |
+//! | `programs` | `[{"name": "n1.etcd", "node": "n1", "argv": ["etcd", ...], "env": {"PATH": "/bin"}, "directory": "/x", "log": "/x/log", "at_ms": 0}, ...]`. A bare `argv[0]` is looked up in the program's `PATH`, and a missing `directory` is created. `log` is a path on the host; if it is `null`, the program writes to the supervisor's own output. `"talks": true` marks a Maelstrom program (see below). `user` and `group` are the IDs that the program sees. Default: 1000. |
 //! | `until` | The name of the program whose exit ends the simulation. |
 //! | `limit_ms` | The maximum virtual time. Default: one hour. |
 //! | `control` | The address on which the supervisor accepts commands. Default: `"10.0.0.254:1"`. |
@@ -43,15 +43,15 @@
 //! | Field | Description |
 //! | --- | --- |
 //! | `name`, `address` | The node's name and IPv4 address. |
-//! | `hostname`, `aliases` | The node's own name for itself, and its other names in `/etc/hosts`. |
+//! | `hostname`, `aliases` | The node's host name, and its other names in `/etc/hosts`. |
 //! | `disk` | The directories that lose unsynced data at a power loss, as the node sees them. |
 //! | `stalls` | Whether the node's threads are occasionally suspended. |
-//! | `harness` | If `true`, the node's programs take no virtual time, stay out of the report's `hash`, and keep the supervisor's user and files. |
+//! | `harness` | If `true`, the node's programs take no virtual time, are excluded from the report's `hash`, and keep the supervisor's user and files. |
 //! | `image` | `{"layers": ["/a", ...], "upper": "/b", "work": "/c"}`: the root file system, as an overlay of host directories. By default the root holds the host's directories. |
-//! | `mounts` | `[{"at": "/data", "from": "/host/path", "read_only": false}, ...]`, applied in order. Without `from`, the mount is an empty directory in memory. `"merge": true` adds the files of `from` to those at `at`, read-only. `{"at": "/a", "link": "/b"}` is a symbolic link. |
+//! | `mounts` | `[{"at": "/data", "from": "/host/path", "read_only": false}, ...]`, applied in order. Without `from`, the mount is an empty directory in memory. `"merge": true` overlays the files of `from`, read-only, on the files at the path `at`. `{"at": "/a", "link": "/b"}` is a symbolic link. |
 //!
-//! Every node except the harness has its own PID, mount and IPC namespaces. Where namespaces are unavailable, `image`
-//! and `mounts` are errors, and the report says under `chance` that nodes share the host's namespaces.
+//! Every node except the harness's node has its own PID, mount and IPC namespaces. Where namespaces are unavailable,
+//! `image` and `mounts` are errors, and the report says under `chance` that nodes share the host's namespaces.
 //!
 //! # Commands
 //!
@@ -64,21 +64,21 @@
 //! | `{"do": "now"}` | Returns `{"ns", "hash"}`: the elapsed virtual time and the hash of all calls so far. |
 //! | `{"do": "state"}` | Returns `{"n1": "running", "n2": "paused", "n3": "stopped"}`. |
 //! | `{"do": "programs"}` | Returns the report's `programs` field, with `cpu_s` set to null. |
-//! | `{"do": "start", ...}` | Starts a program, specified as in the configuration. Given only a `name`, restarts that program. |
+//! | `{"do": "start", ...}` | Starts a program, specified as in the configuration. If the command has only a `name`, restarts that program. |
 //! | `{"do": "kill", "node": "n1"}` | Kills the node's processes and returns `{"killed": 3}`. With `"name": "n1.etcd"` in place of `node`, kills only that program's main process. |
-//! | `{"do": "reap", "name": "command:1", "kill": false}` | Returns `{"status": 0}` and forgets the program if it has exited, or `{"status": null}`. With `kill`, kills the program first. Programs named `command:...` do not count in `state`. |
+//! | `{"do": "reap", "name": "command:1", "kill": false}` | If the program has exited, returns `{"status": 0}` and forgets the program. Otherwise returns `{"status": null}`. With `kill`, kills the program first. Programs named `command:...` do not count in `state`. |
 //! | `{"do": "pause", "node": "n1"}`, `resume` | Suspends or resumes the node's threads. |
 //! | `{"do": "cut", "fault": "f1", "links": [["n1", "n2"]], "reject": false}` | Drops all traffic from n1 to n2. With `reject`, the sender receives an error. |
 //! | `{"do": "shape", "fault": "f2", "links": [["n1", "n2"]], "delay_ms": 9, "jitter_ms": 3, "loss": 0.1, "duplicate": 0.1, "reorder": 0.1, "rate_kbit": 100}` | Degrades the links. Every numeric parameter is optional. |
 //! | `{"do": "mend", "fault": "f1"}` | Removes a network fault. Returns `{"links": [["n1", "n2", 12]]}`, the number of affected messages per link. |
 //! | `{"do": "clock", "node": "n1", "offset_ms": 200.5}` | Sets the wall-clock offset and returns `{"offset_ms": 200.5}`. `"drift_ppm": 1000` makes the clock drift from its current value. With neither field, only reads the offset. |
-//! | `{"do": "power", "node": "n1", "loses": "some"}` | Cuts power until the next program starts on the node. The disk loses `some` or `all` of its unsynced changes. Returns counts of the `bytes` and `names` lost, of the `kept_bytes` and `kept_names`, and of the `torn_pages`, with `reordered`, `reverted` and `files`. |
+//! | `{"do": "power", "node": "n1", "loses": "some"}` | Cuts power until the next program starts on the node. The disk loses `some` or `all` of its unsynced changes. In the reply, `bytes` and `names` count what was lost, and `kept_bytes` and `kept_names` count what survived. The reply also has the fields `torn_pages`, `reordered`, `reverted` and `files`. |
 //! | `{"do": "aim", "fault": "f4", "node": "n1", "at": "during-sync", "selective_ms": 0, "sync_delay_ms": 0}` | Pauses the node when it reaches the event. Returns `false` if another fault is already aimed at the node. |
 //! | `{"do": "hits", "fault": "f4"}`, `disarm` | Returns the file at which each node was paused. `disarm` also removes the fault, but leaves the nodes paused. |
 //! | `{"do": "impair", "fault": "f3", "node": "n1", "kind": "slow", "delay_ms": 200}` | Injects a disk fault: `full`, `read-only`, `hang`, `slow`, or `error` with `"error": "EIO"`. A disk can have one fault at a time. |
 //! | `{"do": "repair", "fault": "f3"}` | Removes a disk fault. Returns `{"hits": 3}`, the number of affected calls. |
 //! | `{"do": "take part"}` | Switches this connection from commands to Maelstrom messages (see below). |
-//! | `{"do": "lines"}` | Returns `{"sent": 12, "direct": 9, "leader": "n1", "unfinished": {"n1": "{..."}}`. `sent` counts the Maelstrom messages that involve no client, and `direct` counts those between nodes. `leader` is the likely leader, and `unfinished` holds unterminated output lines. |
+//! | `{"do": "lines"}` | Returns `{"sent": 12, "direct": 9, "leader": "n1", "unfinished": {"n1": "{..."}}`. `sent` counts the Maelstrom messages that involve no client, and `direct` counts the messages between nodes. `leader` is the likely leader, and `unfinished` holds unterminated output lines. |
 //! | `{"do": "stop"}` | Ends the simulation. |
 //!
 //! # Maelstrom programs
@@ -101,10 +101,10 @@
 //! | `hash` | A hash of every emulated call of the nodes, and of all bytes that they received. Runs with equal hashes behaved identically. |
 //! | `virtual_ns`, `wall_ns`, `supervisor_s` | The elapsed virtual time, the elapsed real time, and the supervisor's CPU time. |
 //! | `calls`, `shortcuts`, `clock_reads`, `messages`, `bytes` | Counts of emulated calls, skipped calls, clock reads, and network messages and bytes. |
-//! | `refused` | Counts of the calls that failed as on a kernel that lacks them. Programs generally handle this. |
+//! | `refused` | Counts of the calls that failed as if the kernel did not implement them. Programs generally handle such failures. |
 //! | `unsupported` | Counts of the operations that are not emulated and returned a wrong result. Any entry invalidates the run. |
 //! | `chance` | Counts of the events that may make the run nondeterministic. |
-//! | `machine` | The reasons why the history on this host may differ from that on other hosts. They do not affect a replay on this host. |
+//! | `machine` | The reasons why the history on this host may differ from the history on other hosts. These reasons do not affect a replay on this host. |
 //! | `paths` | `{"n1": {"/usr/bin/etcd": "executed"}}`: the paths that each node `executed`, `read` or `examined`, whether or not they exist. |
 //! | `programs` | `[{"name", "node", "pid", "alive", "status", "cpu_s"}]` |
 #![deny(clippy::undocumented_unsafe_blocks)]

@@ -8,7 +8,7 @@ pub struct Image {
     /// The read-only layers, from the bottom up.
     pub layers: Vec<String>,
     pub upper: String,
-    /// An empty directory on the same file system as `upper`, for the kernel's use.
+    /// An empty working directory for the kernel. It must be on the same file system as `upper`.
     pub work: String,
 }
 

@@ -1,15 +1,15 @@
 //! The virtual time that system calls and clock reads take.
 //!
-//! Calls and reads by the harness and its clients are free: they take no virtual time. This keeps a history independent
-//! of how many calls their interpreter and libraries make.
+//! The system calls and clock reads of the harness and its clients are free: they take no virtual time. A history
+//! therefore does not depend on how many calls the harness's interpreter and libraries make.
 //!
-//! The number of free calls and reads is limited, so that a loop that waits for the clock still ends. The allowance is
+//! The number of free calls and reads is limited, so that a loop that waits for the clock still ends. This allowance is
 //! renewed whenever the harness blocks.
 use super::launch::Launch;
 use super::Engine;
 
-/// The harness gets this many system calls, and this many clock reads, at no cost in virtual time. Both allowances are
-/// renewed when the harness blocks.
+/// The number of system calls that the harness can make without taking virtual time. The harness has an equal allowance
+/// of clock reads. Both allowances are renewed when the harness blocks.
 pub const ALLOWANCE: u64 = 200_000;
 
 impl Engine {

@@ -1,7 +1,8 @@
 //! Pinning of a simulation to one CPU.
 //!
 //! Only one thread runs at a time, so a second CPU would just make context switches slower. A second CPU would also
-//! cause nondeterminism. The kernel chooses the thread that receives a signal based on which threads are on a CPU.
+//! cause nondeterminism. When the kernel chooses a thread to receive a signal, the choice depends on which threads are
+//! running on a CPU.
 use libc::cpu_set_t;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};

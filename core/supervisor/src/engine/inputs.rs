@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::SeqCst;
 
-/// The maximum number of paths to record for each node. Programs load their code long before reaching this limit.
+/// The maximum number of paths to record for each node. Programs load their code long before this limit is reached.
 const PATHS_MAX: usize = 50_000;
 /// Directories whose contents the simulator provides.
 const SIMULATED: [&str; 3] = ["/proc/", "/sys/", "/dev/"];
@@ -27,8 +27,8 @@ pub struct Inputs {
     /// The absolute paths that each node has passed to system calls, including nonexistent paths. Each path maps to its
     /// most significant use: executed, read or examined.
     paths: BTreeMap<usize, BTreeMap<String, Use>>,
-    /// The threads that are loading a shared library. The dynamic loader closes the library's file after it has mapped
-    /// the code, and before the code runs.
+    /// The threads that are loading a shared library. The dynamic loader maps the library's code and then closes the
+    /// file. The code runs only after that.
     loading: BTreeSet<i32>,
     sites: Sites,
 }
@@ -79,7 +79,8 @@ impl Engine {
         self.inputs.paths.iter().map(|(node, paths)| (self.world.nodes[*node].name.clone(), of_node(paths))).collect()
     }
 
-    /// Returns the report's `machine` field: the reasons why this host may give another history than other hosts.
+    /// Returns the report's `machine` field: the reasons why the history on this host may differ from the history on
+    /// other hosts.
     pub(super) fn report_machine(&self) -> Vec<String> {
         let mut limitations = cpu::model().limitations();
         // Of the common runtimes, only the JVM generates its `CPUID` instructions, which therefore cannot be patched.

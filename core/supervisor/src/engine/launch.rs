@@ -18,7 +18,7 @@ pub enum Launch {
     None,
     /// The zygote is about to fork the new program's process.
     Forking,
-    /// The new program's process, which has this index, exists but has not called `execve`.
+    /// The new program's process exists but has not called `execve`. The field is the index of the process.
     Preparing(usize),
 }
 

@@ -83,7 +83,8 @@ pub struct Engine {
     files: syscalls::Files,
     semaphores: syscalls::Semaphores,
     disks: BTreeMap<usize, Disk>,
-    /// The files in `/dev/shm` of the nodes that have no mount namespace, by node and name.
+    /// The files in the emulated `/dev/shm`, keyed by node and name. Only nodes without a mount namespace have such
+    /// files.
     shared_files: BTreeMap<(usize, String), Rc<File>>,
     programs: BTreeMap<String, Program>,
     /// The names of the programs that the zygote has yet to start.

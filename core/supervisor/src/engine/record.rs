@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufWriter, Write};
 
-/// Stands in for the result of a system call in the run's hash. Used for the calls that the kernel executes.
+/// The value that enters the run's hash in place of a system call's result when the kernel executes the call.
 const BY_KERNEL: i64 = -9999;
 
 #[derive(Default)]

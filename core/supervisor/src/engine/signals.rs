@@ -13,7 +13,7 @@ use libc::*;
 
 /// The kernel-internal errno that restarts a call if the signal's handler has `SA_RESTART`.
 const ERESTARTSYS: i32 = 512;
-/// The kernel-internal errno that restarts a call after any handler.
+/// The kernel-internal errno that restarts a call after a signal handler has run, regardless of the handler's flags.
 const ERESTARTNOINTR: i32 = 513;
 
 /// The calls that fail with `EINTR` even if the handler has `SA_RESTART`.
@@ -59,7 +59,7 @@ impl Signals {
         self.shared & self.effective() & !self.blocked != 0
     }
     /// Returns the signals that would run a handler or terminate the process. Other signals can be pending too, because
-    /// the kernel queues even ignored signals for a traced process.
+    /// the kernel queues a signal for a traced process even if the process ignores the signal.
     fn effective(&self) -> u64 {
         self.caught | !(self.ignored | HARMLESS)
     }
@@ -84,11 +84,11 @@ impl Engine {
         sys::signal_process(self.processes[process].pid, signal);
         self.process_signalled(process);
     }
-    /// Marks a process as signalled. The signal may still be on its way, until the sender's system call returns.
+    /// Marks a process as signalled. The signal may not be pending until the sender's system call has returned.
     pub(super) fn process_signalled(&mut self, process: usize) {
         self.signalled.push(process);
     }
-    /// Marks a thread as signalled. The signal may still be on its way, until the sender's system call returns.
+    /// Marks a thread as signalled. The signal may not be pending until the sender's system call has returned.
     pub(super) fn thread_signalled(&mut self, tid: i32) {
         let Some(process) = self.threads.get(&tid).map(|thread| thread.process) else { return };
         self.mark_signalled(tid, true);
@@ -123,8 +123,8 @@ impl Engine {
             .collect()
     }
 
-    /// Notifies the signalfds of each signalled process, and gives each of its signals to the first thread that accepts
-    /// the signal.
+    /// Notifies the signalfds of each signalled process. Also assigns each signal of the process to the first thread
+    /// that accepts the signal.
     pub(super) fn assign_signals(&mut self) {
         while !self.signalled.is_empty() {
             let process = self.signalled.remove(0);
@@ -161,7 +161,8 @@ impl Engine {
         }
     }
 
-    /// Returns whether a signal ends a wait. Disk waits are uninterruptible: PostgreSQL panics if `fsync` fails.
+    /// Returns whether a signal can interrupt `wait`. Disk waits are uninterruptible, because PostgreSQL panics if
+    /// `fsync` fails.
     fn is_interruptible(&self, thread: &Thread, wait: &WaitFor) -> bool {
         let is_for_object = match wait {
             WaitFor::Objects(objects) => !objects.is_empty(),

@@ -3,9 +3,9 @@
 //! Sysmon wakes several times while a node waits for each line of input. These wakeups account for more than half of
 //! all system calls, so the supervisor lengthens sysmon's sleeps.
 //!
-//! Sysmon's job is to reassign a processor (P) of the Go scheduler when its thread blocks in a system call. Goroutines
-//! that can run on a second P do not need this. Some programs do need it: sysmon wakes a thread, which then writes
-//! output. Throttling stops permanently in such a program.
+//! Sysmon's job is to reassign a processor (P) of the Go scheduler when the P's thread blocks in a system call. The
+//! reassignment is unnecessary if goroutines can run on a second P. Some programs do depend on sysmon: in these
+//! programs, sysmon wakes a thread, which then writes output. Throttling stops permanently in such a program.
 use super::clock::{MICROSECOND, SECOND};
 use super::threads::Thread;
 
@@ -14,7 +14,7 @@ use super::threads::Thread;
 const FIRST_SLEEP: u64 = 20 * MICROSECOND;
 const LONG_SLEEP: u64 = SECOND;
 /// Go's monitor thread (sysmon) sleeps this many times before it is throttled. The program sends its first replies in
-/// that period, which shows whether the program needs sysmon.
+/// that period, so the supervisor can tell whether the program needs sysmon.
 const TRIAL_SLEEPS: u32 = 50;
 
 #[derive(Default)]

@@ -33,8 +33,8 @@ pub enum State {
     Vfork,
 }
 
-/// The identity of a futex. A private futex is identified by process and address, and a shared futex by node,
-/// inode and offset.
+/// The identity of a futex. A private futex is identified by process and address, and a shared futex is identified by
+/// node, inode and offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FutexKey {
     Private(usize, u64),
@@ -83,9 +83,9 @@ pub struct Thread {
     /// Whether the current call is a restarted `clone` or `fork`. The kernel restarts both calls while a signal is
     /// pending.
     pub is_repeated: bool,
-    /// While this thread is in `clone`, the `clear_on_exit` address for the new thread.
+    /// The `clear_on_exit` address for the new thread. It applies while this thread is in a `clone` call.
     pub child_clear_on_exit: u64,
-    /// While this thread is in `clone` with `CLONE_PIDFD`, the descriptor number of the new pidfd.
+    /// The descriptor number of the new pidfd. Set only while this thread is in a `clone` call with `CLONE_PIDFD`.
     pub child_pidfd: Option<i32>,
     /// Whether a signal may have arrived since the thread last ran.
     pub is_signalled: bool,
@@ -152,8 +152,8 @@ pub struct Descriptor {
 pub struct Process {
     pub pid: i32,
     pub inner_id: i32,
-    /// An ID made of the process's node and its sequence number on that node. The processes of the harness do not
-    /// affect this ID, although they shift the indexes in `Engine::processes`.
+    /// An ID that combines the process's node with the process's sequence number on that node. The processes of the
+    /// harness do not affect this ID, although they shift the indexes in `Engine::processes`.
     pub serial: u64,
     /// The simulated user and group IDs, or `None` if the process sees its real IDs.
     pub identity: Option<super::syscalls::Identity>,
@@ -174,7 +174,7 @@ pub struct Process {
     pub is_alive: bool,
     /// Whether the process was stopped by `SIGSTOP`.
     pub is_stopped: bool,
-    /// The wait status of the last stop or resumption, until the parent has received it.
+    /// The wait status of the last stop or resumption. It is cleared once the parent has received it.
     pub job_status: Option<i32>,
     /// The wait status, once the process has exited.
     pub status: i32,
@@ -187,7 +187,7 @@ pub struct Process {
     /// The pidfd objects that refer to the process.
     pub pidfds: Vec<usize>,
     pub sysmon: Sysmon,
-    /// The features that the process asked for and the supervisor does not emulate.
+    /// The features that the process requested but that the supervisor does not emulate.
     pub refused: BTreeSet<String>,
 }
 

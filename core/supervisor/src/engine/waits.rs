@@ -64,7 +64,7 @@ impl Engine {
             self.schedule.add(tid);
         }
     }
-    /// Wakes each thread that waits on a changed object, so that the thread's system call is retried.
+    /// Wakes each thread that is waiting on an object that has changed. The thread's system call is then retried.
     pub(super) fn wake(&mut self) {
         for (tid, wait) in std::mem::take(&mut self.world.woken) {
             let is_waiting =

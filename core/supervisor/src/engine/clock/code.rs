@@ -1,8 +1,8 @@
 //! Machine code that replaces the kernel's vDSO functions in every program.
 //!
-//! The code is mapped at `ADDRESS`, followed by the time page, the node's page and the process's hint page. The code
-//! may use only these pages, relative jumps and caller-saved registers. Go and glibc call the replacements exactly as
-//! they call the real vDSO functions. Hiding the vDSO instead would turn every clock read into a system call.
+//! The code is mapped at `ADDRESS`. The time page, the node's page and the process's hint page follow the code. The
+//! code may use only these pages, relative jumps and caller-saved registers. Go and glibc call the replacements exactly
+//! as they call the real vDSO functions. Hiding the vDSO instead would turn every clock read into a system call.
 use std::arch::global_asm;
 
 /// The address of the clock code in every program. Linkers and kernels choose only higher addresses by default.
@@ -16,9 +16,10 @@ pub fn entry(name: &str) -> Option<u64> {
     ENTRIES.iter().position(|entry| *entry == name).map(|at| ADDRESS + 16 * at as u64)
 }
 
-/// Returns the address of a pointer to a stub that replaces a `syscall` instruction in Go programs.
+/// Returns the address that holds a pointer to a stub. The stub replaces a `syscall` instruction in Go programs.
 ///
-/// Set `compares` if the call site compares the result with -4095. Clear it if the call site returns the result.
+/// Set `compares` if the call site compares the result with -4095. Clear `compares` if the call site returns the
+/// result.
 pub fn shortcut(compares: bool) -> u64 {
     ADDRESS + 16 * ENTRIES.len() as u64 + if compares { 0 } else { 8 }
 }

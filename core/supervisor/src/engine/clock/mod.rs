@@ -4,8 +4,8 @@
 //! functions. Every read advances the clock slightly, because a loop that waits for time to pass would otherwise never
 //! end.
 //!
-//! The shared memory begins with the code page and the time page. One page per node follows, which holds the node's
-//! wall-clock offset. The rest is one hint page per process (see `shortcuts`).
+//! The shared memory begins with the code page and the time page. Next, each node has a page that holds its wall-clock
+//! offset. The rest of the memory holds one hint page per process (see `shortcuts`).
 pub mod code;
 pub mod shortcuts;
 
@@ -47,7 +47,7 @@ const STALLS: usize = 3;
 pub struct Clock {
     words: *mut u64,
     nodes: usize,
-    /// The wall-clock time at which the monotonic clock reads `START`.
+    /// The wall-clock time that corresponds to the monotonic time `START`.
     epoch: u64,
 }
 
@@ -135,7 +135,8 @@ impl Clock {
         self.set(self.node(node) + DRIFT, 0);
         self.set(self.node(node) + OFFSET, offset as u64);
     }
-    /// Makes the node's wall clock gain `millionths` parts per million from now on, without a jump.
+    /// Sets the drift of the node's wall clock to `millionths` parts per million. The drift applies from now on, so the
+    /// clock does not jump.
     pub fn set_drift(&self, node: usize, millionths: i64) {
         let offset = self.wall_offset(node);
         self.set(self.node(node) + OFFSET, offset as u64);
@@ -147,7 +148,8 @@ impl Clock {
     pub fn allow_stalls(&self, node: usize) {
         self.set(self.node(node) + STALLS, 1);
     }
-    /// Schedules a brief suspension (a stall) of whichever thread reads the clock after `reads` more reads.
+    /// Schedules a stall, which briefly suspends a thread. The stall occurs after `reads` more clock reads, and affects
+    /// whichever thread is then reading the clock.
     pub fn stall_after(&self, reads: u64) {
         self.set(READS_TO_STALL, reads.max(1));
     }

@@ -21,8 +21,8 @@ const NT_FILE: u32 = 0x4649_4c45;
 const PRESENT_OR_SWAPPED: u64 = 3 << 62;
 const OF_FILE: u64 = 1 << 61;
 
-/// Writes a core file of the process of thread `tid`. `pid` and the IDs in `threads` are those that the process sees.
-/// Pages of zeros become holes in the file.
+/// Writes a core file for the process that contains thread `tid`. `pid` and `threads` must hold the IDs that the
+/// process sees. Pages of zeros become holes in the file.
 pub fn write(path: &Path, tid: i32, pid: i32, threads: &[(i32, Registers)]) -> Result<()> {
     let mut mappings = mappings::of(tid)?;
     mappings.retain(|mapping| mapping.name != "[vsyscall]");
@@ -55,9 +55,9 @@ pub fn write(path: &Path, tid: i32, pid: i32, threads: &[(i32, Registers)]) -> R
     file.set_len(at)
 }
 
-/// Selects the part of a mapping to save in the core file. A debugger reads the rest from the mapped file.
+/// Selects which part of a mapping is saved in the core file. A debugger reads the rest from the mapped file.
 ///
-/// Returns the size of that part in bytes, and the numbers of the pages that may hold data.
+/// Returns the size of the saved part in bytes, and the numbers of the pages that may hold data.
 fn saved_pages(mapping: &Mapping, pagemap: &File) -> Result<(u64, Vec<u64>)> {
     let size = mapping.end - mapping.start;
     if !mapping.is_readable || size > MAPPING_MAX || (mapping.is_shared && has_file(mapping)) {

@@ -1,7 +1,7 @@
 //! Core files of a node's processes at a given virtual time.
 //!
-//! The registers of a thread can be read only after its system call has returned. Dumping therefore fails the pending
-//! calls, and then kills the processes. The history remains valid up to the time of the dump.
+//! The registers of a thread can be read only after its system call has returned. The supervisor therefore makes the
+//! pending calls fail, and kills the processes after the dump. The history remains valid up to the time of the dump.
 mod elf;
 
 use super::clock::{code, PAGE, START};
@@ -67,8 +67,8 @@ impl Engine {
     }
 }
 
-/// Unwinds a thread's registers out of the vDSO replacement (`clock::code`), which a debugger cannot unwind. That code
-/// keeps only return addresses on the stack.
+/// If a thread is in the vDSO replacement (`clock::code`), unwinds its registers to the calling function. A debugger
+/// cannot unwind through the replacement. The replacement keeps only return addresses on the stack.
 fn leave_clock_code(tid: i32, state: &mut Registers) {
     let registers = &mut state.general;
     for _ in 0..DEPTH_MAX {

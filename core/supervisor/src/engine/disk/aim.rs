@@ -1,5 +1,5 @@
-//! Faults that an event triggers, such as a sync or a rename. The node is paused when the event occurs, and stays
-//! paused until the harness kills it, cuts its power or resumes it.
+//! Faults that are triggered by an event, such as a sync or a rename. The node is paused when the event occurs, and
+//! stays paused until the harness kills it, cuts its power or resumes it.
 use super::Disk;
 use crate::engine::Engine;
 use std::collections::BTreeMap;
@@ -7,7 +7,7 @@ use std::path::Path;
 
 /// The maximum number of sites to track for each kind of event. See `Aiming::visits`.
 const SITES_MAX: usize = 1024;
-/// A site (see `Aiming::visits`) is rare if some other site has been visited at least this many times as often.
+/// A site (see `Aiming::visits`) is rare if the visit count of another site is higher by at least this factor.
 const RARITY: u64 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,9 +18,9 @@ pub enum Moment {
     AfterSync,
     BeforeRename,
     AfterRename,
-    /// The node has sent another node a message while the sender's disk held unsynced data.
+    /// The node has sent a message to another node while the sender's disk held unsynced data.
     UnsyncedSend,
-    /// The node has sent a client a message while the node's disk held unsynced data.
+    /// The node has sent a message to a client while the node's disk held unsynced data.
     UnsyncedReply,
 }
 
@@ -46,7 +46,7 @@ pub struct Aim {
     pub moment: Moment,
     /// Until this time, only rare events can trigger the fault. See `Aiming::visits`.
     pub selective_until: u64,
-    /// The time that is added to each sync, which widens the window in which data are unsynced.
+    /// The time that is added to each sync. A longer sync leaves data unsynced for longer.
     pub sync_delay: u64,
     /// The file whose event triggered the fault.
     pub hit: Option<String>,
@@ -86,7 +86,8 @@ impl Disk {
 }
 
 impl Engine {
-    /// Reports that the event `moment` occurred on the file `path`. Returns `true` if this made a fault pause `node`.
+    /// Reports that the event `moment` occurred on the file `path`. Returns `true` if the event triggered a fault,
+    /// which pauses `node`.
     pub(crate) fn reach(&mut self, node: usize, moment: Moment, path: &Path) -> bool {
         let Some(disk) = self.disks.get_mut(&node) else { return false };
         let (is_rare, now) = (disk.aiming.visit(moment, path), self.clock.now());

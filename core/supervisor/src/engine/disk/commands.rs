@@ -12,7 +12,7 @@ type Reply = Result<Value, String>;
 
 /// The ID of the first random number stream for power losses. Each power loss of each node has its own stream.
 const POWER_STREAMS: u64 = 1 << 48;
-/// The maximum number of files, and of reverted directory changes, that the reply to the `power` command lists.
+/// The maximum length of two lists in the reply to the `power` command: the files, and the reverted directory changes.
 const DETAILS_MAX: usize = 8;
 
 impl Engine {

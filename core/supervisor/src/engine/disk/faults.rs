@@ -4,7 +4,7 @@ use crate::engine::clock::MILLISECOND;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Impairment {
-    /// Operations that need more space fail.
+    /// An operation fails if it needs more space.
     Full,
     ReadOnly,
     /// Every access blocks until the fault ends.
@@ -77,7 +77,8 @@ impl Disk {
         let fault = self.fault.take_if(|fault| fault.name == name)?;
         Some((fault.hits, std::mem::take(&mut self.hung)))
     }
-    /// Returns the effect of the active fault on a disk access by thread `tid`. Also counts the affected accesses.
+    /// Returns how the active fault affects thread `tid` when the thread accesses the disk. Also counts the affected
+    /// accesses.
     pub fn effect(&mut self, access: Access, tid: i32) -> Effect {
         let Some(fault) = &mut self.fault else { return Effect::None };
         let effect = match (fault.impairment, access) {

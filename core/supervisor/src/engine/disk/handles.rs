@@ -29,7 +29,8 @@ pub fn pin(path: impl AsRef<Path>, flags: i32) -> Result<File> {
 
 /// Reopens a regular file. If the file's mode forbids that, the mode is relaxed temporarily.
 ///
-/// This is needed because a program can write to a read-only file through a descriptor that it opened earlier.
+/// This is needed because a program can write to a read-only file through a descriptor that was opened before the file
+/// became read-only.
 pub fn reopen(link: &Path, is_writable: bool) -> Result<File> {
     let open = || OpenOptions::new().read(true).write(is_writable).open(link);
     match open() {
@@ -87,8 +88,8 @@ pub fn read_padded(file: &File, bytes: &mut [u8], at: u64) -> usize {
     filled
 }
 
-/// Returns the first offset at or after `from` that is not in a hole. The preallocated logs of databases are large and
-/// mostly empty.
+/// Returns the offset of the first data at or after `from`, skipping any hole. Skipping matters because the
+/// preallocated logs of databases are large and mostly empty.
 pub fn next_data(file: &File, from: u64) -> Option<u64> {
     // SAFETY: `lseek` takes no pointers, and the file is open.
     u64::try_from(unsafe { libc::lseek(file.as_raw_fd(), i64::try_from(from).ok()?, libc::SEEK_DATA) }).ok()

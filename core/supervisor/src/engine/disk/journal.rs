@@ -1,7 +1,7 @@
 //! The journal: an ordered list of a disk's metadata changes that are not yet durable. Each entry is atomic.
 //!
 //! An entry stores the paths that its files had at the time of the change. Two rules make these paths valid again when
-//! the entry is reverted. Entries are reverted newest first, and entries on related paths become durable in order.
+//! the entry is reverted: entries are reverted newest first, and entries on related paths become durable in order.
 use super::handles::{copy_sparse, id_of, link_target, link_to, pin, reopen};
 use super::{FileId, Stamp};
 use crate::engine::kernel::root::Root;
@@ -14,7 +14,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{symlink, MetadataExt};
 use std::path::{Path, PathBuf};
 
-/// The capacity of the journal. When it is full, its older half is committed.
+/// The capacity of the journal. When the journal is full, the older half of its entries is committed.
 const ENTRIES_MAX: usize = 1024;
 /// The maximum number of deleted files that the journal can restore. Each file holds one descriptor open.
 const REMOVED_MAX: usize = 32;
@@ -28,12 +28,12 @@ pub struct Removed {
 }
 
 pub enum Action {
-    /// A new name, for a new file or an existing one.
+    /// The creation of a name, either for a new file or for an existing file.
     Create(PathBuf),
     Remove(PathBuf, Removed),
-    /// A rename from the first path to the second, and the file that it replaced.
+    /// A rename from the first path to the second. The third field is the file that the rename replaced, if any.
     Rename(PathBuf, PathBuf, Option<Removed>),
-    /// A swap of two paths (`RENAME_EXCHANGE`). The ID is that of the file that was at the second path.
+    /// A swap of two paths (`RENAME_EXCHANGE`). The ID identifies the file that was at the second path.
     Exchange(PathBuf, PathBuf, FileId),
     /// A truncation or an `fallocate`, and the bytes that it discarded.
     Resize(Range<u64>),
@@ -99,7 +99,8 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Adds an entry. If the journal is now too large, returns a stamp. The caller must commit all entries up to it.
+    /// Adds an entry. If the journal is now too large, returns a stamp. The caller must commit all entries up to that
+    /// stamp.
     pub fn add(&mut self, entry: Entry) -> Option<Stamp> {
         self.entries.push(entry);
         if self.entries.len() > ENTRIES_MAX {

@@ -86,7 +86,7 @@ impl Disk {
         self.shadows.retain(|_, shadow| is_mapped(&path_of(&shadow.file)));
     }
 
-    /// Records the stores to `bytes` of a file as changes, if the file is mapped.
+    /// If the file is mapped, finds the new stores in the range `bytes` and records them as changes.
     pub(super) fn find_stores(&mut self, id: FileId, bytes: Range<u64>) {
         let Some(shadow) = self.shadows.get_mut(&id) else { return };
         let changes = shadow.update(bytes);

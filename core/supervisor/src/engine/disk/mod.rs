@@ -1,6 +1,6 @@
 //! A node's simulated disk. It tracks which changes are durable and which ones a power loss may discard.
 //!
-//! `docs/disk-model.md` states the rules and the file systems that follow them.
+//! `docs/disk-model.md` states the rules, and lists the file systems that follow these rules.
 //!
 //! The real files act as the page cache, and syncs never reach the real disk. Until a change is durable, the disk keeps
 //! the earlier state. The `pages` module keeps data and sizes, and the `journal` module keeps names. Every change has a
@@ -41,7 +41,8 @@ pub type FileId = (u64, u64);
 /// The sequence number of a change to a disk.
 type Stamp = u64;
 
-/// The age at which a change is written back without a sync, as by Linux's default `vm.dirty_expire_centisecs`.
+/// A change is written back without a sync when it reaches this age. The value is Linux's default for
+/// `vm.dirty_expire_centisecs`.
 const DIRTY_EXPIRY: u64 = 30 * SECOND;
 /// The maximum memory, in bytes, for the undo data of one disk. Above this limit, the oldest changes become durable.
 const MEMORY_MAX: usize = 64 << 20;
@@ -123,7 +124,7 @@ impl Disk {
             directory.is_ok_and(|directory| mount_of(&directory) == mount_of(file))
         })
     }
-    /// Returns `path` relative to the directory of the disk that contains it.
+    /// Returns `path` relative to the directory that contains it, which is one of the disk's `directories`.
     pub fn short_name(&self, path: &Path) -> String {
         let below = self.directories.iter().filter(|directory| directory.parent().is_some());
         let short = below.filter_map(|directory| path.strip_prefix(directory).ok()).next().unwrap_or(path);
@@ -137,7 +138,7 @@ impl Disk {
         self.stamp += 1;
         self.stamp
     }
-    /// Returns whether a file still has a name, or could get one back in a power loss.
+    /// Returns whether a file still has a name, or whether a power loss could restore its name.
     fn can_survive(&self, data: &Metadata) -> bool {
         data.nlink() > 0 || self.journal.removed(id_of(data)).is_some()
     }
@@ -162,7 +163,7 @@ impl Disk {
         self.add_change(id, path, pages, size);
         self.limit_memory();
     }
-    /// Saves the data in the range `bytes`, which a truncation or an `fallocate` is about to zero or remove.
+    /// Saves the data in the range `bytes` before a truncation or an `fallocate` zeros or removes that data.
     pub fn before_resize(&mut self, file: &File, data: &Metadata, bytes: Range<u64>) -> Resize {
         self.find_stores(id_of(data), bytes.clone());
         Resize::prepare(file, data.len(), bytes, MEMORY_MAX / 2)
@@ -203,7 +204,7 @@ impl Disk {
         }
         Sync { scope, stamp: self.next_stamp() }
     }
-    /// Returns whether a sync is for a file that has no unsynced data.
+    /// Returns whether `sync` applies to a file that has no unsynced data.
     pub fn is_clean(&self, sync: &Sync) -> bool {
         matches!(&sync.scope, Scope::File { id, .. } if !self.files.contains_key(id))
     }
@@ -222,8 +223,8 @@ impl Disk {
             }
         }
     }
-    /// Fails a sync, and returns the files that had pages to write. As on Linux, the unwritten pages stay readable but
-    /// are no longer dirty.
+    /// Makes a sync fail, and returns the files that had pages to write. As on Linux, the unwritten pages stay readable
+    /// but are no longer dirty.
     pub fn fail_sync(&mut self, sync: Sync) -> Vec<FileId> {
         let now = self.next_stamp();
         let (only, bytes) = match sync.scope {
@@ -251,7 +252,7 @@ impl Disk {
         }
         self.limit_memory();
     }
-    /// Records the time `now` as an upper bound on when the changes so far were made.
+    /// Records that all changes so far were made no later than the time `now`.
     pub fn note_time(&mut self, now: u64) {
         self.ages.push_back((now, self.stamp));
     }

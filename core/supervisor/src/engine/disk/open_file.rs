@@ -15,14 +15,14 @@ pub struct OpenFile {
     /// The file's path on the node, as of the first time that the supervisor saw this descriptor.
     pub path: PathBuf,
     /// Two cached files: a readable descriptor for this file, and the `/proc/TID/fdinfo` entry of the program's
-    /// descriptor. Only the most recent files keep this cache.
+    /// descriptor. Only the most recently cached pairs are kept.
     pub handles: RefCell<Option<Rc<(File, File)>>>,
     /// The write-back error that the next sync through this descriptor reports.
     pub error: Cell<Option<i32>>,
     pub listing: RefCell<Listing>,
 }
 
-/// The progress of a program that reads a directory.
+/// The entries of a directory that a program is reading, and the program's position among them.
 #[derive(Default)]
 pub struct Listing {
     /// The name, inode number and type of each directory entry. Filled on the first read, and cleared by a rewind.

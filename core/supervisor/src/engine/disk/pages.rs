@@ -25,7 +25,7 @@ pub struct Change {
     failed_at: Stamp,
 }
 
-/// A page's number and a change to that page.
+/// A page number, paired with a change to that page.
 pub type Overwritten = (u64, Change);
 
 impl Change {
@@ -81,7 +81,7 @@ pub fn overwritten(file: &File, bytes: Range<u64>, size: u64) -> Vec<Overwritten
 pub struct Resize {
     pub(super) size: u64,
     pub(super) bytes: Range<u64>,
-    /// The data that the resize discards, or `None` if there is too much to keep.
+    /// The data that the resize discards, or `None` if the data is too large to save.
     pub(super) discarded: Option<Vec<Overwritten>>,
 }
 
@@ -138,7 +138,8 @@ impl DirtyFile {
             || self.pages.values().flatten().any(|change| change.stamp <= stamp && change.needs_journal)
     }
 
-    /// Makes the range `bytes` durable as of `stamp`, in whole pages. `size` is the size that the file had at `stamp`.
+    /// Makes the changes up to `stamp` durable in every page that overlaps the range `bytes`. `size` is the size that
+    /// the file had at `stamp`.
     pub fn write_back(&mut self, stamp: Stamp, bytes: Range<u64>, size: u64) {
         // A page is written whole, so rewriting any part of it also saves the changes that failed earlier.
         let is_dirty = |change: &Change| change.stamp <= stamp && stamp < change.failed_at;
@@ -167,7 +168,7 @@ impl DirtyFile {
             self.pages.remove(&page);
         }
     }
-    /// Marks the pages that overlap `bytes` as clean without writing them. Returns whether any was dirty.
+    /// Marks the pages that overlap `bytes` as clean without writing them. Returns whether any of the pages was dirty.
     pub fn fail(&mut self, now: Stamp, bytes: Range<u64>) -> bool {
         let changes = self.pages.range_mut(pages_of(bytes)).flat_map(|(_, changes)| changes);
         let mut was_dirty = false;

@@ -1,4 +1,5 @@
-//! Simulated power loss. Randomly selects the unsynced changes that survive, and reverts the others in the real files.
+//! Simulated power loss. A random subset of the unsynced changes survives. The other changes are reverted in the real
+//! files.
 use super::handles::{id_of, link_to, read_padded, reopen};
 use super::journal::{Action, Entry, Reverter};
 use super::pages::{Change, DirtyFile, PAGE};
@@ -16,13 +17,13 @@ use std::path::{Path, PathBuf};
 const SECTOR: usize = 512;
 /// The probability that a power loss discards all unsynced changes. This is the usual fate of recently written data.
 const TOTAL_LOSS: f64 = 0.25;
-/// The probability that a page that was being written is torn.
+/// The probability that a power loss tears a page while the page is being written.
 const TEARING: f64 = 0.2;
 
 #[derive(Default, Debug)]
 pub struct FileLoss {
     pub name: String,
-    /// The numbers of unsynced bytes that were lost and that survived.
+    /// The number of unsynced bytes that were lost. `kept` is the number of unsynced bytes that survived.
     pub lost: u64,
     pub kept: u64,
     pub torn_pages: u64,
@@ -45,9 +46,10 @@ pub struct Loss {
 /// The progress of one file's write-back at the moment of a power loss.
 #[derive(Clone, Copy)]
 enum Progress {
-    /// The disk received exactly the changes up to this stamp.
+    /// The disk received every change up to this stamp, and no later change.
     UpTo(Stamp),
-    /// Each page reached the disk with this probability. A separate random draw decides whether the new file size did.
+    /// Each page reached the disk with this probability. A separate random draw decides whether the new file size also
+    /// reached the disk.
     Scattered(f64),
 }
 
@@ -98,7 +100,7 @@ fn differences(first: &[u8], second: &[u8]) -> u64 {
     first.iter().zip(second).filter(|(first, second)| first != second).count() as u64
 }
 
-/// Reverts the unsynced changes of `file` that do not survive the power loss.
+/// Reverts each unsynced change to `file` unless the change survives the power loss.
 fn damage(file: &File, dirty: &DirtyFile, mut chooser: Chooser) -> Result<FileLoss> {
     let before = file.metadata()?.len();
     let size = chooser.size(&dirty.sizes, before);

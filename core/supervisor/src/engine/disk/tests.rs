@@ -99,7 +99,8 @@ impl Drop for Scene {
     }
 }
 
-/// Runs `program` and cuts the power, once for each seed. Returns the distinct resulting states of the files `names`.
+/// Runs `program` and cuts the power, once for each seed. Returns the distinct states in which these runs leave the
+/// files listed in `names`.
 fn outcomes(test: &str, names: &[&str], seeds: u64, program: impl Fn(&mut Scene)) -> BTreeSet<String> {
     let outcome = |seed| {
         let mut scene = Scene::new(test);

@@ -6,8 +6,8 @@ const ALLOW: u32 = 0x7fff_0000;
 const USER_NOTIF: u32 = 0x7fc0_0000;
 const NO_SUCH_CALL: u32 = 0x0005_0000 | libc::ENOSYS as u32;
 const NEW_LISTENER: u64 = 1 << 3;
-/// The seccomp flag that makes a system call uninterruptible, except by fatal signals, once the supervisor has received
-/// the call. Requires Linux 5.19.
+/// The seccomp flag that protects a system call from interruption once the supervisor has received the call. Only fatal
+/// signals can still interrupt the call. The flag requires Linux 5.19.
 const WAIT_KILLABLE_RECV: u64 = 1 << 5;
 /// The first system call number of the x32 ABI.
 const NUMBERS_MAX: u32 = 0x4000_0000;

@@ -52,7 +52,7 @@ pub struct Listener(pub OwnedFd);
 
 impl Listener {
     /// Asks the kernel to stay on one CPU when switching between the supervisor and a program. This is cheaper than
-    /// waking a second CPU. Has no effect before Linux 6.6.
+    /// waking a second CPU. The request has no effect before Linux 6.6.
     pub fn wake_synchronously(&self) {
         // SAFETY: this request takes its flags by value.
         unsafe { ioctl(self.0.as_raw_fd(), SET_FLAGS, 1u64) };

@@ -17,7 +17,8 @@ fn was_refused() -> bool {
     matches!(std::io::Error::last_os_error().raw_os_error(), Some(libc::EPERM | libc::ENOSYS))
 }
 
-/// Fills `bytes` from `address` as far as memory is mapped, and returns the number of bytes read.
+/// Copies the memory at `address` into `bytes`, and returns the number of bytes read. Stops where the mapped memory
+/// ends.
 fn read_into(tid: i32, address: u64, bytes: &mut [u8]) -> usize {
     let (here, there) = (piece(bytes.as_mut_ptr() as u64, bytes.len()), piece(address, bytes.len()));
     // SAFETY: the kernel writes only to `bytes`, which `here` describes. It validates `there` itself.

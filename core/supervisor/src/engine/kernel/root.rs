@@ -13,7 +13,7 @@ impl Root {
     }
 
     /// Opens a path as the node sees it. Symbolic links and `..` cannot lead out of the root, and the links in
-    /// `/proc/PID` are not followed. A file that `O_CREAT` creates has mode 0600.
+    /// `/proc/PID` are not followed. If `O_CREAT` creates the file, its mode is 0600.
     pub fn open(&self, path: impl AsRef<[u8]>, flags: i32) -> Result<File> {
         sys::open_in_root(self.0.as_fd(), &CString::new(path.as_ref())?, flags)
     }

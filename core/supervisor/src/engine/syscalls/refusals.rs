@@ -6,12 +6,13 @@ use crate::engine::Engine;
 use std::collections::BTreeSet;
 
 const FCHMODAT2: &str = "call 452";
-/// The system calls that C libraries and language runtimes try at first but can do without. A program never fails
-/// because one of these calls was refused.
+/// The system calls that C libraries and language runtimes try to use but do not require. A program never fails because
+/// one of these calls was refused.
 const PROBES: [&str; 5] = ["rseq", "get_mempolicy", "pkey_alloc", "openat2", FCHMODAT2];
 
 impl Engine {
-    /// Fails a call that has no handler, as a kernel that lacks or forbids the call would.
+    /// Makes a call fail because it has no handler. The error is the one that Linux returns for a missing or forbidden
+    /// call.
     pub(super) fn refuse(&mut self, c: Caller) -> Answer {
         self.refused(c, table::name(c.number));
         Err(match table::treatment(c.number) {

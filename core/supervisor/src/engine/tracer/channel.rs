@@ -12,8 +12,8 @@ const WAKE: libc::c_int = libc::SIGUSR1;
 /// The maximum time to wait for a killed process to exit. An exit normally takes milliseconds.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A notice from the tracer or the watchdog to the main loop. It tells the loop that the system call that it is waiting
-/// for may never arrive.
+/// A notice from the tracer or the watchdog to the main loop. The loop is waiting for a system call, and a notice means
+/// that this call may never arrive.
 #[derive(Debug, PartialEq)]
 pub enum Notice {
     /// A thread exited unexpectedly, with this wait status.
@@ -50,13 +50,13 @@ pub struct Channel {
     tracer: AtomicU64,
     /// The node of the program that is calling `execve`.
     pub loading_node: AtomicUsize,
-    /// The hint page for the program that is calling `execve`, or 0 for none.
+    /// The hint page for the program that is calling `execve`, or 0 if that program has no hint page.
     pub loading_hint_page: AtomicUsize,
     /// Whether the tracer failed to unmap the kernel's vDSO in any program.
     pub vdso_remained: AtomicBool,
     /// The ID of the running thread, or 0 if there is none.
     pub running: AtomicU64,
-    /// The number of times that a thread has been resumed.
+    /// The total number of times that any thread has been resumed.
     pub resumptions: AtomicU64,
     /// Whether other threads are runnable. If there are none, the running thread gets more CPU time before preemption.
     pub others_wait: AtomicBool,
@@ -103,7 +103,7 @@ impl Channel {
 
     // Methods for the main loop.
 
-    /// Removes and returns the queued `(parent, child)` thread IDs of newly created threads.
+    /// Empties the queue of newly created threads, and returns their `(parent, child)` thread IDs.
     pub fn new_threads(&self) -> VecDeque<(i32, i32)> {
         std::mem::take(&mut self.state().new_threads)
     }

@@ -1,7 +1,8 @@
-//! Interruption of threads with `PTRACE_INTERRUPT`. An interrupt lets the supervisor do more to a thread than answer
-//! its system call.
+//! Interruption of threads with `PTRACE_INTERRUPT`. Without an interrupt, the supervisor can only answer a thread's
+//! system call.
 //!
-//! A thread that is blocked in an emulated call stops when the call returns, before it handles any signal.
+//! If the interrupted thread is blocked in an emulated call, it stops when the call returns. The thread stops before it
+//! handles any signal.
 use super::channel::{Channel, Notice};
 use super::setup::{registers, set_registers};
 use super::spinning::{Finding, Inspection};
@@ -17,7 +18,7 @@ const SYSCALL_LENGTH: u64 = 2;
 
 #[derive(Clone, Copy)]
 pub enum Action {
-    /// Takes no further action. The interrupt itself makes the thread check for signals that were sent to its process.
+    /// Takes no further action. The interrupt itself makes the thread check for the pending signals of its process.
     CheckSignals,
     /// Makes the thread call `rt_sigsuspend` with the signal mask at this address. That call delivers a pending signal
     /// and restores the previous mask, as `ppoll` does.
@@ -26,16 +27,17 @@ pub enum Action {
     Clear { address: u64, length: usize },
     /// Preempts the thread if it is spinning.
     ///
-    /// The field holds `Channel::resumptions` as of the request. The request is dropped if that counter has changed,
-    /// because the thread has then made a system call.
+    /// The field holds the value that `Channel::resumptions` had at the time of the request. The request is dropped if
+    /// that counter has changed, because the thread has then made a system call.
     Inspect(u64),
-    /// Preempts the thread, spinning or not. As in `Inspect`, the field holds `Channel::resumptions`.
+    /// Preempts the thread, whether or not it is spinning. As in `Inspect`, the field holds `Channel::resumptions`.
     Preempt(u64),
 }
 
 enum Stage {
     Interrupted(Action),
-    /// The thread is in an injected `rt_sigsuspend` call. The field holds the registers from before the injection.
+    /// The thread is in an injected `rt_sigsuspend` call. The field holds the registers as they were before the
+    /// injection.
     Suspended(Box<user_regs_struct>),
     Stepping(Inspection),
 }

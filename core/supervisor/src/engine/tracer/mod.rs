@@ -147,7 +147,7 @@ impl Tracer {
         true
     }
 
-    /// Reads the time stamp counter, which counts virtual nanoseconds. Returns its low and its high half.
+    /// Reads the time stamp counter, which counts virtual nanoseconds. Returns the low 32 bits and the high 32 bits.
     fn time_stamp(&self) -> [u64; 2] {
         self.clock.charge(20);
         let time = self.clock.now();

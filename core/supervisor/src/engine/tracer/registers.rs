@@ -5,7 +5,7 @@ use std::io::{Error, Result};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-/// The maximum real time for a thread to stop. It normally takes microseconds.
+/// The maximum real time to wait for a thread to stop. Stopping normally takes microseconds.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub struct Registers {

@@ -8,14 +8,14 @@ use crate::engine::kernel::memory;
 use libc::*;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// The length of the longest cycle that is detected, in instructions. An interpreter's loop has a few hundred.
+/// The maximum number of instructions in a detectable cycle. An interpreter's loop has a few hundred instructions.
 const CYCLE_MAX: usize = 600;
 /// A loop counts as spinning after this many identical iterations.
 ///
 /// Two are not enough, because a counter in memory may be visible only through the parity flag. That flag never has the
 /// same value three times in a row.
 const ROUNDS: usize = 3;
-/// A thread's compared state includes this many bytes on each side of the stack pointer.
+/// The number of bytes on each side of the stack pointer that are included when a thread's states are compared.
 const STACK_BYTES: u64 = 128;
 const ARITHMETIC_FLAGS: u64 = 0x8d5;
 
@@ -24,7 +24,7 @@ pub enum Finding {
     Progresses,
 }
 
-/// The instruction pointer, and a hash of the registers and the top of the stack.
+/// The instruction pointer, paired with a hash that covers the registers and the top of the stack.
 type ThreadState = (u64, u64);
 
 pub struct Inspection {

@@ -1,7 +1,7 @@
 //! The vectors at the top of a new program's stack: its arguments, its environment and the auxiliary vector.
 //!
-//! The kernel's auxiliary vector describes the host. Newer kernels also make it longer, which shifts the stack. The
-//! tracer therefore replaces it with a vector of fixed entries.
+//! The kernel's auxiliary vector describes the host. The vector is also longer on newer kernels, which shifts the
+//! stack. The tracer therefore replaces the vector with a fixed list of entries.
 use super::cpu;
 use crate::engine::kernel::memory;
 use libc::*;
@@ -16,7 +16,7 @@ const USER: u64 = 1000;
 
 pub struct Stack {
     pointer: u64,
-    /// The argument count and the null-terminated arrays of arguments and variables.
+    /// The argument count, followed by the null-terminated arrays of arguments and of environment variables.
     arrays: Vec<u64>,
     auxiliary: BTreeMap<u64, u64>,
 }

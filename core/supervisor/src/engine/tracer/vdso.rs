@@ -1,7 +1,8 @@
-//! A replacement for the kernel's vDSO, whose functions jump to `clock::code`.
+//! A replacement for the kernel's vDSO. The functions of the replacement jump to `clock::code`.
 //!
-//! The size of the kernel's vDSO and of its data pages varies between versions, and would shift every later mapping.
-//! Its symbols vary too. The tracer therefore covers these pages with a region of a fixed size and fixed contents.
+//! The size of the kernel's vDSO and of its data pages varies between kernel versions, which would shift every later
+//! mapping. The vDSO's symbols vary too. The tracer therefore covers these pages with a region of a fixed size and
+//! fixed contents.
 use super::mappings::Mapping;
 use crate::engine::clock::{code, PAGE};
 

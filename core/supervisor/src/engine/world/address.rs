@@ -10,7 +10,7 @@ pub enum SocketAddress {
     /// An IP address and port. The flag is `true` if the address is encoded as IPv6.
     Inet(Address, bool),
     Netlink(u32),
-    /// A path, an abstract name with its leading null byte, or nothing for an unnamed socket.
+    /// A path, or an abstract name that includes its leading null byte. An unnamed socket has an empty name.
     Unix(Vec<u8>),
 }
 

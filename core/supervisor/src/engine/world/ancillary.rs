@@ -62,7 +62,7 @@ impl Records {
     pub fn count(&self) -> usize {
         self.waiting.len()
     }
-    /// Marks the range `message` of the unread bytes as one message.
+    /// Records that the unread bytes in the range `message` form one message.
     pub fn add(&mut self, message: Range<usize>, ancillary: Ancillary) {
         self.waiting.push_back((self.taken + message.start..self.taken + message.end, ancillary));
     }
@@ -76,7 +76,7 @@ impl Records {
         (message.start < self.taken + count || message.is_empty()).then_some(ancillary)
     }
     /// Consumes `count` bytes of the stream, and returns their ancillary data. A message's descriptors are returned
-    /// with its first byte. Its credentials are returned with every read of the message.
+    /// with its first byte. The message's credentials are returned with every read of the message.
     pub fn take(&mut self, count: usize) -> Ancillary {
         let is_reached = self.peek(count).is_some();
         self.taken += count;

@@ -26,14 +26,15 @@ pub struct Datagrams {
     /// The address that was passed to `bind`. A disconnect restores this address, which discards any automatically
     /// assigned IP address or port.
     pub bound: Address,
-    /// The address that was passed to `connect`. The socket sends there by default, and receives only from there.
+    /// The address that was passed to `connect`. The socket sends to this address by default, and receives only from
+    /// this address.
     pub remote: Option<Address>,
     /// The socket to which a Unix socket is connected.
     pub peer: Option<usize>,
-    /// The unread messages. Each is paired with the socket in whose buffer it takes up space.
+    /// The unread messages. Each message takes up space in one socket's buffer, and is paired with that socket.
     ///
-    /// For UDP, that socket is the receiver, and a full buffer drops messages. For a Unix socket, it is the sender, and
-    /// a full buffer blocks.
+    /// For UDP, that socket is the receiver, and messages are dropped when the buffer is full. For Unix sockets, that
+    /// socket is the sender, which blocks when the buffer is full.
     pub received: VecDeque<(usize, Delivery)>,
     /// The buffer space that is charged to this socket.
     pub charged: usize,

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, VecDeque};
 const EDGE: u32 = libc::EPOLLET as u32;
 const ONCE: u32 = libc::EPOLLONESHOT as u32;
 
-/// The identity of an epoll watch: a descriptor number, and the object behind that descriptor when the watch was added.
+/// The identity of an epoll watch: a descriptor number, and the object that the descriptor referred to when the watch
+/// was added.
 pub type Key = (i32, usize);
 
 struct Item {
@@ -43,7 +44,8 @@ impl Epoll {
     pub fn ready(&self) -> impl Iterator<Item = (Key, u32)> + '_ {
         self.pending.iter().filter_map(|key| Some((*key, self.items.get(key)?.wanted())))
     }
-    /// Handles a change to a watched object. Queues the watch and returns `true` if the watch wants any `ready` event.
+    /// Handles a change to a watched object. Queues the watch and returns `true` if the watch requests any of the
+    /// events in `ready`.
     ///
     /// An edge-triggered watch fires on any new data, even if the object was already ready.
     pub fn changed(&mut self, key: Key, ready: u32) -> bool {

@@ -14,13 +14,13 @@ pub enum Event {
         object: usize,
         generation: u64,
     },
-    /// A timer that sends a signal expires. The event is ignored if the timer is not due.
+    /// The expiration of a timer that sends a signal. The event is ignored if the timer is not due.
     Alarm {
         process: usize,
         timer: crate::engine::syscalls::processes::timers::TimerId,
     },
     Arrival(Message),
-    /// A connection attempt fails with `error`, unless it has already completed.
+    /// The failure of a connection attempt with `error`. The event is ignored if the attempt has already completed.
     ConnectFailure {
         socket: usize,
         error: i32,
@@ -31,7 +31,7 @@ pub enum Event {
         socket: usize,
         timer: super::tcp::timers::Timer,
     },
-    /// Disk work is due.
+    /// A disk has work to do at this time.
     #[allow(dead_code)]
     Disk,
     Start(crate::engine::zygote::Program),

@@ -18,7 +18,8 @@ pub struct FileWatch {
     waiting: i32,
     /// The latest inotify rename cookie: the kernel's value, and the deterministic value that replaces it.
     ///
-    /// A cookie links the two events of a rename. The kernel's values count renames on the whole host.
+    /// A cookie links the two events of a rename. The kernel's value depends on the number of renames on the whole
+    /// host.
     last_cookie: (u32, u32),
 }
 

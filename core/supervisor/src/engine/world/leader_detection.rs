@@ -1,6 +1,6 @@
 //! A heuristic that infers the leader from traffic: a leader broadcasts, receives a reply, and soon broadcasts again.
 //!
-//! A candidate shows this pattern as soon as it wins an election, before any other node has received the result. A
+//! A candidate shows this pattern as soon as it wins an election, even before any other node has learned who won. A
 //! partitioned leader receives no reply, and a losing candidate takes longer to try again.
 use crate::engine::clock::MILLISECOND;
 use std::collections::{BTreeMap, BTreeSet};

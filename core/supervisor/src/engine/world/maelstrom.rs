@@ -23,8 +23,8 @@ pub const PORT: u16 = 0;
 
 /// If a Maelstrom message has at least this latency, its arrival time is rounded up to a whole millisecond.
 ///
-/// Copies of a broadcast from two neighbors then wake the receiver only once. This halves the cost of a broadcast among
-/// many nodes.
+/// If two neighbors forward the same broadcast, the two copies then wake the receiver only once. This halves the cost
+/// of a broadcast among many nodes.
 pub const SLOW: u64 = 10 * MILLISECOND;
 
 /// The maximum length of an output line. A longer line is not routed. The harness receives its first `SHOWN` bytes.
@@ -40,7 +40,7 @@ pub struct Router {
     /// The number of messages from one node to another.
     pub direct: u64,
     pub detector: LeaderDetector,
-    /// The source of seeds for splitting standard input, if that is enabled. See `split_input`.
+    /// The source of seeds for splitting standard input, if splitting is enabled. See `split_input`.
     pub split_input: Option<Random>,
     /// The `id` of the last message that was addressed to a node.
     last_id: u64,
@@ -51,7 +51,7 @@ pub struct Router {
 struct Stdio {
     input: usize,
     output: usize,
-    /// The pipe object that the end `input` belongs to.
+    /// The pipe object of which `input` is an end.
     input_pipe: usize,
     splitter: Option<Splitter>,
     /// The output since the last newline.

@@ -59,12 +59,13 @@ pub struct World {
     pub fifos: Fifos,
     /// The simulated descriptors that point to a real file until their process makes its next system call.
     ///
-    /// Each entry holds the process and the descriptor. If the real file is a pipe, it also holds the other end.
+    /// Each entry holds the process and the descriptor. If the real file is a pipe, the entry also holds the pipe's
+    /// other end.
     pub replaced: Vec<(usize, i32, Option<OwnedFd>)>,
     /// The address on which the supervisor accepts control connections.
     pub control: Address,
-    /// The threads to wake because an awaited object has changed. Each entry holds a thread ID and the sequence number
-    /// of that thread's wait.
+    /// The threads that must be woken because they wait on an object that has changed. Each entry holds a thread ID and
+    /// the sequence number of that thread's wait.
     pub woken: Vec<(i32, u64)>,
     pub messages: Option<message_log::Messages>,
     /// The objects that are inotify instances.

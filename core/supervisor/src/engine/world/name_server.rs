@@ -4,7 +4,7 @@
 pub const PORT: u16 = 53;
 
 const HEADER: usize = 12;
-/// The type and class of a question for an IPv4 address.
+/// The type and class fields of a DNS question that asks for an IPv4 address.
 const ADDRESS: [u8; 4] = [0, 1, 0, 1];
 const NO_SUCH_NAME: u8 = 3;
 

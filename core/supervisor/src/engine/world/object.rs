@@ -57,7 +57,8 @@ pub struct Timer {
     /// The time of the next expiration, or 0 if the timer is disarmed.
     pub next: u64,
     pub interval: u64,
-    /// The number of times that the timer has been set. Used to ignore events from an earlier setting.
+    /// The number of times that the timer has been set. This number identifies events from an earlier setting, which
+    /// are ignored.
     pub generation: u64,
     pub is_wall_clock: bool,
     /// Whether the timer was set to an absolute time rather than a duration.
@@ -93,7 +94,8 @@ pub(super) fn when(condition: bool, events: u32) -> u32 {
         0
     }
 }
-/// Adds `EPOLLRDNORM` to `IN` and `EPOLLWRNORM` to `OUT`, because sockets and pipes report them together.
+/// Adds `EPOLLRDNORM` if `IN` is set, and adds `EPOLLWRNORM` if `OUT` is set. Sockets and pipes report the events of
+/// each pair together.
 fn with_synonyms(events: u32) -> u32 {
     events | when(events & IN != 0, libc::EPOLLRDNORM as u32) | when(events & OUT != 0, libc::EPOLLWRNORM as u32)
 }

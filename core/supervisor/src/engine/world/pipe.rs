@@ -24,7 +24,7 @@ pub struct Pipe {
     ends: Vec<usize>,
     /// The FIFO through which the pipe was opened, or `None` for an anonymous pipe.
     pub fifo: Option<File>,
-    /// Whether a read of already available data returns at most one line.
+    /// Whether a read returns at most one line, even if more data is available.
     ///
     /// Some programs poll before each read. If such a program received several lines at once, it would wait for more
     /// input instead of processing the lines that it has buffered.
@@ -57,7 +57,8 @@ pub struct PipeEnd {
     pub pipe: usize,
     pub reads: bool,
     pub writes: bool,
-    /// The `opened` count of the FIFO's other side when this end was opened. `None` if that side was already open.
+    /// The value that the `opened` count of the FIFO's other side had when this end was opened. It is `None` if the
+    /// other side was already open.
     awaited: Option<u64>,
 }
 
@@ -70,7 +71,7 @@ impl PipeEnd {
 
 #[derive(Default)]
 pub struct Fifos {
-    /// The pipe of each FIFO that is open, by node, device and inode.
+    /// The pipe of each open FIFO, keyed by node, device and inode.
     pub pipes: BTreeMap<(usize, u64, u64), usize>,
     /// The FIFO ends whose `open` call is blocked until the opposite side opens. The key is the thread ID and call ID.
     /// Each entry holds a reference to its end.
@@ -84,7 +85,7 @@ impl World {
             _ => None,
         }
     }
-    /// Returns the end `object` and its pipe, or `None` if the object is not the end of a pipe.
+    /// Returns `object` as a pipe end, together with its pipe. Returns `None` if `object` is not a pipe end.
     pub fn pipe_end(&self, object: usize) -> Option<(PipeEnd, &Pipe)> {
         let Kind::PipeEnd(end) = self.find(object)?.kind else { return None };
         let Kind::Pipe(pipe) = &self.find(end.pipe)?.kind else { return None };
@@ -93,7 +94,7 @@ impl World {
     pub fn add_pipe(&mut self, pipe: Pipe) -> usize {
         self.add(Kind::Pipe(Box::new(pipe)), false)
     }
-    /// Creates an end of `pipe` with no references, and returns the end.
+    /// Creates and returns an end of `pipe`. The new end has no references.
     pub fn open_pipe(&mut self, pipe: usize, reads: bool, writes: bool, is_nonblocking: bool) -> usize {
         let awaited = self.pipe(pipe).filter(|pipe| pipe.fifo.is_some() && reads != writes).and_then(|pipe| {
             let other = if reads { pipe.writers } else { pipe.readers };

@@ -47,8 +47,8 @@ pub struct Ports {
     taken: BTreeMap<Place, Vec<Owner>>,
     /// The port of each bound socket.
     places: BTreeMap<usize, Place>,
-    /// The last allocated ephemeral port. The key is the node, the protocol, and whether the port is for traffic to
-    /// another node.
+    /// The most recently allocated ephemeral port. The key consists of the node, the protocol, and a flag that tells
+    /// whether the port is for traffic to another node.
     last: BTreeMap<(usize, Protocol, bool), u16>,
     /// The bound Unix sockets, by node and name. Each socket's file stays open, so that its inode is not reused.
     names: BTreeMap<(usize, UnixName), (usize, Option<File>)>,

@@ -17,7 +17,7 @@ pub struct Socket {
     pub local: Address,
     /// The name of a Unix socket. See `SocketAddress::Unix`.
     pub name: Vec<u8>,
-    /// The credentials of a Unix socket's peer. A listening socket stores those of its own process.
+    /// The credentials of a Unix socket's peer. A listening socket stores the credentials of its own process.
     pub credentials: Credentials,
     /// The pending error (`SO_ERROR`), or 0.
     pub error: i32,
@@ -45,7 +45,7 @@ impl Socket {
             reuses_address: self.options.is_on((SOL_SOCKET, SO_REUSEADDR)),
         }
     }
-    /// Fails with the pending error, if there is one, and clears it.
+    /// If an error is pending, clears that error and returns it.
     pub fn take_error(&mut self) -> Result<(), i32> {
         match std::mem::take(&mut self.error) {
             0 => Ok(()),
@@ -59,7 +59,7 @@ impl Socket {
     pub fn receive_buffer(&self) -> usize {
         self.buffer(SO_RCVBUF, 131_072)
     }
-    /// Returns the number of bytes for which a blocking read or a poll waits (`SO_RCVLOWAT`).
+    /// Returns the number of bytes that must be available to end a blocking read or a poll (`SO_RCVLOWAT`).
     pub fn low_water(&self) -> usize {
         self.options.given((SOL_SOCKET, SO_RCVLOWAT)).unwrap_or(1) as usize
     }

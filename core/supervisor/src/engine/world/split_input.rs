@@ -17,7 +17,7 @@ impl Splitter {
     pub fn new(random: Random) -> Self {
         Splitter { random, held: vec![] }
     }
-    /// Takes new input, and returns the part to deliver now. The rest is held back.
+    /// Accepts new input, and returns the part to deliver now. The rest is held back.
     ///
     /// When input is first held back, also returns a delay. The caller must call `release` after that delay.
     pub fn accept<'a>(&mut self, text: &'a [u8]) -> (&'a [u8], Option<u64>) {

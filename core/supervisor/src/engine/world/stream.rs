@@ -30,7 +30,7 @@ pub struct Stream {
     pub is_ended: bool,
     /// Whether no more data can be sent.
     pub is_shut: bool,
-    /// The connections that await `accept`. The queue holds a reference to each.
+    /// The connections that await `accept`. The queue holds a reference to each connection.
     pub backlog: VecDeque<usize>,
     pub backlog_max: usize,
     pub tcp: Connection,
@@ -91,7 +91,8 @@ impl World {
         }
     }
 
-    /// Returns the number of bytes that `stream` has sent but its peer has not read. Also returns their maximum.
+    /// Returns the number of bytes that `stream` has sent but that its peer has not yet read. Also returns the limit on
+    /// that number.
     pub fn unread_and_capacity(&self, stream: &Stream) -> (usize, usize) {
         let (mut unread, mut capacity) = (stream.tcp.in_flight, stream.socket.send_buffer());
         if let Some(peer) = stream.peer.and_then(|peer| self.find_stream(peer)) {

@@ -15,7 +15,7 @@ pub struct Terminal {
 }
 
 impl Terminal {
-    /// Writes as much of `bytes` as fits. Fails with `EAGAIN` if nothing does.
+    /// Writes as much of `bytes` as fits. Fails with `EAGAIN` if no byte fits.
     pub fn write(&mut self, bytes: &[u8]) -> Result<usize, i32> {
         let written = self.kernel.write(bytes).map_err(sys::errno);
         if written == Err(libc::EAGAIN) {

@@ -11,7 +11,7 @@ const CAPABILITY_VERSION_3: u32 = 0x2008_0522;
 /// # Safety
 ///
 /// Must be called in a newly forked child of the zygote. `launch` must have been filled in by `Zygote::prepare`, which
-/// ensures that the strings are terminated and fit in `words`. The supervisor leaves it unchanged until `execve`.
+/// ensures that the strings are terminated and fit in `words`. The supervisor leaves `launch` unchanged until `execve`.
 pub(super) unsafe fn run(launch: &Launch, init: c_int) -> ! {
     let mut at = launch.text.as_ptr().cast::<c_char>();
     let mut next = || {
@@ -64,7 +64,8 @@ unsafe fn make_directories(path: *const c_char) {
 
 /// Gives the program the same privileges whether or not root started the simulation.
 ///
-/// `user` is the ID that the program sees. Errors are ignored, because they occur only without privileges.
+/// `user` is the ID that the program sees. Errors are ignored, because they occur only if the process is already
+/// unprivileged.
 unsafe fn drop_privileges(user: u32) {
     let kept = match (user, geteuid()) {
         (0, _) => CAP_DAC_OVERRIDE,

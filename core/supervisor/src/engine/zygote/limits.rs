@@ -20,7 +20,7 @@ fn hard_limit(resource: c_int) -> u64 {
     limit.rlim_max
 }
 
-/// Sets the limits of the calling process, as far as its hard limits allow.
+/// Sets the resource limits of the calling process, without exceeding its current hard limits.
 pub(super) fn apply() {
     for (_, resource, soft, hard) in LIMITS {
         let most = hard_limit(resource);

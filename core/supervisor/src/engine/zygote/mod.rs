@@ -2,8 +2,9 @@
 //! contains the whole simulation.
 //!
 //! The zygote first creates the namespaces of each node (see `namespaces`). It then installs the seccomp filter once,
-//! so a single listener receives the calls of all programs, and blocks in the `NEXT_PROGRAM` call. Each time the call
-//! returns, the zygote forks and executes the next program. The supervisor describes that program in shared memory.
+//! so that a single listener receives the calls of all programs. Finally, the zygote blocks in the `NEXT_PROGRAM` call.
+//! Each time the call returns, the zygote forks and executes the next program. The supervisor describes that program in
+//! shared memory.
 //!
 //! The supervisor may have other threads when it forks, so code that runs in the zygote must not allocate or take
 //! locks.
@@ -32,7 +33,7 @@ pub const ATTACH_STDIO: i64 = libc::SYS_epoll_ctl_old;
 const TEXT_MAX: usize = 1 << 18;
 const WORDS_MAX: usize = 4096;
 
-/// The stages of the zygote's startup. The supervisor and the zygote take turns to complete a stage.
+/// The stages of the zygote's startup. The supervisor and the zygote complete the stages in turn.
 #[derive(Clone, Copy)]
 enum Stage {
     UserMapped = 1,
@@ -75,7 +76,8 @@ pub struct Program {
     pub directory: String,
     /// The host path of the log file. If empty, output goes to the supervisor's own output.
     pub log: String,
-    /// The user and group IDs that the program sees. A program without them keeps the supervisor's IDs and privileges.
+    /// The user and group IDs that the program sees. If this field is `None`, the program keeps the supervisor's IDs
+    /// and privileges.
     pub ids: Option<(u32, u32)>,
     /// Whether standard input and output carry Maelstrom messages.
     pub is_maelstrom: bool,
@@ -153,7 +155,7 @@ impl Zygote {
         Err(Error::other("timed out after 60 s"))
     }
 
-    /// Adds the mount point that the zygote failed to create, if any, to `error`.
+    /// If the zygote failed to create a mount, adds the path of the mount point to `error`.
     fn explain(&self, error: Error, views: &[Option<View>]) -> Error {
         let [node, entry] = [0, 1].map(|i| self.shared().failed[i].load(SeqCst) as usize);
         match views.get(node).and_then(|view| view.as_ref()?.entries.get(entry)) {
@@ -162,7 +164,7 @@ impl Zygote {
         }
     }
 
-    /// Returns whether address space layout randomization is disabled. Containers usually forbid that.
+    /// Returns whether address space layout randomization is disabled. Containers usually forbid disabling it.
     pub fn has_fixed_addresses(&self) -> bool {
         self.shared().has_fixed_addresses.load(SeqCst)
     }
@@ -174,7 +176,8 @@ impl Zygote {
         }
     }
 
-    /// Lets the zygote install the seccomp filter, and returns the listener for the calls of all programs.
+    /// Lets the zygote install the seccomp filter, and returns the listener that receives the system calls of all
+    /// programs.
     pub fn listen(&self) -> Result<Listener> {
         self.shared().stage.store(Stage::Traced as i32, SeqCst);
         self.await_stage(Stage::Listening)?;

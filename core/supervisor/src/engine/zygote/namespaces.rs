@@ -14,7 +14,7 @@ const NO_ENTRY: i32 = -1;
 /// A failure to set up a node's mounts: the index of the mount entry, and the errno.
 type Failure = (i32, c_int);
 
-/// Starts a node's init process, and returns a pidfd for it once the node's files are mounted.
+/// Starts a node's init process, waits until the node's files are mounted, and returns a pidfd for the process.
 ///
 /// # Safety
 ///
@@ -42,9 +42,11 @@ pub(super) unsafe fn create(view: &mut View) -> Result<c_int, Failure> {
     }
 }
 
-/// Opens a node's mount sources on the host, makes the first one the root, and attaches the rest.
+/// Opens the sources of a node's mounts on the host. The first source becomes the root, and the other sources are
+/// attached below it.
 ///
-/// Mount points are created only after the host's root is gone, so a symbolic link in an image cannot lead to the host.
+/// Mount points are created only after the host's root has been detached, so a symbolic link in an image cannot lead to
+/// the host.
 unsafe fn mount_all(view: &mut View) -> Result<(), Failure> {
     let null = std::ptr::null();
     check(mount(null, c"/".as_ptr(), null, MS_REC | MS_PRIVATE, null.cast())).map_err(|errno| (NO_ENTRY, errno))?;

@@ -52,8 +52,8 @@ pub(super) unsafe fn main(shared: &Shared, filter: &mut [sock_filter], views: &m
     _exit(0)
 }
 
-/// Waits until the supervisor reaches `stage`. The wait has a timeout, in case the supervisor died before the zygote
-/// set its parent-death signal.
+/// Waits until the supervisor reaches `stage`. The wait has a timeout, because the supervisor may have died before the
+/// zygote set its parent-death signal.
 unsafe fn await_stage(shared: &Shared, stage: Stage) {
     for _ in 0..600_000 {
         if shared.stage.load(SeqCst) >= stage as i32 {

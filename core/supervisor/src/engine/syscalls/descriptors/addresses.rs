@@ -70,8 +70,8 @@ impl Engine {
         }
         decode(self.world.socket(object).ok_or(ENOTSOCK)?, &bytes)
     }
-    /// Writes a socket address, or an empty one, to the caller's memory. `place` holds a pointer to the destination
-    /// buffer and a pointer to the buffer's length.
+    /// Writes a socket address to the caller's memory. If `address` is `None`, the written address is empty. `place`
+    /// holds a pointer to the destination buffer and a pointer to the buffer's length.
     pub(super) fn put_address(&self, c: Caller, address: Option<&SocketAddress>, place: (u64, u64)) -> Result<(), i32> {
         if place.0 == 0 {
             return Ok(());

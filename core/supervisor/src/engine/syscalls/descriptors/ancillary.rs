@@ -65,7 +65,7 @@ impl Control {
             self.bytes.resize(self.bytes.len().next_multiple_of(8).min(self.capacity), 0);
         }
     }
-    /// Adds the fields of a datagram's IP header that `socket` has asked for.
+    /// Adds the fields that `socket` has requested from a datagram's IP header.
     fn add_ip_fields(&mut self, socket: &Socket, ip: IpFields) {
         let (Some(hop_limit), Some(class)) = (ip.hop_limit, ip.traffic_class) else { return };
         let (is_v6, interface) = (ip.destination == LOOPBACK_V6, if is_loopback(ip.destination) { 1 } else { 2 });
@@ -94,7 +94,7 @@ impl Engine {
     }
 
     /// Returns the ancillary data of a message that the caller sends from one object to another. The result holds a
-    /// reference to each object that it passes.
+    /// reference to each object that is passed in the message.
     pub(super) fn read_ancillary(
         &mut self,
         c: Caller,

@@ -10,7 +10,7 @@ pub const PIECES_MAX: u64 = 1024;
 /// The address and length of a buffer in tracee memory.
 pub type Buffer = (u64, usize);
 
-/// Returns the total length of `buffers`, up to the most that Linux transfers in one call.
+/// Returns the total length of `buffers`, capped at the maximum number of bytes that Linux transfers in one call.
 pub fn total(buffers: &[Buffer]) -> usize {
     buffers.iter().fold(0, |sum: usize, (_, length)| sum.saturating_add(*length)).min(0x7fff_f000)
 }

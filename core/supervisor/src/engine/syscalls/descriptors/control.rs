@@ -11,7 +11,7 @@ const TERMINAL_REQUESTS: std::ops::RangeInclusive<u64> = TCGETS..=0x5460;
 const SIOCOUTQ: u64 = TIOCOUTQ;
 const SIOCATMARK: u64 = 0x8905;
 const SIOCOUTQNSD: u64 = 0x894b;
-/// The requests whose results depend on the host's file system: `FICLONE`, `FICLONERANGE`, `FIDEDUPERANGE` and
+/// The `ioctl` requests whose results depend on the host's file system: `FICLONE`, `FICLONERANGE`, `FIDEDUPERANGE` and
 /// `FS_IOC_FIEMAP`.
 const EXTENT_REQUESTS: [u64; 4] = [0x4004_9409, 0x4020_940d, 0xc018_9436, 0xc020_660b];
 

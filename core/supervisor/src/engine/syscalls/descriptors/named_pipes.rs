@@ -1,4 +1,4 @@
-//! Pipes that programs open by name: FIFOs, and the links to descriptors such as `/dev/stdin` and `/dev/fd/3`.
+//! Pipes that programs open by name. These are FIFOs, and descriptor links such as `/dev/stdin` and `/dev/fd/3`.
 use super::terminals::is_terminal;
 use crate::engine::disk::handles::path_of;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
@@ -86,8 +86,8 @@ impl Engine {
         self.world.release(end);
         answer
     }
-    /// Closes the FIFO ends of `open` calls that were interrupted or killed. This cleanup can wait for the next `open`,
-    /// because no other call can observe these ends.
+    /// Closes each FIFO end whose `open` call was interrupted, or whose caller was killed. This cleanup can be deferred
+    /// until the next `open`, because no other call can observe these ends.
     fn cancel_interrupted_openings(&mut self) {
         for ((tid, id), end) in std::mem::take(&mut self.world.fifos.opening) {
             let thread = self.threads.get(&tid).filter(|thread| thread.call.id == id);

@@ -25,7 +25,7 @@ fn has_level(socket: &Socket, level: i32) -> bool {
 }
 
 impl Engine {
-    /// Returns the socket and the option that the first three arguments name.
+    /// Returns the socket and the option that are specified by the call's first three arguments.
     fn socket_option(&mut self, c: Caller) -> Result<(usize, Name), i32> {
         let (object, name) = (self.socket_object(c)?, (c.args[1] as i32, c.args[2] as i32));
         match self.world.socket(object).ok_or(ENOTSOCK)? {

@@ -1,9 +1,9 @@
 //! The `sendfile` and `splice` system calls.
 //!
-//! Only the kernel can move the offset of a program's file, or write through its descriptor. A call that needs this
-//! takes three steps. The supervisor first transfers the data to or from the simulated object. It then replaces the
-//! object's placeholder descriptor with a real pipe or `/dev/null`. Finally, the kernel executes the call on the
-//! replacement, and moves the same number of bytes.
+//! Only the kernel can move the offset of a program's file, or write through the program's descriptor. A call that
+//! needs either operation is handled in three steps. The supervisor first transfers the data to or from the simulated
+//! object. The supervisor then replaces the object's placeholder descriptor with a real pipe or `/dev/null`. Finally,
+//! the kernel executes the call on the replacement, and moves the same number of bytes.
 use super::node_files::{descriptor_link, reopen};
 use super::objects::placeholder;
 use crate::engine::kernel::listener::Place;
@@ -21,7 +21,7 @@ use std::os::unix::fs::FileExt;
 /// The maximum number of bytes that one `sendfile` call transfers when its offset argument is null. These bytes may
 /// exceed the destination's buffer size.
 const SENDFILE_MAX: usize = 64 << 20;
-/// This many bytes always fit in a new pipe, even if they start in the middle of a page.
+/// The number of bytes that always fit in a new pipe, even if the data starts in the middle of a page.
 const SPLICE_MAX: usize = 15 * PAGE;
 
 /// The source or the destination of a `sendfile` or `splice` call.
@@ -108,7 +108,8 @@ impl Engine {
         self.wake();
         Ok(outcome)
     }
-    /// Blocks the caller until `object` changes. The `SPLICE_F_NONBLOCK` flag prevents this only if `object` is a pipe.
+    /// Blocks the caller until `object` changes. The `SPLICE_F_NONBLOCK` flag prevents blocking only if `object` is a
+    /// pipe.
     fn wait_to_transfer(&mut self, c: Caller, object: usize, transfer: Transfer, is_receive: bool) -> Answer {
         let flags = if self.world.pipe_end(object).is_some() { transfer.flags } else { 0 };
         self.block_on(c, object, flags, is_receive)
@@ -214,8 +215,8 @@ impl Engine {
         Ok(Kernel)
     }
 
-    /// Points the caller's simulated descriptor `number` at the real `file`. The change lasts until the process's next
-    /// system call, and `other` stays open for as long.
+    /// Makes the caller's simulated descriptor `number` refer to the real `file`. The change lasts until the process's
+    /// next system call. `other` also stays open until then.
     fn replace_placeholder(
         &mut self,
         c: Caller,

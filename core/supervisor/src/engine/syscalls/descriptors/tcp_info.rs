@@ -22,7 +22,8 @@ fn state(stream: &Stream) -> u64 {
 }
 
 impl Engine {
-    /// Returns the `struct tcp_info` of a socket. Congestion control is not simulated, so its fields are constant.
+    /// Returns the `struct tcp_info` of a socket. Congestion control is not simulated, so the fields that describe it
+    /// are constant.
     pub(super) fn tcp_info(&self, object: usize) -> Option<Vec<u8>> {
         let (stream, stall) = (self.world.find_stream(object)?, self.world.stalls.get(&object));
         let (tcp, retransmissions) = (&stream.tcp, stall.map_or(0, |stall| stall.retransmissions));

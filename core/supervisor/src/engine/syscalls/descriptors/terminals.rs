@@ -26,7 +26,7 @@ impl Engine {
     pub(super) fn open_terminal(&mut self, c: Caller, device: &File, flags: i32) -> Answer {
         self.answer_with_terminal(c, reopen(&link_to(device), FLAGS).map_err(sys::errno)?, flags)
     }
-    /// Handles `TIOCGPTPEER`, which opens the terminal that belongs to the master side `object`.
+    /// Handles `TIOCGPTPEER`. `object` is the master side of a pseudo-terminal, and the request opens the other side.
     pub(super) fn open_terminal_peer(&mut self, c: Caller, object: usize) -> Answer {
         let master = self.world.terminal(object).ok_or(ENOTTY)?.kernel.as_raw_fd();
         // SAFETY: the request takes its flags by value.

@@ -22,7 +22,8 @@ pub(super) struct Outgoing {
 impl Engine {
     /// Blocks the calling thread until `object` changes.
     ///
-    /// A non-blocking or timed-out call instead returns the number of bytes transferred, or `EAGAIN` if that is 0.
+    /// A non-blocking or timed-out call instead returns the number of bytes transferred, or fails with `EAGAIN` if no
+    /// bytes were transferred.
     pub(crate) fn block_on(&mut self, c: Caller, object: usize, flags: i32, is_receive: bool) -> Answer {
         let options = self.world.socket(object).map(|socket| &socket.options);
         let limit =
@@ -170,7 +171,7 @@ impl Engine {
         EPIPE
     }
 
-    /// Writes the rest of `message` to a pipe or a stream socket. Fails with `EAGAIN` unless all of it fits.
+    /// Writes the rest of `message` to a pipe or a stream socket. Fails with `EAGAIN` unless all remaining bytes fit.
     fn send_bytes(&mut self, c: Caller, object: usize, message: &Outgoing) -> Result<usize, i32> {
         let (total, mut moved) = (total(&message.buffers), self.threads[&c.tid].moved);
         let peer = self.world.stream(object).and_then(|stream| stream.peer);

@@ -1,7 +1,7 @@
 //! Linux's native asynchronous I/O: `io_setup` and its family.
 //!
-//! The supervisor performs each read or write when it is submitted. Most requests complete at once, as buffered
-//! requests do on Linux. A request that needs a sync completes when the sync ends in virtual time.
+//! The supervisor performs each read or write as soon as the request is submitted. Most requests complete at once, as
+//! buffered requests do on Linux. A request that needs a sync completes when the sync ends in virtual time.
 use super::descriptors::is_writable;
 use super::paths::descriptor_link;
 use super::waits::retry_at;
@@ -27,7 +27,7 @@ const FDSYNC: u16 = 3;
 const POLL: u16 = 5;
 const PREADV: u16 = 7;
 const PWRITEV: u16 = 8;
-/// The flag of `struct iocb` that asks for an eventfd to be signalled.
+/// The flag in `struct iocb` that requests a notification through an eventfd.
 const SIGNALS_EVENTFD: u32 = 1;
 
 /// Linux's default for `fs.aio-max-nr`.
@@ -37,7 +37,7 @@ const CAPACITY_MIN: u32 = 127;
 /// The range of AIO context IDs, which lies in the clock's code page.
 ///
 /// libaio treats an ID as an address, and checks that address for the magic number of a ring buffer. Each ID must
-/// therefore point to readable memory that lacks the magic number.
+/// therefore point to readable memory that does not hold the magic number.
 const CONTEXT_IDS: std::ops::Range<u64> = code::ADDRESS..code::ADDRESS + 4000;
 
 /// The key of an AIO context: a process index and a context ID.
@@ -79,7 +79,8 @@ impl Aio {
     }
 }
 
-/// The result of an AIO request. A request that must wait for a sync also has the sync's scope and extra delay.
+/// The result of an AIO request. If the request must wait for a sync, the second field holds the sync's scope and extra
+/// delay.
 type Started = (Result<u64, i32>, Option<(Scope, u64)>);
 
 impl Engine {

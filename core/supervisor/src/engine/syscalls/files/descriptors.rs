@@ -87,8 +87,8 @@ impl Engine {
         Snapshot::take(handles)
     }
 
-    /// Called before `node` changes the file `id`. Makes the file durable on the disk of every other node. This lets
-    /// the harness edit a node's files without a power loss undoing the edits.
+    /// Called before `node` changes the file `id`. Makes the file durable on the disk of every other node. A power loss
+    /// therefore cannot undo the edits that the harness makes to a node's files.
     pub(super) fn take_from_other_nodes(&mut self, node: usize, id: FileId) {
         for (_, disk) in self.disks.iter_mut().filter(|(other, _)| **other != node) {
             disk.hand_over(id);

@@ -27,7 +27,7 @@ pub struct Inode {
     /// The file's simulated inode number on each node that has accessed the file.
     numbers: Vec<(usize, u64)>,
     pub times: Times,
-    /// The number of extra hard links that the file had before the run. Different installations have different numbers.
+    /// The number of extra hard links that the file had before the run. This number differs between installations.
     other_links: u64,
     is_deleted: bool,
     /// The serial number of the file's entry in `Inodes::nameless`.
@@ -50,10 +50,10 @@ pub struct Inodes {
     known: BTreeMap<FileId, Inode>,
     /// The number of files that each node has seen.
     seen: BTreeMap<usize, u64>,
-    /// The files that have no name, oldest first, with their serial numbers.
+    /// The files that have no name, each paired with its serial number. The oldest file comes first.
     nameless: VecDeque<(FileId, u64)>,
     serial: u64,
-    /// Maps a device number to `true` if the device is `/proc` or `/sys`.
+    /// Maps a device number to `true` if the device holds `/proc` or `/sys`.
     is_synthetic: BTreeMap<u64, bool>,
 }
 
@@ -108,7 +108,7 @@ impl Inodes {
         self.known.entry(id).or_default().is_deleted = true;
         self.forget_later(id);
     }
-    /// Gives the attributes of the deleted file `old` to its copy `new`.
+    /// Transfers the attributes of `old`, a deleted file, to `new`, which is a copy of that file.
     pub fn transfer(&mut self, old: FileId, new: FileId) {
         let inode = self.known.remove(&old).unwrap_or_default();
         self.known.insert(new, Inode { other_links: 0, is_deleted: false, serial: 0, ..inode });

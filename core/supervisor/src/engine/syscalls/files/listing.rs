@@ -69,7 +69,7 @@ impl Engine {
         Ok(entries.map(describe).collect())
     }
 
-    /// Handles `lseek`, with which `rewinddir` and `seekdir` move within a listing.
+    /// Handles `lseek`, which `rewinddir` and `seekdir` use to move within a directory listing.
     pub(crate) fn seek(&mut self, c: Caller) -> Answer {
         let (offset, whence) = (c.args[1] as i64, c.args[2] as i32);
         let file = match self.processes[c.process].files.get(&(c.args[0] as i32)) {

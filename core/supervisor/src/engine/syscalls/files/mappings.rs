@@ -54,7 +54,7 @@ fn mappings_in_call(c: Caller) -> Result<Vec<Mapping>, i32> {
 }
 
 impl Engine {
-    /// Handles a shared mapping of a file. The seccomp filter lets all other mappings through.
+    /// Handles a shared mapping of a file. The seccomp filter passes all other mappings directly to the kernel.
     pub(crate) fn mmap(&mut self, c: Caller) -> Answer {
         // InnoDB probes for persistent memory with these flags.
         const PERSISTENT: i32 = MAP_SHARED_VALIDATE | MAP_SYNC;

@@ -1,8 +1,8 @@
 //! System calls on regular files and directories.
 //!
-//! The kernel executes the calls that change files. The supervisor first applies disk faults and saves what the call
-//! may destroy. Only one thread runs at a time, so the supervisor can see whether the call succeeded as soon as it has
-//! control again (see `upkeep`).
+//! The kernel executes the calls that change files. The supervisor first applies disk faults and saves any data that
+//! the call may destroy. When the supervisor regains control, it can see whether the call succeeded, because only one
+//! thread runs at a time (see `upkeep`).
 mod aio;
 mod descriptors;
 mod inodes;
@@ -35,7 +35,7 @@ pub struct Files {
     timetable: upkeep::Timetable,
     /// The threads that wait for their disk, by thread ID.
     waits: BTreeMap<i32, waits::DiskWait>,
-    /// The open files that currently cache their `OpenFile::handles`, oldest first.
+    /// The open files whose `OpenFile::handles` cache is filled, oldest first.
     with_handles: VecDeque<Weak<OpenFile>>,
     aio: aio::Aio,
 }

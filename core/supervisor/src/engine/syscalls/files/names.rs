@@ -11,10 +11,10 @@ use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
-/// A directory descriptor and the address of a path.
+/// A directory descriptor, paired with the memory address of a path.
 type Place = (i32, u64);
 
-/// Returns the two names of a call in the `link` or the `rename` family.
+/// Returns the source and the destination of a call in the `link` or `rename` family.
 fn both_places(c: Caller) -> [Place; 2] {
     match c.number {
         SYS_link | SYS_rename => [(AT_FDCWD, c.args[0]), (AT_FDCWD, c.args[1])],
@@ -32,13 +32,13 @@ impl Engine {
             |(_, address): Place| String::from_utf8_lossy(&read_path(c, address).unwrap_or_default()).into_owned();
         self.change_shared_name(c, &text(first), second.map(text).as_deref())
     }
-    /// Returns the path of `name` if it is on the caller's disk.
+    /// Returns the path of `name` if that path is on the caller's disk.
     fn path_on_disk(&self, c: Caller, name: &Name) -> Option<PathBuf> {
         let path = self.disks.contains_key(&c.node).then(|| name.path());
         path.filter(|path| self.is_on_disk(c.node, path, &name.directory))
     }
-    /// Checks whether a disk fault prevents a change to `name`. If not, returns the path of `name`, or `None` for a
-    /// name that is not on the caller's disk.
+    /// Checks whether a disk fault prevents a change to `name`. If the change is allowed, returns the path of `name`,
+    /// or `None` if that path is not on the caller's disk.
     fn admit(&mut self, c: Caller, name: &Name, access: Access) -> Result<Option<PathBuf>, Answer> {
         self.path_on_disk(c, name).map(|path| self.disk_effect(c, access).map(|_| path)).transpose()
     }

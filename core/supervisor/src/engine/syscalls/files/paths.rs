@@ -65,7 +65,7 @@ impl Name {
     pub fn pin(&self) -> Option<File> {
         pin(self.link(), O_NOFOLLOW).ok()
     }
-    /// Returns the name's path as the node sees it.
+    /// Returns the full path of this name, as the node sees it.
     pub fn path(&self) -> PathBuf {
         path_of(&self.directory).join(&self.leaf)
     }
@@ -73,8 +73,8 @@ impl Name {
 
 impl Engine {
     /// Resolves the caller's path `name`, and returns an `O_PATH` descriptor for the file. A relative name is resolved
-    /// against the caller's descriptor `directory`, and an empty name is that descriptor itself. `flags` may hold
-    /// `O_NOFOLLOW` and `O_DIRECTORY`.
+    /// against the caller's descriptor `directory`, and an empty name refers to that descriptor itself. `flags` may
+    /// hold `O_NOFOLLOW` and `O_DIRECTORY`.
     pub(crate) fn locate(&self, c: Caller, directory: i32, name: &[u8], flags: i32) -> Result<File, i32> {
         if name.starts_with(b"/") {
             return self.locate_absolute(c, name, flags);

@@ -19,7 +19,7 @@ const DISK_DEVICE: (u32, u32) = (8, 1);
 /// same device as `/dev/shm`.
 const MEMORY_MOUNTS: [&str; 5] = ["/proc", "/sys", "/dev", "/dev/shm", "/tmp"];
 const BLOCK: u64 = 4096;
-/// The apparent age of pre-existing files when the run starts.
+/// The age that pre-existing files appear to have when the run starts.
 const OLD_AGE_S: i64 = 86_400;
 
 /// A file's attributes as a program sees them.
@@ -32,7 +32,7 @@ struct Attributes {
     /// The device that a device file represents.
     represents: u64,
     owner: (u32, u32),
-    /// The times of the last access, modification and change, and of creation.
+    /// The access, modification, status change and creation times.
     times: [Time; 4],
 }
 

@@ -59,7 +59,7 @@ impl Engine {
     }
 }
 
-/// Reads the access and modification times that a call asks for. `None` leaves a time as it is.
+/// Reads the access and modification times that a call requests. `None` means that the time must not change.
 fn read_times(c: Caller, address: u64, now: Time) -> Result<[Option<Time>; 2], i32> {
     let word = |place: u64| memory::read_u64(c.tid, address.wrapping_add(8 * place)).map(|w| w as i64).ok_or(EFAULT);
     let time = |place: u64| match c.number {

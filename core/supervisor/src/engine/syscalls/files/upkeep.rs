@@ -1,4 +1,4 @@
-//! The work on files that the main loop does between system calls.
+//! File bookkeeping that the main loop performs between system calls.
 use crate::engine::clock::SECOND;
 use crate::engine::syscalls::{Answer, Caller, Outcome::Kernel};
 use crate::engine::Engine;

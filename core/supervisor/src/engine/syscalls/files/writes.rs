@@ -13,15 +13,15 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::rc::Rc;
 
-/// The most bytes that Linux transfers in one call.
+/// The maximum number of bytes that Linux transfers in one call.
 const COUNT_MAX: u64 = 0x7fff_f000;
-/// The flags of `preadv2`, `pwritev2` and AIO that are supported.
+/// The supported flags of `preadv2`, `pwritev2` and AIO requests.
 pub(super) const KNOWN_FLAGS: i32 = RWF_HIPRI | RWF_DSYNC | RWF_SYNC | RWF_APPEND;
 
 #[derive(Clone)]
 pub(super) struct Write {
     pub descriptor: i32,
-    /// Where the write begins, or `None` for the descriptor's offset.
+    /// The offset at which the write begins, or `None` to use the descriptor's current offset.
     pub offset: Option<u64>,
     pub length: u64,
     /// The address and length of each buffer to write. Empty if the data does not come from the program's memory.
@@ -43,7 +43,7 @@ impl Write {
     pub fn is_synchronous(&self, file: &OpenFile) -> bool {
         file.flags & O_DSYNC != 0 || self.flags & (RWF_DSYNC | RWF_SYNC) != 0
     }
-    /// Returns the changes that become durable after writing the range `bytes`, if the write is synchronous.
+    /// Returns the changes that a synchronous write to the range `bytes` makes durable.
     pub fn scope(&self, file: &OpenFile, now: &Snapshot, bytes: Range<u64>) -> Scope {
         let is_data_only = file.flags & O_SYNC != O_SYNC && self.flags & RWF_SYNC == 0;
         let size = now.file().metadata().map_or(0, |data| data.len());

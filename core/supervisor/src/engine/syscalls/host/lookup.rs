@@ -1,6 +1,6 @@
 //! Lookup of simulated files by path.
 //!
-//! In `/proc` and `/sys`, everything that is not simulated or known to be harmless is hidden.
+//! In `/proc` and `/sys`, a file is visible only if it is simulated or known to be harmless.
 use super::process_files;
 use super::random::RANDOM_FILE;
 use super::system_files::SYS_FILES;

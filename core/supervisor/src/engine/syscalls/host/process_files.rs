@@ -1,4 +1,5 @@
-//! The files in `/proc/PID`. Most of the real files hold counters or the host's IDs, so they are replaced or hidden.
+//! The files in `/proc/PID`. Most of the real files hold counters or the host's IDs, so those files are replaced or
+//! hidden.
 use crate::engine::kernel::procfs::Status;
 use crate::engine::syscalls::Caller;
 use crate::engine::Engine;

@@ -5,8 +5,8 @@ use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
 use libc::EFAULT;
 
-/// The size of the file of random bytes that replaces `/dev/urandom`. The replacement is a real file, so that it also
-/// supports the system calls that the supervisor does not emulate.
+/// The size of the file that replaces `/dev/urandom` and holds random bytes. The replacement is a real file, so that it
+/// also supports the system calls that the supervisor does not emulate.
 pub(crate) const RANDOM_FILE: usize = 1 << 16;
 
 impl Engine {
@@ -21,7 +21,8 @@ impl Engine {
 
     /// Handles `read` and `readv` on a regular file, usually by passing the call to the kernel.
     ///
-    /// A finite file stands in for `/dev/urandom`. A read past the end of that file gets newly generated random bytes.
+    /// `/dev/urandom` is replaced by a file of finite size. A read past the end of that file gets newly generated
+    /// random bytes.
     pub(crate) fn read_file(&mut self, c: Caller) -> Answer {
         let number = c.args[0] as i32;
         let link = std::fs::read_link(format!("/proc/{}/fd/{number}", c.tid));

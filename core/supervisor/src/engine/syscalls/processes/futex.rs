@@ -20,7 +20,7 @@ impl Engine {
     }
 
     /// Wakes the threads that wait for a robust mutex whose owner has exited. The kernel marks such a mutex, but cannot
-    /// wake waiters that the supervisor holds.
+    /// wake waiters that are blocked in the supervisor.
     pub(in crate::engine) fn wake_robust_futexes(&mut self, node: usize) {
         let is_abandoned = |thread: &&Thread| {
             let [address, operation, expected, ..] = thread.call.args;

@@ -60,7 +60,7 @@ impl Engine {
         self.signal_one(c, process, c.args[1] as i32)
     }
 
-    /// Makes the pidfds of a process that has exited readable.
+    /// Marks the pidfds of `process` as readable. Called when the process has exited.
     pub(crate) fn notify_pidfds(&mut self, process: usize) {
         for object in std::mem::take(&mut self.processes[process].pidfds) {
             if let Some(Kind::Process { has_exited, .. }) = self.world.find_mut(object).map(|object| &mut object.kind) {

@@ -19,12 +19,12 @@ type SetId = (usize, i32);
 #[derive(Default)]
 pub struct Semaphores {
     sets: BTreeMap<SetId, Set>,
-    /// The number of sets that each node has created.
+    /// The number of semaphore sets that each node has created.
     created: BTreeMap<usize, i32>,
 }
 
 impl Semaphores {
-    /// Removes the sets of a node that has lost power.
+    /// Removes the semaphore sets of a node that has lost power.
     pub fn clear(&mut self, node: usize) {
         self.sets.retain(|id, _| id.0 != node);
     }
@@ -42,7 +42,8 @@ struct Set {
     /// The wall-clock times of the last operation and of the last control command, in seconds.
     operated_s: u64,
     controlled_s: u64,
-    /// The `SEM_UNDO` adjustments, by process and semaphore. Each is added to its semaphore when its process exits.
+    /// The `SEM_UNDO` adjustments, by process and semaphore. When a process exits, each of its adjustments is added to
+    /// the corresponding semaphore.
     adjustments: BTreeMap<(usize, usize), i32>,
     waiters: Vec<Request>,
 }
@@ -58,7 +59,7 @@ struct Request {
     caller: Caller,
     /// The ID that the calling process has on its node.
     id: i32,
-    /// The sequence number (`Thread::waits`) of the wait in which the caller is blocked on this request.
+    /// The sequence number of the caller's wait for this request (see `Thread::waits`).
     wait: u64,
     operations: Vec<Operation>,
     /// The index of the semaphore operation that blocked this request most recently.

@@ -91,7 +91,8 @@ impl Engine {
         })
     }
 
-    /// Emulates a signal that kills, stops or resumes a process. Returns `None` if the kernel must still send it.
+    /// Emulates a signal that kills, stops or resumes a process. Returns `None` if the kernel must still send the
+    /// signal.
     fn emulate_signal(&mut self, c: Caller, process: usize, signal: i32) -> Option<Answer> {
         match signal {
             // Kill synchronously, so that the receiver's exit cannot race with the sender.
@@ -115,7 +116,7 @@ impl Engine {
         }
     }
     /// Stops a process if `pending` contains a stop signal. No thread ever receives that signal, because the `SIGCONT`
-    /// that resumes the process discards it.
+    /// that resumes the process also discards the stop signal.
     pub(crate) fn stop_by_pending(&mut self, process: usize, pending: u64) {
         let stops = |signal: &i32| pending & bit(*signal) != 0 && self.is_stopped_by(process, *signal);
         if let Some(signal) = [SIGTSTP, SIGTTIN, SIGTTOU].into_iter().find(stops) {

@@ -12,11 +12,11 @@ use libc::*;
 const YIELD: u64 = 10 * MICROSECOND;
 /// The longest sleep that counts as polling by a monitor thread, such as Go's sysmon.
 ///
-/// Once a thread has waited `MONITOR_WAITS` times in a row, each such sleep is extended to `MONITOR_INTERVAL`.
+/// Once a thread has waited `MONITOR_WAITS` times in a row, each of its short sleeps is extended to `MONITOR_INTERVAL`.
 const SHORT_SLEEP: u64 = 100 * MICROSECOND;
 const MONITOR_WAITS: u32 = 10;
 const MONITOR_INTERVAL: u64 = 10 * MILLISECOND;
-/// This many clock reads take about one time slice.
+/// The approximate number of clock reads that fit in one time slice.
 const READS_PER_CALL: u64 = 8000;
 const TICK: u64 = 10 * MILLISECOND;
 
@@ -62,7 +62,7 @@ impl Engine {
             TimeSource::Thread(tid) => self.threads.get(&tid).map_or(0, |thread| thread.cpu_ns),
         }
     }
-    /// Adds the virtual time for which a thread has just run to its CPU time.
+    /// Adds `duration` to the CPU time of a thread. `duration` is the virtual time for which the thread has just run.
     pub(in crate::engine) fn charge_cpu_time(&mut self, tid: i32, duration: u64) {
         let Some(thread) = self.threads.get_mut(&tid) else { return };
         let process = thread.process;
@@ -198,7 +198,7 @@ impl Engine {
         self.store(c, c.args[1], &pair(0, TIME_SLICE))
     }
     /// Makes an occasional clock read enter the supervisor, even if stalls are disabled. Otherwise, a thread that only
-    /// reads the clock would overrun its time slice and the timeouts of other threads.
+    /// reads the clock would overrun its time slice and delay the timeouts of other threads.
     pub(in crate::engine) fn watch_clock_reads(&mut self) {
         if self.config.stall_reads == 0 {
             let nodes = (0..self.world.nodes.len()).filter(|node| !self.is_outside(*node));

@@ -35,7 +35,8 @@ struct Timer {
     next: u64,
     interval: u64,
     is_absolute: bool,
-    /// The overrun count: the extra expirations that the last signal stands for. `None` before the first signal.
+    /// The overrun count, which is the number of extra expirations that the last signal represents. It is `None` before
+    /// the first signal.
     overruns: Option<u64>,
 }
 
@@ -53,7 +54,7 @@ impl Timers {
 }
 
 impl Engine {
-    /// Returns the time until a timer's next expiration and its interval.
+    /// Returns the time that remains until a timer next expires, and the timer's interval.
     fn timer_setting(&self, timer: &Timer) -> (u64, u64) {
         let now = self.elapsed(timer.source);
         let left = match now.checked_sub(timer.next) {
@@ -65,7 +66,7 @@ impl Engine {
         };
         (left, timer.interval)
     }
-    /// Writes an `itimerspec`, or an `itimerval` if `unit` is a microsecond.
+    /// Writes the timer's setting as an `itimerspec`. If `unit` is a microsecond, writes an `itimerval` instead.
     fn store_setting(&self, c: Caller, address: u64, timer: &Timer, unit: u64) -> Answer {
         let (left, interval) = self.timer_setting(timer);
         if left > 0 && address != 0 && timer.source.is_cpu_time() {
@@ -215,7 +216,7 @@ impl Engine {
         let timers = self.processes[process].timers.by_id.iter();
         timers.filter(|(_, timer)| timer.next != 0 && is_wanted(timer)).map(|(id, _)| *id).collect()
     }
-    /// Fires the CPU-time timers of a process that are due.
+    /// Fires each CPU-time timer of `process` that is due.
     pub(super) fn fire_cpu_timers(&mut self, process: usize) {
         for id in self.timer_ids(process, |timer| timer.source.is_cpu_time()) {
             self.fire_alarm(process, id);

@@ -1,7 +1,7 @@
 //! A decoder for the lengths of x86-64 instructions.
 //!
-//! The decoder rejects instructions that are valid but unused in ordinary programs, such as port I/O and far jumps.
-//! About a quarter of all byte values begin a rejected instruction. An attempt to decode data therefore soon fails.
+//! The decoder rejects instructions that are valid but unused in ordinary programs, such as port I/O and far jumps. The
+//! decoder rejects about a quarter of all possible first bytes, so it soon fails if its input is data rather than code.
 
 // The operands of each opcode: `.` none, `m` ModRM, `b` one byte, `d` four bytes, `z` two or four bytes, `v` two, four
 // or eight bytes, `B` and `Z` ModRM followed by `b` and `z`, `g` depends on ModRM, `x` rejected or handled separately.

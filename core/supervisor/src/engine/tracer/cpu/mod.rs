@@ -23,7 +23,8 @@ const XSAVE_LEAF: u32 = 0xd;
 
 const VENDOR: &str = "GenuineIntel";
 const BRAND: &str = "splitbrain virtual CPU";
-/// Family 6, model 60, stepping 3: Haswell, the first model with these features.
+/// The CPU signature: family 6, model 60, stepping 3. It identifies Haswell, the first CPU with all the simulated
+/// features.
 const SIGNATURE: u32 = 0x0003_06c3;
 
 /// One register of `CPUID` feature flags: its leaf, subleaf and index, and a list of features. Each feature has a bit
@@ -49,8 +50,9 @@ const CACHE_DESCRIPTORS: u32 = 0x21e4_302c;
 
 /// The number, size, offset and flags of every component that `XSAVE` can store in user mode.
 ///
-/// `XSAVE` and `XGETBV` do not fault, so a program may save registers that the model lacks, such as those of AVX-512.
-/// The model therefore reports the sizes of the largest CPUs, and buffers are large enough on every host.
+/// `XSAVE` and `XGETBV` do not fault, so a program may save registers that the model lacks, such as the AVX-512
+/// registers. The model therefore reports the largest sizes that any CPU needs, so that buffers are large enough on
+/// every host.
 #[rustfmt::skip]
 const XSAVE_COMPONENTS: [[u32; 4]; 10] = [
     [2, 256, 576, 0], [3, 64, 960, 0], [4, 64, 1024, 0], [5, 64, 1088, 0], [6, 512, 1152, 0], [7, 1024, 1664, 0],

@@ -1,10 +1,11 @@
-//! Patching of `CPUID` instructions, on hosts that cannot make them fault.
+//! Patching of `CPUID` instructions, for hosts that cannot make these instructions fault.
 //!
 //! The first byte of each instruction becomes `HLT`, which faults in user mode. A file's code is patched after it is
 //! mapped and before it runs. Code that a program generates is not patched.
 //!
 //! The two bytes of the instruction also occur inside other instructions, and in tables among the code. Patching those
-//! would corrupt the program, whereas a missed instruction only reveals the real CPU. The search is therefore strict.
+//! occurrences would corrupt the program, whereas a missed instruction only reveals the real CPU. The search is
+//! therefore strict.
 use super::decoder::{length, LENGTH_MAX};
 use crate::engine::kernel::memory;
 use crate::engine::tracer::mappings::{self, Mapping};
@@ -14,11 +15,11 @@ use std::os::unix::fs::FileExt;
 
 pub const CPUID: [u8; 2] = [0x0f, 0xa2];
 pub const PATCHED: [u8; 2] = [0xf4, 0xa2];
-/// Two bytes count as a `CPUID` instruction only if this many bytes before them decode as valid instructions. Data
-/// almost never passes this test.
+/// The number of bytes to check before a possible `CPUID` instruction. The instruction is accepted only if these bytes
+/// decode as valid instructions. Data almost never passes this test.
 const WINDOW: usize = 128;
-/// Replaces `WINDOW` if the code loads a constant leaf number just before the possible `CPUID` instruction. That load
-/// is strong evidence, so fewer bytes need to be checked.
+/// The window that is used instead of `WINDOW` if the code loads a constant leaf number just before the possible
+/// `CPUID` instruction. That load is strong evidence, so fewer bytes need to be checked.
 const SHORT_WINDOW: usize = 24;
 /// The number of bytes that are searched at a time.
 const CHUNK: usize = 1 << 18;
@@ -76,8 +77,8 @@ fn is_instruction(code: &[u8], site: usize) -> bool {
 
 /// Tries to decode the `window` bytes before `site`, starting from several offsets.
 ///
-/// One offset is a true instruction boundary, and the other attempts soon converge on it. Each successful attempt
-/// yields its instructions, and whether they end exactly at `site`.
+/// One offset is a true instruction boundary, and the other attempts soon converge on the true boundaries. Each
+/// successful attempt yields its instructions, and a flag that is true if they end exactly at `site`.
 fn attempts(code: &[u8], site: usize, window: usize) -> impl Iterator<Item = (Vec<&[u8]>, bool)> {
     let first = site.saturating_sub(window);
     (first..site.min(first + LENGTH_MAX)).filter_map(move |mut at| {
@@ -103,8 +104,8 @@ fn is_inside(code: &[u8], site: usize) -> bool {
     attempts(code, site, WINDOW).any(|(_, is_aligned)| !is_aligned)
 }
 
-/// Returns whether an instruction sets or tests EAX. A test counts because the compiler skips loading the `CPUID` leaf
-/// number when it knows that EAX already holds that number.
+/// Returns whether an instruction sets or tests EAX. A test qualifies because it can show the compiler that EAX already
+/// holds the `CPUID` leaf number. The compiler then does not load the number.
 fn prepares_eax(instruction: &[u8]) -> bool {
     match instruction[usize::from(instruction[0] & 0xf0 == 0x40)..] {
         [0xb8 | 0x58, ..] => true,                                            // MOV of a constant, POP

@@ -18,7 +18,7 @@ use faults::{Fate, Transit};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// The latency of a Maelstrom message within a node, and of a firewall's reply, in nanoseconds.
+/// The latency, in nanoseconds, of a firewall's reply or of a Maelstrom message that stays within one node.
 const LOCAL_DELAY: u64 = 20_000;
 
 pub type Link = (usize, usize);
@@ -46,7 +46,8 @@ pub enum Packet {
         socket: usize,
         to: Address,
     },
-    /// The server's acceptance of a connection request. When it arrives, the client's `socket` is connected to `peer`.
+    /// The reply that accepts a connection request. When the reply arrives, the client's `socket` becomes connected to
+    /// `peer`.
     Opened {
         socket: usize,
         peer: usize,

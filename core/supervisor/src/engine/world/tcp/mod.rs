@@ -21,11 +21,12 @@ const NO_SUCH_HOST: u64 = 3 * SECOND;
 #[derive(Default)]
 pub struct Connection {
     pub remote_node: usize,
-    /// Whether a repeated `connect` has yet to report the success of this connection attempt by returning 0.
+    /// Whether the success of this connection attempt has not been reported yet. A repeated `connect` reports the
+    /// success by returning 0.
     pub connect_is_open: bool,
     /// Whether the connection was reset or has timed out.
     pub is_aborted: bool,
-    /// The number of bytes that were sent and have not arrived.
+    /// The number of bytes that have been sent but have not yet arrived.
     pub in_flight: usize,
     pub bytes_sent: u64,
     pub bytes_received: u64,
@@ -37,7 +38,8 @@ pub struct Connection {
     pub probes: u64,
     /// The time at which the keepalive timer next expires. Timer events for any other time are stale, and are ignored.
     keepalive_due: u64,
-    /// Whether the peer's node has discarded its state for the connection, and answers any segment with a reset.
+    /// Whether the peer's node has discarded its state for the connection. If so, that node answers every segment with
+    /// a reset.
     peer_is_gone: bool,
     /// Whether a segment was permanently lost, so that no later segment can be delivered.
     has_gap: bool,
@@ -159,7 +161,7 @@ impl World {
         }
     }
 
-    /// Sends a reset to `socket`. A reset is not retransmitted, but the socket's next segment causes another one.
+    /// Sends a reset to `socket`. A reset is not retransmitted, but the socket's next segment causes another reset.
     fn send_reset(&mut self, link: Link, socket: usize) {
         self.abandon(socket);
         self.send(link, Packet::Reset { socket });

@@ -32,12 +32,13 @@ pub struct Stall {
     due: u64,
     pub retry: u64,
     pub retransmissions: u64,
-    /// The packets to retransmit, in order. The list is empty while the packets are in flight. It is also empty if they
-    /// arrived and only the acknowledgement was lost.
+    /// The packets to retransmit, in order. The list is empty while the packets are in flight. It is also empty if the
+    /// packets arrived and only the acknowledgement was lost.
     pub waiting: Vec<Message>,
 }
 
-/// Returns the total time that a transmission and its `retries` retransmissions take to time out.
+/// Returns the total time until a transmission and its retransmissions have all timed out. `retries` is the number of
+/// retransmissions.
 fn time_for(retries: u64, first: u64) -> u64 {
     (0..=retries).map(|attempt| (first << attempt.min(10)).min(RETRY_MAX)).sum()
 }
