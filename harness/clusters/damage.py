@@ -1,4 +1,4 @@
-"""Chooses, from the seed, the byte ranges that a corruption fault damages. Used by simulated and real clusters.
+"""Uses the seed to choose the byte ranges to corrupt. Both simulated and real clusters use this module.
 
 Each chunk of a file is selected with the corruption's probability. If that selects no chunk, one chunk is chosen
 anyway, so that the fault has an effect.

@@ -1,4 +1,5 @@
-"""Provides the replacement for the Antithesis SDKs' native library in an image (core/python/voidstar/lib.rs)."""
+"""Provides the library that replaces the native library of the Antithesis SDKs in an image. Its source is
+core/python/voidstar/lib.rs."""
 
 from __future__ import annotations
 

@@ -10,7 +10,8 @@ REGISTRIES = ("pypi", "maven", "npm", "debian", "conda", "go")
 
 SHA256 = r"^[0-9a-f]{64}$"
 NAME = r"^[A-Za-z0-9@][A-Za-z0-9@/:._+~-]{0,200}$"
-"""The pattern of package names and versions. Both are passed to registry clients, and must not look like options."""
+"""The pattern that package names and versions must match. Names and versions are passed to registry clients, so they
+must not look like command-line options."""
 
 
 class Package(BaseModel):

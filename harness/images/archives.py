@@ -43,7 +43,8 @@ _Open = Callable[[str], IO[bytes]]
 
 @dataclass(frozen=True, slots=True)
 class Archive:
-    """One image in an open archive. `config` is its JSON configuration, and `layers` are the names of its layers."""
+    """One image in an open archive. `config` is the image's JSON configuration, and `layers` holds the names of the
+    image's layers."""
 
     config: bytes
     layers: tuple[str, ...]
@@ -58,7 +59,9 @@ class Archive:
         """Unpacks the image into an empty directory, and verifies the digest of each layer."""
         digests = json.loads(self.config)["rootfs"]["diff_ids"] or []
         if len(digests) != len(self.layers):
-            raise ValueError(f"the manifest lists {len(self.layers)} layers, but the configuration {len(digests)}")
+            raise ValueError(
+                f"the manifest lists {len(self.layers)} layers, but the configuration lists {len(digests)}"
+            )
         tree = Tree(root)
         for name, digest in zip(self.layers, digests, strict=True):
             with self.open(name) as stored, _decompressed(stored, root.parent) as plain:

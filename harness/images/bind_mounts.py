@@ -16,8 +16,8 @@ FILES_MAX = 500_000
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """A file, directory or symbolic link in the copy of the bind mounts. `source` is its host path, or None for a
-    directory that does not exist on the host and is created empty."""
+    """A file, directory or symbolic link in the copy of the bind mounts. `source` is the entry's path on the host. If
+    `source` is None, the entry does not exist on the host and is created as an empty directory."""
 
     name: PurePosixPath
     source: Path | None
@@ -79,5 +79,5 @@ def _listed(top: Path, name: PurePosixPath) -> dict[PurePosixPath, Path | None]:
 
 
 def _holds_runs(directory: Path) -> bool:
-    """Returns whether a directory holds run directories, which differ from one run to the next."""
+    """Returns whether a directory contains run directories. The contents of such a directory change with every run."""
     return directory.name == "runs" and any(directory.glob("*/*/plan.yaml"))

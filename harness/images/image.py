@@ -78,7 +78,8 @@ class Image:
         return None
 
     def account(self, user: str, more_groups: tuple[str, ...] = ()) -> Account:
-        """Looks up `user` or `user:group`, as names or numbers, the way Docker does. Raises `UsageError`."""
+        """Looks up `user` or `user:group` in the same way as Docker. Each part is a name or a number. Raises
+        `UsageError`."""
         name, _, group = user.partition(":")
         name = name or "0"
         users, groups = self._table("/etc/passwd", 6), self._table("/etc/group", 4)

@@ -20,7 +20,7 @@ from splitbrain.harness.images import archives, cache, tools
 from splitbrain.harness.images.tools import ToolError
 
 REPOSITORY = "splitbrain-service"
-"""The Docker repository name for images that are built from a user's Dockerfile, or loaded from an archive."""
+"""The name of the Docker repository for images that are built from a user's Dockerfile or loaded from an archive."""
 
 _ARCHIVE = re.compile(r"(oci-archive|docker-archive|oci):(?!\w[\w.-]*\Z(?<!\.tar)(?<!gz))([^:]+)(?::(.+))?")
 """Matches a reference to an archive, but not an image that is merely called `oci`, such as `oci:1.2`."""
@@ -74,8 +74,8 @@ def ensure(image: str, reference: str) -> None:
 
 
 def for_engine(image: str, reference: str) -> str:
-    """Returns the Docker engine's ID of a cached image, after loading the image from `reference` if the engine lacks
-    it.
+    """Returns the ID under which the Docker engine stores a cached image. If the engine does not have the image, the
+    image is first loaded from `reference`.
 
     Raises the errors of `ensure`.
     """
@@ -126,7 +126,8 @@ def archive(reference: str) -> Iterator[archives.Archive]:
 
 
 def _in_engine(name: str) -> str | None:
-    """Returns the Docker engine's ID of an image, or None if there is no engine or it lacks the image."""
+    """Returns the ID under which the Docker engine stores an image. Returns None if there is no engine, or if the
+    engine does not have the image."""
     with suppress(ToolError):
         return tools.run(["docker", "image", "inspect", "--format={{.Id}}", name], timeout_s=tools.ANSWER_S_MAX)
     return None

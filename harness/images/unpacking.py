@@ -19,7 +19,7 @@ WHITEOUT = ".wh."
 """The name prefix of a tar entry that deletes a file of the lower layers."""
 
 OPAQUE = ".wh..wh..opq"
-"""The name of a tar entry that deletes the lower layers' files from the entry's directory."""
+"""The name of a special tar entry. In the entry's directory, it deletes all files that came from lower layers."""
 
 _MODE_BITS = 0o1777
 _TIME_S_MAX = 1 << 33
@@ -97,7 +97,8 @@ class Tree:
         os.utime(path, (time_s, time_s), follow_symlinks=False)
 
     def _directory(self, name: str) -> Path:
-        """Returns the directory that `name` resolves to, and creates it if the layer has no entry for it."""
+        """Returns the directory to which `name` resolves. Creates the directory if it is missing, because a layer may
+        have no entry for the directory."""
         if name not in self._directories:
             path = inside(self._root, name)
             for step in (*reversed(path.parents), path)[len(self._root.parents) + 1 :]:

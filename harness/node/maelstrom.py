@@ -1,4 +1,5 @@
-"""Runs a node under Maelstrom. Messages are lines on standard input and output, and the first (`init`) names the node.
+"""Runs a node under Maelstrom. Messages are lines on standard input and output. The first message, `init`, gives the
+node its name.
 
 Protocol: https://github.com/jepsen-io/maelstrom/blob/main/doc/protocol.md
 """

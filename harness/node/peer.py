@@ -18,7 +18,8 @@ QUEUE_MESSAGES_MAX = 1000
 QUEUE_BYTES_MAX = 32 * 1024 * 1024
 
 UNACKNOWLEDGED_MS_MAX = 1000
-"""A connection is dropped if sent data stays unacknowledged for this long (TCP_USER_TIMEOUT in tcp(7))."""
+"""The time for which sent data may stay unacknowledged before the connection is dropped (TCP_USER_TIMEOUT in
+tcp(7))."""
 
 DIAL_S_MAX = 0.5
 """The timeout for connecting to a peer.

@@ -31,7 +31,7 @@ Address = tuple[str, int]
 CLIENTS_PER_CONNECTION_MAX = 1024
 
 UNREAD_BYTES_MAX = 32 * 1024 * 1024
-"""The maximum total size of the replies that a client has not read yet. Beyond that, its connection is closed."""
+"""The maximum total size of a client's unread replies. If this size is exceeded, the client's connection is closed."""
 
 _KEEPALIVE = {"TCP_KEEPIDLE": 10, "TCP_KEEPALIVE": 10, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 3}
 KEEPALIVE = {getattr(socket, name): value for name, value in _KEEPALIVE.items() if hasattr(socket, name)}

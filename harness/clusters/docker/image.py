@@ -38,7 +38,7 @@ _PACKAGE = re.compile(r"[a-z0-9][a-z0-9+.-]+")
 _PROGRAM = re.compile(r"[\w.+-]+")
 
 _INTERPRETERS = ("sh", "bash", "perl", "python", "python3")
-"""General-purpose interpreters, which many images contain.
+"""General-purpose interpreters that are present in many images.
 
 Finding such an interpreter in an image does not prove that a target's packages are installed. The same holds for a
 program that is given as an absolute host path.
@@ -54,7 +54,7 @@ KEPT = 8
 image."""
 
 UNUSED_S = 3600
-"""The time that an unused image is kept, because another run may be about to use it."""
+"""The time for which an unused image is kept. Another run may be about to use the image."""
 
 
 @dataclass(frozen=True, slots=True)

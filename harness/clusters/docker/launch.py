@@ -20,7 +20,7 @@ SDK_OUTPUT = "/.splitbrain/sdk"
 """The directory of `harness.clusters.linux.sdk_output` in a container."""
 
 AGENT_LOGS = "/var/log/node"
-"""The path at which a sidecar sees the controller's log directory for its node."""
+"""The path inside a sidecar at which the controller's log directory for the node is mounted."""
 
 OF_THE_AGENT = ("NET_ADMIN", "SYS_PTRACE")
 """The Linux capabilities that a sidecar container has in addition to those of its node's container."""
@@ -63,7 +63,7 @@ def command_line(daemon: Daemon) -> list[str]:
 
 
 def environment(daemon: Daemon, start: int) -> dict[str, str]:
-    """Returns the environment variables that a program gets in addition to the container's."""
+    """Returns the environment variables that are added to the container's environment for a program."""
     return {"HOME": DATA, **daemon.env, **sdk_output.variables(SDK_OUTPUT, daemon.name, start)}
 
 

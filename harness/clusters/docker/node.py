@@ -81,7 +81,8 @@ class DockerNode(TrackedNode):
     namespace: int = 0
     """The inode of the container's pid namespace, or 0 until `settle` has been called."""
     keepers: frozenset[int] = field(default_factory=frozenset)
-    """The pids of the container's init and its sleeping child. They keep the container alive and get no signals."""
+    """The pids of the container's init and of the init's sleeping child. These processes keep the container alive and
+    are never signalled."""
     described: SystemNode = field(default=SystemNode(""), kw_only=True)
     logs: Path = field(default=Path(LOGS), kw_only=True)
     settings: Mapping[str, Any] = field(default_factory=dict, kw_only=True)

@@ -71,8 +71,8 @@ class Warden:
 
 
 def watch(run: str, lease_s: float) -> None:
-    """Removes a run's resources once its controller has died, but not before `lease_s` seconds have passed. Returns
-    early if another process removes the run's record."""
+    """Waits until a run's controller has died and at least `lease_s` seconds have passed, and then removes the run's
+    resources. Returns early if another process removes the run's record."""
     deadline = time.monotonic() + lease_s
     while (record := _record(run)) is not None and (time.monotonic() < deadline or record.identity.alive()):
         time.sleep(POLL_S)

@@ -40,7 +40,7 @@ _GONE, _BUSY = 404, 409
 
 def run(record: ledger.Record) -> list[str]:
     """Removes a run's resources and record, and returns what was removed. Raises `ClusterError` on failure, for example
-    if the engine is down, and then leaves the record for a later run."""
+    if the engine is down. In that case, the record is kept so that a later run can retry."""
     # Remove the packet filter first, because only it can still do harm, and removing it needs no engine.
     removed = tables(record.tables)
     with engine.connected() as client:
@@ -149,8 +149,8 @@ def _volumes(client: APIClient, filters: dict[str, str]) -> list[dict[str, Any]]
 
 
 def _orphaned_tables() -> list[str]:
-    """Removes splitbrain's nftables tables that have no ledger record and whose controller has died. A table's rule
-    comments identify its controller."""
+    """Removes each of splitbrain's nftables tables that has no ledger record and whose controller has died. The
+    comments on a table's rules identify the controller."""
     if not nft.installed():
         return []
     known = {table for record in ledger.records() for table in record.tables}

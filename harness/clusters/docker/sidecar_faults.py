@@ -121,8 +121,8 @@ class SidecarFaults:
             client.start(name)
 
     async def begin(self, orders: Mapping[str, Mapping[str, Any]]) -> None:
-        """Sends each agent its configuration. Call this once all containers are running. If any agents fail, raises the
-        first error."""
+        """Sends each agent its configuration. Call this method once all containers are running. If any agent fails, the
+        first error is raised."""
         self.powers = dict(
             zip(orders, await asyncio.gather(*map(self._configure, orders, orders.values())), strict=True)
         )

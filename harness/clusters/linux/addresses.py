@@ -17,8 +17,9 @@ from splitbrain.harness.contracts.errors import ClusterError
 RANGE = IPv4Network("198.18.0.0/15")
 
 ENCLOSED = IPv4Network("198.19.255.0/24")
-"""The subnet of every `process` cluster. It exists only inside the cluster's namespaces, and nodes that the host can
-reach never use it. A packet sent to it from outside is therefore a mistake (see `address_guard`)."""
+"""The subnet of every `process` cluster. The subnet exists only inside the cluster's namespaces, and is never assigned
+to nodes that are reachable from the host. Sending a packet to this subnet from outside is therefore a mistake (see
+`address_guard`)."""
 
 FIRST_NODE = 10
 """The host number of a run's first node. Lower numbers are reserved for gateways and controllers."""

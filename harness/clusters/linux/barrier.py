@@ -1,5 +1,5 @@
-"""A routing rule that stops packets for a `process` cluster's addresses (`addresses.ENCLOSED`) from leaving this
-machine. A program that sends such packets immediately gets "no route to host".
+"""A routing rule that keeps packets on this machine if they are addressed to a `process` cluster
+(`addresses.ENCLOSED`). A program that sends such a packet gets the error "no route to host" immediately.
 
     91:  from all to 198.19.255.0/24 unreachable proto 91
 
@@ -37,8 +37,8 @@ def put() -> bool:
 
 
 def drop(cluster: str) -> list[str]:
-    """Removes the shared routing rule, and returns descriptions of what was removed. Keeps the rule while a live run
-    uses a cluster of the type `cluster`. Raises `ClusterError`."""
+    """Removes the shared routing rule, and returns descriptions of what was removed. The rule is kept if a cluster of
+    the type `cluster` is still running. Raises `ClusterError`."""
     if os.geteuid() != 0 or commands.found("ip") is None:
         return []
     with ledger.locked("barrier"):

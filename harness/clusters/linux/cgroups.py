@@ -25,14 +25,15 @@ MEMORY, CPU = "memory", "cpu"
 PREFIX = "splitbrain_"
 
 PERIOD_US = 100_000
-"""The period of the CPU quota, which is the kernel's default. A quota must be at least 1 ms per period."""
+"""The period of the CPU quota. This value is the kernel's default. A quota must be at least 1 ms per period."""
 
 SLACK_BYTES = 256 << 10
 """The margin within which memory usage counts as having reached a limit. Usage is imprecise because each CPU charges
 memory in batches of pages."""
 
 UNLIMITED_BYTES = 1 << 62
-"""The threshold above which a memory limit means unlimited. Version 1 reports no limit as a very large number."""
+"""The threshold above which a memory limit is treated as unlimited. If a group has no limit, cgroups version 1 reports
+a very large number."""
 
 
 @dataclass(frozen=True, slots=True)

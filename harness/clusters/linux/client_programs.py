@@ -19,7 +19,7 @@ FOLDER = "clients"
 
 def ending_with_this_process(argv: Sequence[str]) -> list[str]:
     """Wraps a command line so that the kernel kills the program when the calling process exits. If the caller exits
-    before this is set up, the program never starts."""
+    before the kernel has been asked to do so, the program never starts."""
     started_in_time = '[ "$PPID" = "$1" ] && shift && exec "$@"'
     return ["setpriv", "--pdeathsig", "KILL", "sh", "-c", started_in_time, "sh", str(os.getpid()), *argv]
 

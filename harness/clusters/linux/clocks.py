@@ -148,7 +148,7 @@ class PatchedClocks:
 
     @staticmethod
     def _set_known(state: _State) -> Evidence:
-        """Sets the offset in the already patched processes and reads the offset back. Does not block."""
+        """Sets the offset in the processes that are already patched, and reads the offset back. Does not block."""
         read = []
         for clock in list(state.patched.values()):
             clock.set(state.wanted_ns)

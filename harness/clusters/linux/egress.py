@@ -152,7 +152,7 @@ class Egress:
         return {"queued_packets": sum(one.sent for one in counts), "overflowed_at_rate": sum(c.dropped for c in counts)}
 
     def _links(self, device: str) -> dict[str, Any]:
-        """Returns the number of shaped links on a device, and the links' rate and qdisc as reported by the kernel."""
+        """Returns the number of shaped links on a device, with their rate and qdisc as reported by the kernel."""
         done = self._node.enter(["tc", "class", "show", "dev", device])
         own = rf"class htb {self._names.major:x}:[0-9a-f]+ .*\brate (\S+)"
         rates = re.findall(own, done.out.decode("utf-8", "replace"))

@@ -74,7 +74,7 @@ class Asked:
             self._nodes[fault].pop(node, None)
 
     async def mend(self, fault: str, mend: Callable[[str], Awaitable[Mapping[str, Evidence]]]) -> dict[str, Evidence]:
-        """Heals a fault on every node that was asked to inject it.
+        """Heals a fault on every node to which the fault was sent.
 
         An agent may have no record of the fault. This means that an earlier loss of the connection has already ended
         the fault. The evidence for that node is then indeterminate, and the node is not asked again.

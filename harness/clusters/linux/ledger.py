@@ -49,7 +49,7 @@ RESIST_S = 2.0
 
 _RECORD, _DRAFT = "record.json", "record.json.new"
 _RUN = re.compile(r"[0-9a-f]{10}|sim-[0-9]{4}")
-"""Matches a run name. When a directory has no record, cleanup removes it only if its name matches."""
+"""Matches a run name. Cleanup removes a directory without a record only if the directory's name matches."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,8 +130,8 @@ def remove_scratch(record: Record) -> None:
 
 
 def _make_writable(directory: Path) -> None:
-    """Gives the owner full access to the directories below `directory`. Programs, and the kernel's overlay file system,
-    create directories that only root could empty. Links are not followed."""
+    """Gives the owner full access to the directories below `directory`, without following symbolic links. Programs and
+    the kernel's overlay file system create directories that otherwise only root could empty."""
     for parent, names, _ in os.walk(directory):
         for path in (Path(parent, name) for name in names):
             with suppress(OSError):

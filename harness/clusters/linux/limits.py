@@ -137,8 +137,8 @@ class CgroupLimits:
 
 
 def _set(state: _State, faults: Sequence[_Fault], changed: _Fault) -> dict[str, Any]:
-    """Recomputes the memory or CPU limits that the fault `changed` affects, and returns the kernel's new values. The
-    lowest limit wins, among `faults` and the node's original limit."""
+    """Recomputes the memory or CPU limits that are affected by the fault `changed`, and returns the kernel's new
+    values. Each limit is set to the minimum of the node's original limit and the limits in `faults`."""
     measured: dict[str, Any] = {}
     group = state.group
     if changed.memory_bytes is not None:

@@ -52,8 +52,8 @@ def die_with_parent() -> None:
 
 
 def receive_mounts_only() -> None:
-    """Makes mount changes propagate into this namespace but not out of it. The namespace therefore never keeps a file
-    system busy after an unmount outside."""
+    """Makes mount changes propagate into this namespace but not out of it. When a file system is unmounted outside the
+    namespace, the namespace therefore does not keep the file system busy."""
     mount("none", "/", None, MS_REC | MS_SLAVE)
 
 

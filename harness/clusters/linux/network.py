@@ -1,4 +1,4 @@
-"""The network capability of a cluster whose nodes are joined by a bridge of this machine."""
+"""The network capability of a cluster whose nodes are connected through a bridge on this machine."""
 
 from __future__ import annotations
 

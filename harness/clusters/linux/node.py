@@ -80,9 +80,9 @@ class TracksPrograms(Protocol):
     start_timeout_s: float | None
 
     def program_pids(self) -> list[int]:
-        """Returns the pids of the service's programs, without those of one-off commands."""
+        """Returns the pids of the service's programs. The pids of one-off commands are not included."""
         ...
 
     def before_kill(self) -> None:
-        """Records past process exits before a kill, so that they are not attributed to the kill."""
+        """Records the processes that have already exited, so that their exits are not attributed to the next kill."""
         ...

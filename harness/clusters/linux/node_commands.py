@@ -1,4 +1,4 @@
-"""Request handlers that run one-off commands on nodes, and that report programs that have exited by themselves."""
+"""Request handlers that run one-off commands on nodes and report which programs have exited by themselves."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class NodeCommands:
         return replace(finished, output=text)
 
     async def exits(self) -> list[Exit]:
-        """Returns the process exits since the previous call, except those that splitbrain caused."""
+        """Returns the exits that have occurred since the previous call. Exits caused by splitbrain are left out."""
         return await to_its_end(lambda: [one for node in self._nodes.values() for one in node.take_exits()])
 
     async def reports(self, last: bool) -> dict[str, list[dict[str, Any]]]:

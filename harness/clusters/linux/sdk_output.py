@@ -1,4 +1,4 @@
-"""Reads the messages that a node's programs write to a directory through the Antithesis SDKs, as JSON lines.
+"""Reads the messages of the Antithesis SDKs. A node's programs write them to a directory as JSON lines.
 
 The directory is not part of the node's disk, so a power loss or a disk fault loses no message. Each start of a program
 gets a new file, because some SDKs truncate their file when they open it. Scripts append to the shared `sdk.jsonl`.
@@ -32,7 +32,7 @@ DETAILS_CHARS_MAX = 8000
 
 RECENT_STARTS = 16
 THOROUGH_EVERY = 50
-"""Limits on how many SDK output files a poll reads. A test command may start thousands of times.
+"""Limits on the number of SDK output files to read in one poll. A test command may start thousands of times.
 
 Most polls read only the files of each program's last `RECENT_STARTS` starts. One poll in `THOROUGH_EVERY` reads all
 files.
@@ -52,7 +52,8 @@ echo "{\\"splitbrain_stop_faults\\": {\\"seconds\\": \\"$1\\"}}" >>"${0%/*}/sdk.
 
 
 def prepare(directory: Path) -> None:
-    """Creates the world-writable SDK output directory, with the script that suspends faults. Raises OSError."""
+    """Creates the world-writable directory for SDK output, and writes the script that suspends faults to that
+    directory. Raises OSError."""
     directory.mkdir(parents=True, exist_ok=True)
     for name, text, mode in ((STOP_FAULTS, _STOP_FAULTS, 0o755), (SHARED, "", 0o666)):
         (directory / name).write_text(text, encoding="utf-8")
@@ -94,7 +95,8 @@ class Reader:
         self._calls = 0
 
     def read(self, last: bool = False) -> list[dict[str, Any]]:
-        """Returns the new SDK messages. If `last` is true, reads every file to its end, even without a final newline.
+        """Returns the new SDK messages. If `last` is true, every file is read to its end, even if the file does not end
+        in a newline.
 
         Each message has a `type`, and names its `program` if that is known. The types are:
 

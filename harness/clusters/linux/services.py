@@ -43,7 +43,8 @@ class Attendant(Protocol):
         ...
 
     def allowed_failure(self, node: str) -> str | None:
-        """Describes the active fault that would explain why a node crashes or fails to start, or returns None."""
+        """Describes the active fault that would explain a node's crash or failed start. Returns None if there is no
+        such fault."""
         ...
 
 
@@ -69,7 +70,8 @@ class Services:
         self._attendant: Attendant | None = None
 
     def attend(self, attendant: Attendant) -> None:
-        """Registers the observer of service starts. The observer also decides whether a fault caused a failure."""
+        """Registers an observer that is notified whenever a service starts. The observer also decides whether a fault
+        caused a failure."""
         self._attendant = attendant
 
     async def kill(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:

@@ -1,5 +1,5 @@
-"""Blocking requests for the status of a node. Except for `accepts`, they require a node that runs on splitbrain's node
-runtime (`harness.node`)."""
+"""Functions that query the status of a node and block until it responds. All of them except `accepts` require a node
+that runs on splitbrain's node runtime (`harness.node`)."""
 
 from __future__ import annotations
 

@@ -67,7 +67,7 @@ class TrackedNode(ABC):
             return [pid for pid in self.pids() if _session(pid) not in self._commands.values()]
 
     def is_paused(self) -> bool:
-        """Returns whether the node has programs, and all of them are stopped by a signal."""
+        """Returns whether the node has at least one program and all of its programs are stopped by a signal."""
         pids = self.program_pids()
         return bool(pids) and all(map(processes.stopped, pids))
 

@@ -42,7 +42,7 @@ from splitbrain.harness.clusters.linux.vdso_image import (
 STOP_TIMEOUT_S = 2.0
 ATTEMPTS = 50
 RUN_S_MIN, RUN_S_MAX = 0.001, 0.05
-"""The minimum and maximum time to let a process run between two attempts to patch its clock.
+"""The minimum and maximum time for which a process runs between two attempts to patch its clock.
 
 An attempt fails if a thread has stopped inside the bytes to be patched. The time doubles with each attempt, because on
 a busy machine the thread may not get a CPU in a short time.

@@ -131,7 +131,7 @@ class Exchange:
         except TimeoutError:
             raise NodeError(
                 f"{node} did not answer the message {kind!r} within {limit_s:g} s. It must write {wanted} to standard "
-                "output, in a message to the client, end the line, and flush the output"
+                "output in a message to the client. It must then end the line and flush the output"
             ) from None
         except RpcError as refused:
             raise NodeError(f"{node} refused the message {kind!r}: {refused}. It must answer {wanted}") from None

@@ -13,7 +13,7 @@ MESSAGES_MAX = 20_000
 """The number of messages that the nodes may send in `LOOK_S` seconds. Each client request raises this limit."""
 
 ROUNDS_MAX, OTHERS_MAX = 3, 50
-"""The extra messages that the nodes may send for each client request.
+"""The number of extra messages that the nodes may send for each client request.
 
 Each node may send `ROUNDS_MAX` messages to each node. Another `OTHERS_MAX` messages are allowed in total, for example
 for requests to services.

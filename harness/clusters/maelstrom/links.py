@@ -28,7 +28,7 @@ LINE = "line"
 
 
 class RealTime:
-    """A real-time replacement for the simulator's event loop, with only the methods that a `Link` calls."""
+    """A real-time replacement for the simulator's event loop. It has only the methods that the class `Link` needs."""
 
     @property
     def now_ns(self) -> int:

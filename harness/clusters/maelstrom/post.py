@@ -43,7 +43,7 @@ class Post:
         self.direct = 0
         """The number of messages between nodes."""
         self.sent = 0
-        """The number of messages between nodes, plus the number between nodes and services."""
+        """The number of messages that were sent between two nodes, or between a node and a service."""
 
     def open(self, service: LineService, latency_ms: Callable[[], float]) -> None:
         """Sets the latency of messages to and from services, and starts recording if `service.records` is true. Call

@@ -1,4 +1,5 @@
-"""Adjusts the evidence of partitions between silent nodes, so that the partitions are not reported as ineffective."""
+"""Adjusts the evidence of a partition if the nodes sent no messages, so that the partition is not reported as
+ineffective."""
 
 from __future__ import annotations
 

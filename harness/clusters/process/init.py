@@ -27,7 +27,7 @@ node's process rather than the controller."""
 
 STATUSES_MAX = 4096
 _statuses: dict[int, int] = {}
-"""The exit statuses of the children that this init reaped most recently, by pid."""
+"""The exit statuses of the most recently reaped children of this init process, keyed by pid."""
 
 
 @dataclass(frozen=True, slots=True)

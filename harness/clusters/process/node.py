@@ -27,8 +27,8 @@ def _as_user(user: int, group: int) -> tuple[str, ...]:
 
 
 UNPRIVILEGED = _as_user(NOBODY, NOBODY)
-"""The command prefix that runs a program as an unprivileged user. A user namespace keeps the program the owner of the
-node's files."""
+"""The command prefix that runs a program as an unprivileged user. The program runs in a user namespace, so that it
+still owns the node's files."""
 
 
 @dataclass(slots=True)

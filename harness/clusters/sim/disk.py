@@ -31,7 +31,8 @@ _REFUSED = {"full": ("append", "write"), "read-only": ("append", "write", "trunc
 
 @dataclass(slots=True)
 class _SyncPoint:
-    """The data that a sync makes durable: the first `changes` changes to `file`, and renames up to `rename`."""
+    """The data that becomes durable when a sync completes. `changes` is the number of changes to `file` that are
+    included, counted from the first change. `rename` is the last rename that is included."""
 
     file: File
     changes: int

@@ -29,8 +29,7 @@ class SimDisks:
         self._damaged: set[str] = set()
 
     def allowed_failure(self, node: str) -> str | None:
-        """Returns a description of the disk fault that may keep the node from starting, or None if there is no such
-        fault."""
+        """Describes the disk fault that may prevent the node from starting. Returns None if there is no such fault."""
         if fault := self._impaired.get(node):
             impairment = self._machines[node].disk.impairment
             return f"its disk is impaired by {fault} ({impairment.kind if impairment else ''})"

@@ -183,7 +183,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         return asyncio.Task(coro, loop=self, name=name or "task", context=context)
 
     get_debug = staticmethod(bool)
-    """Returns False, as `bool()` does. Every future and task calls this method, and a built-in avoids Python code."""
+    """Returns False, because `bool()` returns False. Every future and task calls this method, so it is a built-in
+    function that runs no Python code."""
 
     def is_running(self) -> bool:
         return self.root.running

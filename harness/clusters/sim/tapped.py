@@ -24,7 +24,8 @@ _TAKEN = {PAUSED: Fate.HELD, STOPPED: Fate.DOWN}
 
 
 OPEN_MAX = 16
-"""The maximum number of unanswered requests to track per connection. Requests that a client abandons accumulate."""
+"""The maximum number of unanswered requests to track per connection. Without a limit, abandoned requests would
+accumulate."""
 
 
 class Surroundings(Protocol):

@@ -249,7 +249,7 @@ def _have_programs(node: str, programs: Sequence[str], packages: Sequence[str], 
         missing = [program for program in programs if shutil.which(program) is None]
     if missing:
         raise ClusterError(
-            f"{node}: {', '.join(missing)} not installed: on Debian, apt-get install {' '.join(packages)}, or set "
+            f"{node}: cannot find {', '.join(missing)}: on Debian, run apt-get install {' '.join(packages)}, or set "
             "install: true"
         )
 
@@ -263,8 +263,8 @@ def _apt(node: str, *words: str) -> None:
 
 
 def _take_standard_streams(run: str) -> _StandardIO:
-    """Moves standard input and output to new descriptors, so that stray output cannot corrupt the channel. Other output
-    goes to a log file."""
+    """Moves standard input and output to new descriptors, so that stray output cannot corrupt the channel. Any stray
+    output goes to a log file instead."""
     source, sink = os.dup(0), os.dup(1)
     log = os.open(cleanup.directory(run) / "agent.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o600)
     nowhere = os.open(os.devnull, os.O_RDWR | os.O_CLOEXEC)

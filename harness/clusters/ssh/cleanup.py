@@ -27,7 +27,8 @@ LEAVE_TIMEOUT_S = 30.0
 """The time that an agent may take to undo its changes."""
 
 YOUNG_S = 60.0
-"""The age below which cleanup spares a run directory without an `agent` file. Its upload may still be unpacking."""
+"""The minimum age at which cleanup removes a run directory that has no `agent` file. In a newer directory, the
+bootstrap script may still be unpacking the upload."""
 
 _RUN = re.compile(r"[0-9a-f]{10}")
 

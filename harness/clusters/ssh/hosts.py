@@ -1,5 +1,5 @@
-"""The machines of an `ssh` cluster, written `user@host:port` in a plan, on the command line or in a file. Passwords are
-never accepted."""
+"""The machines of an `ssh` cluster. They are listed in a plan, on the command line or in a file, in the form
+`user@host:port`. Passwords are never accepted."""
 
 from __future__ import annotations
 
@@ -47,8 +47,8 @@ class Host:
             before, at, _ = text.rpartition("@")
             if at and ":" in before:
                 raise UsageError(
-                    "a machine must be written as user@host:port, without a password: it would be saved with the run. "
-                    "Use a key, an agent, or the environment variable SPLITBRAIN_SSH_PASSWORD"
+                    "a machine must be written as user@host:port, without a password. A password would be saved with "
+                    "the run. Use a key, an agent, or the environment variable SPLITBRAIN_SSH_PASSWORD"
                 )
             raise UsageError(f"a machine must be written as user@host:port, not {text!r}")
         port = int(found["port"] or PORT)

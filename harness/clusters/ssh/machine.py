@@ -132,9 +132,7 @@ class Machine:
         try:
             reply = decode(line)
         except ValueError:
-            raise ClusterError(
-                f"unexpected output of the login shell in place of the agent's response: {line[:80]!r}"
-            ) from None
+            raise ClusterError(f"expected the agent's response, but the login shell printed: {line[:80]!r}") from None
         if isinstance(reply.get("error"), dict):
             raise unpack_error({name: plain(text) for name, text in reply["error"].items()})
         reply["removed"] = [plain(one) for one in reply.get("removed", ())]

@@ -1,5 +1,5 @@
-"""The upload to a remote machine: a zip archive of Python files, and the bootstrap script that unpacks the archive and
-starts the agent."""
+"""The files that are uploaded to a remote machine: a zip archive of Python files, and a bootstrap script. The script
+unpacks the archive and starts the agent."""
 
 from __future__ import annotations
 

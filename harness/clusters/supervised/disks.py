@@ -49,7 +49,7 @@ class Disks:
         return "its data was damaged" if node in self._damaged else None
 
     async def lose_power(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
-        """See `harness.contracts.cluster.Disks`. A seeded part of the unsynced changes survives."""
+        """See `harness.contracts.cluster.Disks`. The seed determines which unsynced changes survive."""
         return self._cut_power(nodes, loses="some")
 
     async def lose_all_unsynced(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:

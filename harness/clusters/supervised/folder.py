@@ -53,8 +53,8 @@ def sweep() -> list[str]:
 
 
 def _dead() -> list[ledger.Record]:
-    """Returns a ledger record for each dead run. Also makes up a record for each unused directory that lacks one,
-    because a reboot can erase the ledger."""
+    """Returns a ledger record for each dead run. A reboot can erase the ledger, so a record is also generated for each
+    unused directory that has no record."""
     known = {record.run: record for record in ledger.records()}
     unknown = [ledger.Record(name, KIND, "") for name in ledger.scratch_names(f"{KIND}-*") if name not in known]
     dead = [record for record in known.values() if record.cluster == KIND and not record.identity.alive()]
@@ -62,7 +62,7 @@ def _dead() -> list[ledger.Record]:
 
 
 def _is_unused(home: Path) -> bool:
-    """Returns whether no run holds a lock on the directory.
+    """Returns true unless a run holds a lock on the directory.
 
     A directory without a ledger record may still be in use, because a run in another login session may store its record
     elsewhere.

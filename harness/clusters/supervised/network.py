@@ -97,14 +97,14 @@ class Network:
 
 
 def _links(found: Mapping[str, Any] | None, links: Sequence[Link]) -> Sequence[Link]:
-    """Returns the members of `links` that the supervisor reports as affected by a fault."""
+    """Returns the members of `links` that are affected by a fault, according to the supervisor."""
     reported = {(source, dest) for source, dest, *_ in (found or {}).get("links", links)}
     return [link for link in links if link in reported]
 
 
 def _grouped(links: Iterable[Link], ends: Iterable[str], *, by: int) -> dict[str, list[str]]:
-    """Maps each source node to its destinations (`by=0`), or each destination to its sources (`by=1`). Every node in
-    `ends` gets an entry, even without links."""
+    """Groups links by one of their ends. With `by=0`, maps each source node to its destinations. With `by=1`, maps each
+    destination node to its sources. Every node in `ends` gets an entry, even if the node has no links."""
     grouped: dict[str, list[str]] = {end: [] for end in ends}
     for link in links:
         grouped.setdefault(link[by], []).append(link[1 - by])

@@ -29,11 +29,12 @@ START_S_MAX = 30.0
 """The virtual time within which a node must accept connections."""
 
 START_SYNCS = 3000
-"""The number of syncs for which a start gets time if syncs are slow. Creating a database can take a thousand."""
+"""The number of syncs that must fit within the start timeout. If syncs are slow, the timeout is extended accordingly.
+Creating a database can take a thousand syncs."""
 
 POLL_S = 0.01
 POLL_SHARE = 0.05
-"""The delay between polls of a slowly starting node, as a fraction of the time waited so far."""
+"""The delay between polls of a node that is slow to start, as a fraction of the time already spent waiting."""
 
 ACCEPT_S_MAX = 1.0
 
@@ -194,7 +195,8 @@ class Processes:
             await asyncio.sleep(max(POLL_S, waited_s * POLL_SHARE))
 
     def _ended(self, node: Node) -> str:
-        """Describes the exit of the node's first exited program. Returns an empty string if no program has exited."""
+        """Finds the node's first program that has exited, and describes the exit. Returns an empty string if no program
+        has exited."""
         programs = self._control.ask("programs")
         ended = {one["name"]: one["status"] for one in programs if not one["alive"]}
         for daemon in node.daemons:

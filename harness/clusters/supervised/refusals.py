@@ -7,12 +7,14 @@ from typing import Any
 
 
 def by_program(programs: Iterable[Mapping[str, Any]]) -> dict[str, list[str]]:
-    """Maps each program to the features that the simulator refused it. `programs` comes from the supervisor."""
+    """Maps each program to the unsupported features that the program requested. `programs` comes from the
+    supervisor."""
     return {program["name"]: list(program["refused"]) for program in programs if program.get("refused")}
 
 
 def explain(refused: Mapping[str, Iterable[str]], node: str | None = None) -> str:
-    """Returns a sentence that lists the unsupported Linux features that programs used, optionally only on `node`.
+    """Returns a sentence that lists the unsupported Linux features that the programs used. If `node` is given, only the
+    programs of that node are considered.
 
     Returns an empty string if nothing was refused.
     """
@@ -27,5 +29,5 @@ def explain(refused: Mapping[str, Iterable[str]], node: str | None = None) -> st
 
 
 def with_refusals(message: str, programs: Iterable[Mapping[str, Any]], node: str) -> str:
-    """Appends to a node's failure message the unsupported Linux features that its programs used."""
+    """Extends a node's failure message with the unsupported Linux features that the node's programs used."""
     return "; ".join(filter(None, (message, explain(by_program(programs), node))))

@@ -25,10 +25,11 @@ TOP = "/splitbrain.d"
 
 DATA, SDK, CACHE = f"{TOP}/data", f"{TOP}/sdk", f"{TOP}/cache"
 FILES = f"{TOP}/files"
-"""The directory in which a node sees the host directories named in its command lines. They are numbered from 0."""
+"""The directory inside a node under which host directories are mounted if the node's command lines name them. The
+mounts are numbered from 0."""
 
 TEMPORARY = ("/tmp", "/var/tmp")
-"""The temporary directories, of which each node has a private copy."""
+"""The temporary directories. Each node has a private copy of them."""
 
 _SYSTEM = ("/bin", "/dev", "/etc", "/lib", "/lib64", "/nix", "/proc", "/run", "/sbin", "/snap", "/sys", "/usr", "/var")
 """System directories, which need no translation because their paths are the same on all machines."""
@@ -125,7 +126,8 @@ def _keep_visible(paths: Sequence[Path]) -> list[dict[str, str]]:
 
 
 def _roots(paths: Sequence[Path]) -> dict[Path, list[Path]]:
-    """Groups installation-specific paths by the directory to mount for them. Keeps the order of first appearance."""
+    """Groups installation-specific paths by the directory that must be mounted to make them visible. The directories
+    are listed in the order in which they first appear."""
     roots: dict[Path, list[Path]] = {}
     for path in paths:
         if not _exists(path) or any(map(path.is_relative_to, _SYSTEM)):

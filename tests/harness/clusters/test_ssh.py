@@ -161,7 +161,8 @@ def test_a_program_that_is_missing_is_told_with_what_brings_it(rig: Rig) -> None
         )
 
     with pytest.raises(
-        ClusterError, match=r"n.: no-such-program not installed: on Debian, apt-get install odd-server, or set install"
+        ClusterError,
+        match=r"n.: cannot find no-such-program: on Debian, run apt-get install odd-server, or set install",
     ):
         on_cluster(cluster(rig), _nothing, Odd())
     assert all(machine.traces()["files"] == "" for machine in rig.machines.values())

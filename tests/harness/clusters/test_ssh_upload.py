@@ -66,7 +66,7 @@ def apt(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_missing_programs_are_installed_where_the_plan_says_so(apt: Path) -> None:
     agent._have_programs("n1", ["sh"], ["dash"], install=True)
     assert not apt.exists(), "nothing was missing"
-    with pytest.raises(ClusterError, match="n1: brought-program not installed"):
+    with pytest.raises(ClusterError, match="n1: cannot find brought-program"):
         agent._have_programs("n1", ["brought-program"], ["bringer"], install=False)
     assert not apt.exists(), "nobody said so"
     agent._have_programs("n1", ["brought-program"], ["bringer"], install=True)

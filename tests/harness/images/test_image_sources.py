@@ -85,7 +85,7 @@ def test_an_archive_with_several_images_needs_a_name(tmp_path: Path) -> None:
     ("files", "message"),
     [
         (oci_files({"x": (CONFIG, [LAYERS[0], LAYERS[0]])}), "has the digest sha256:"),
-        (oci_files({"x": (CONFIG, LAYERS[:1])}), "the manifest lists 1 layers, but the configuration 2"),
+        (oci_files({"x": (CONFIG, LAYERS[:1])}), "the manifest lists 1 layers, but the configuration lists 2"),
         (oci_files({"x": (CONFIG, [gzip.compress(LAYERS[0])[:30], LAYERS[1]])}), "ended before"),
         (oci_files({"x": (configuration(LAYERS, "s390x"), LAYERS)}), "is for linux/s390x"),
         (oci_files({"x": (b"[]", LAYERS)}), "malformed"),

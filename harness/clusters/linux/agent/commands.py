@@ -20,7 +20,7 @@ class Callee(Protocol):
 
 
 class AgentCluster(RealCluster):
-    """A real cluster that asks its nodes' agents to run commands and to report process exits."""
+    """A real cluster in which the nodes' agents run commands and report which processes have exited."""
 
     def __init__(self, nodes: Sequence[str], run_id: str) -> None:
         super().__init__(nodes, run_id)

@@ -1,4 +1,4 @@
-"""The protocol between a controller and an agent: one JSON object per line, each way.
+"""The protocol between a controller and an agent. Both sides send one JSON object per line.
 
     controller   {"id": 7, "do": "network.cut", "with": ["p1", {"n1": ["n2"]}], "named": {}}
                  {"cancel": 7}

@@ -268,7 +268,7 @@ os.unlink({PROBE!r}, dir_fd=here)
 
 
 def _waiting_write(own: Volume) -> tuple[subprocess.Popen[bytes], dict[str, Any]]:
-    """Tests a frozen file system by writing to it from a new process, and waits up to `HANGS_S`.
+    """Starts a process that writes to a frozen file system, and waits up to `HANGS_S` to see if the write blocks.
 
     Returns the process, and a dict with its state and the time waited. A process is used because a blocked thread
     cannot be terminated.

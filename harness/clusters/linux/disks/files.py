@@ -37,8 +37,8 @@ def explained(doing: str) -> Iterator[None]:
 
 @contextmanager
 def opened(directory: Path, *, made: bool = False) -> Iterator[int]:
-    """Yields a descriptor for a directory. `made` creates the directory if it is missing. Does not follow symbolic
-    links under /proc/PID/root. Raises OSError."""
+    """Yields a descriptor for a directory. If `made` is true, a missing directory is created. Symbolic links under
+    /proc/PID/root are not followed. Raises OSError."""
     parts = directory.parts
     elsewhere = parts[:2] == ("/", "proc") and parts[3:4] == ("root",)
     steps = 4 if elsewhere else 1 if made else len(parts)

@@ -26,7 +26,7 @@ from splitbrain.harness.clusters.linux.disks import files, kernel
 from splitbrain.harness.contracts.errors import ClusterError
 
 BYTES = 512 * 1024 * 1024
-"""The size of the sparse image file. etcd reserves 128 MB for its write-ahead log alone."""
+"""The size of the sparse image file. The write-ahead log of etcd alone reserves 128 MB."""
 
 FILL = ".splitbrain.fill"
 
