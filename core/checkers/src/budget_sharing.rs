@@ -1,9 +1,9 @@
 //! Scheduling of many searches under one budget.
 //!
 //! The searches run in *rounds*. A round runs each unfinished search with the same step limit, and the limit grows from
-//! round to round. Scheduling stops after the first round that finds a violation, so a hard search cannot hold back a
-//! violation that an easy search finds. Because the limit counts steps instead of time, the round in which a search
-//! ends does not depend on the machine or the number of threads.
+//! round to round. Scheduling stops after the first round that finds a violation, so a hard search cannot delay the
+//! report of a violation that an easy search finds. Because the limit counts steps instead of time, the round in which
+//! a search ends does not depend on the machine or the number of threads.
 use crate::limits::Limits;
 use crate::parallel;
 use crate::sorting::sort_by_integer;

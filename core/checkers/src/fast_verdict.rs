@@ -1,8 +1,8 @@
 //! Pass-or-fail verdicts, for callers that do not need a proof.
 //!
 //! Building a readable proof takes one search for each operation that might be dropped, and the proof must then be
-//! confirmed by brute force. For short histories, that is most of the cost of a violation. A fast verdict has no proof
-//! to confirm, so it relies on a single algorithm.
+//! confirmed by brute force. For short histories, this work takes most of the time needed to report a violation. A fast
+//! verdict has no proof to confirm, so it relies on a single algorithm.
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::budget_sharing::{share_budget, Turn};

@@ -2,7 +2,7 @@
 use crate::intern::FastMap;
 use crate::json;
 
-/// One initial value for all keys, or a map from keys to values in which omitted keys hold null.
+/// Either one initial value for all keys, or a map from keys to values. A key that the map omits holds null.
 ///
 /// A JSON object is always read as a map from keys to values, so it cannot be the initial value of all keys. The names
 /// in a JSON object are always strings, so the name `"7"` also matches the numeric key `7`.

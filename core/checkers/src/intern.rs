@@ -1,8 +1,8 @@
 //! Interning of values as small integers, without parsing them.
 //!
-//! A check that takes a tenth of a second interns a million values, so the map hashes eight bytes at a time. The hash
-//! need not resist attacks, since crafted values can only slow down the check of their own history. Small non-negative
-//! integers, which most workloads write, are looked up in an array.
+//! A check may intern a million values in a tenth of a second. For speed, the map hashes eight bytes at a time. The
+//! hash need not resist attacks, since crafted values can slow down only the check of the history that contains them.
+//! Small non-negative integers, which most workloads write, are looked up in an array.
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasherDefault, Hasher};
 

@@ -2,7 +2,7 @@
 
 use crate::intern::FastSet;
 
-/// The return time of an operation that never completed, which is later than any real time.
+/// The return time of an operation that never completed. This value is later than any real time.
 pub const NEVER: i64 = i64::MAX;
 
 /// An operation's time interval and action.
@@ -63,8 +63,8 @@ pub trait Machine {
 
     /// Returns a wildcard state, which stands for every possible state, or `None` if the data type has none.
     ///
-    /// The wildcard accepts a sequence of actions if any state does. This lets a search check part of a history in
-    /// isolation.
+    /// The wildcard accepts a sequence of actions if at least one state accepts that sequence. This lets a search check
+    /// part of a history in isolation.
     fn unknown(&mut self) -> Option<u32> {
         None
     }

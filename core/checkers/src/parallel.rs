@@ -1,8 +1,8 @@
 //! Parallel map functions, designed so that rayon's scheduler is compiled only once.
 //!
 //! Rayon's iterators are compiled again for every closure, and most callers here are generic over a data type as well.
-//! Those copies would be a large part of the build time. The cost of sharing is one dynamic call and one uncontended
-//! lock per item, so each item should be a whole key or a chunk of a history.
+//! Compiling those copies would take a large part of the build time. Sharing one copy costs one dynamic call and one
+//! uncontended lock per item, so each item should be a whole key or a chunk of a history.
 use std::sync::{Mutex, PoisonError};
 
 use rayon::prelude::*;

@@ -1,10 +1,11 @@
 //! A sort by integer key that is compiled only once for all callers.
 
-/// Sorts `items` by `key`, preserving the order of items with equal keys. To sort in descending order, return `!key`.
+/// Sorts `items` by `key`, preserving the order of items with equal keys. To sort in descending order, make `key`
+/// return the bitwise complement of the integer.
 ///
 /// The standard library compiles its whole sorting algorithm again for every closure passed to `sort_by_key`. This
-/// function sorts (key, index) pairs instead, so the algorithm is compiled once. It allocates, so inner loops that sort
-/// a few items should use `sort_unstable_by_key`.
+/// function sorts (key, index) pairs instead, so the algorithm is compiled once. The function allocates memory, so
+/// inner loops that sort a few items should use `sort_unstable_by_key`.
 pub fn sort_by_integer<T>(items: &mut [T], key: impl Fn(&T) -> i64) {
     items.sort_by_cached_key(key);
 }

@@ -1,8 +1,9 @@
 //! Checker for Adya's G2 on predicates: two conditional inserts that exclude each other both succeeded.
 //!
-//! Both transactions on a key check two tables for a row with that key, and insert one if none exists. They insert into
-//! different tables, so the writes do not conflict. If both are acknowledged, each missed the other's insert. That is a
-//! cycle of two predicate anti-dependencies, which serializability forbids.
+//! Each key has two transactions. Each transaction looks in two tables for a row with that key, and inserts such a row
+//! if none exists. The transactions insert into different tables, so the writes do not conflict. If both are
+//! acknowledged, each missed the other's insert. That is a cycle of two predicate anti-dependencies, which
+//! serializability forbids.
 use super::confirm;
 use super::object::{short, whole, Object, Op, Outcome};
 use super::report::Report;
@@ -55,7 +56,7 @@ fn check<E: Events>(object: &Object<'_, E>) -> Result<Report, Malformed> {
     Ok(report)
 }
 
-/// Returns the event's key, or the first element of the value in Jepsen's format, `[key, [a, b]]`.
+/// Returns the event's key. If the event has no key, takes the key from a value in Jepsen's format, `[key, [a, b]]`.
 fn key<'a, E: Events>(object: &Object<'a, E>, op: &Op) -> Result<&'a str, Malformed> {
     let text = object.asked(op).unwrap_or("null");
     let own = object.events.key(op.row as usize);

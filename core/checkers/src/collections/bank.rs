@@ -165,8 +165,8 @@ impl<'a> BalanceReader<'a> {
     }
 }
 
-/// Converts the expected `accounts` to their indices in `names`, the account names that reads returned. Returns the
-/// sorted indices, and the expected accounts that no read returned.
+/// Converts the expected `accounts` to their indices in `names`, which lists the account names found in the results of
+/// reads. Returns the sorted indices, and the expected accounts that no read returned.
 fn numbers(accounts: &[String], names: &[&str]) -> (Vec<u32>, Vec<String>) {
     let places: FastMap<&str, u32> = (0u32..).zip(names).skip(1).map(|(number, name)| (*name, number)).collect();
     let mut known: Vec<u32> = accounts.iter().filter_map(|name| places.get(name.as_str()).copied()).collect();

@@ -1,5 +1,5 @@
-//! Checker for the *causal reverse* anomaly. Write A is acknowledged before write B is called, yet a read sees B
-//! without A.
+//! Checker for the *causal reverse* anomaly. In this anomaly, write A is acknowledged before write B is called, yet a
+//! read sees B without A.
 //!
 //! Strict serializability forbids this; serializability does not.
 //!

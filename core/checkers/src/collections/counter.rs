@@ -2,13 +2,14 @@
 //!
 //! A read takes effect at some time t between its call and its return. Every add acknowledged before t has happened.
 //! Any other add called by t may have happened, unless it failed. The minimum sum at t therefore includes the
-//! acknowledged increments and all decrements that may have happened. The maximum sum is the reverse. A read is valid
-//! only if its value lies between the lowest minimum and the highest maximum over all t.
+//! acknowledged increments and all decrements that may have happened. The maximum sum includes the acknowledged
+//! decrements and all increments that may have happened. A read is valid only if its value lies between the lowest
+//! minimum and the highest maximum over all t.
 //!
 //! Without decrements, this is the familiar range: at least the adds acknowledged before the read's call, and at most
-//! the adds called before its return. With decrements, the range is narrower than separate bounds on increments and
-//! decrements would give. A sum that includes a decrement must also include every increment acknowledged before that
-//! decrement was called.
+//! the adds called before its return. With decrements, the range is narrower than it would be if increments and
+//! decrements were bounded separately. A sum that includes a decrement must also include every increment acknowledged
+//! before that decrement was called.
 //!
 //! The minimum sum changes only when an increment is acknowledged or a decrement is called. The successive sums are
 //! stored in an array, and checking a read takes one range-minimum query on that array.
@@ -164,8 +165,8 @@ const PROOF_MAX: usize = 100;
 
 /// Returns the rows that prove that `read` is out of bounds by `off_by`.
 ///
-/// These are the read and the largest acknowledged adds whose sign is `sign`. Only as many adds as necessary are
-/// included, and at most `PROOF_MAX`.
+/// These are the read and the largest acknowledged adds whose sign is `sign`. Only the necessary adds are included, up
+/// to a maximum of `PROOF_MAX`.
 fn proof(adds: &[Add], read: &Op, sign: i128, off_by: i128) -> Vec<u32> {
     let counts = |add: &&Add| add.delta.signum() == sign && add.op.ret < read.ret;
     let mut before: Vec<&Add> = adds.iter().filter(counts).collect();

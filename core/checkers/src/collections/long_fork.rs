@@ -1,8 +1,8 @@
 //! Checker for long fork: two reads saw two independent writes in opposite orders.
 //!
-//! Every key is written once, so a read either sees the write or precedes it. If one read sees x but not y, and another
-//! sees y but not x, no order of the two writes explains both. Parallel snapshot isolation allows this; snapshot
-//! isolation does not.
+//! Every key is written once, so a read of that key either sees the write or precedes it. If one read sees x but not y,
+//! and another sees y but not x, no order of the two writes explains both reads. Parallel snapshot isolation allows
+//! this; snapshot isolation does not.
 //!
 //! Reads that cover the same keys and see the same writes are equivalent, so only the first such read is examined. This
 //! keeps the check fast, because a history without a fork has few distinct results.

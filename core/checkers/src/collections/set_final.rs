@@ -1,9 +1,9 @@
-//! Checker for a set that is read at the end: it must contain every acknowledged element and nothing that was never
-//! added.
+//! Checker for a set that is read at the end of a run. The set must contain every acknowledged element, and may contain
+//! only elements that were added.
 //!
 //! Final reads are those invoked after the "final" mark, when all faults have healed and the system has settled.
 //! Without the mark, the last completed read is final. Every final read must contain all elements that were
-//! acknowledged before that read was invoked, whichever replica serves it.
+//! acknowledged before that read was invoked. This holds no matter which replica serves the read.
 use super::confirm;
 use super::elements::{times_in, unexpected, Element, Elements, NO_INDEX};
 use super::object::{short, Object, Op};

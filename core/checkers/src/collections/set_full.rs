@@ -4,15 +4,15 @@
 //! An element becomes *known* when its add is acknowledged or a read returns it, whichever happens first. Let A be the
 //! most recently invoked read that lacks the element. The element is
 //!
-//! - *lost* if A was invoked after it was known, and no read that could have followed A saw it;
-//! - *stable* if it was seen and is not lost. It is also *stale* if A was invoked after it was known, with a delay
-//!   measured from becoming known to the invocation of A;
-//! - *never read* otherwise: no read saw it, and no read was required to.
+//! - *lost* if it was known before A was invoked, and it appears in no read that could have followed A;
+//! - *stable* if it was seen and is not lost. It is also *stale* if it was known before A was invoked. Its delay is the
+//!   time from when it became known until A was invoked;
+//! - *never read* otherwise: no read saw it, and no read was required to see it.
 //!
 //! Testing every element against every read would take quadratic time. Instead, the checker processes reads from last
 //! to first and tracks only the elements that every read so far has contained. An element is dropped at the first read
-//! that lacks it, which is its read A. The tracked elements never outnumber the previous read's elements, so the total
-//! cost is linear in the size of the reads.
+//! that lacks it. That read is the element's read A. The tracked elements never outnumber the previous read's elements,
+//! so the total cost is linear in the size of the reads.
 use super::confirm;
 use super::elements::{times_in, unexpected, Element, Elements, NO_INDEX};
 use super::object::{each_key, short, Object, Op};
@@ -28,7 +28,8 @@ pub fn check_set_full(events: &impl Events, linearizable: bool) -> Result<Report
 
 /// A summary of which reads contained one element.
 ///
-/// A field whose name ends in `_in` is an index into the list of reads. That list starts with the latest invocation.
+/// A field whose name ends in `_in` is an index into the list of reads. That list starts with the read that was invoked
+/// last.
 #[derive(Clone, Copy)]
 struct Seen {
     /// The last read that lacks the element, or `NO_INDEX` if all reads contain it.

@@ -6,12 +6,12 @@
 //! dequeued value and can be first in the queue. An element can be first if its enqueue was called before any of the
 //! other enqueues returned.
 //!
-//! Soundness: once dequeues are matched to enqueues, elements are distinct, and such a history is linearizable unless
-//! one of four patterns occurs (Henzinger, Sezgin and Vafeiadis, CONCUR 2013; see `monitors/queue.rs`). A search over
-//! this model can reach none of them.
+//! Soundness: once dequeues are matched to enqueues, all elements are distinct. A history of distinct elements is
+//! linearizable unless one of four patterns occurs (Henzinger, Sezgin and Vafeiadis, CONCUR 2013; see
+//! `monitors/queue.rs`). A search over this model cannot produce any of these patterns.
 //!
 //! Completeness: among elements with the same value, a dequeue takes the element whose enqueue returned first. This
-//! choice rules out no continuation that a different choice would allow. The element that stays in the queue has to
+//! choice allows every continuation that a different choice would allow. The element that stays in the queue has to
 //! precede fewer elements than the element that was taken, and no later element has to precede it.
 //!
 //! An indeterminate dequeue may take any element, so histories with such a dequeue use the plain queue model.

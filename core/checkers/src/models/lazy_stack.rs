@@ -2,9 +2,10 @@
 //!
 //! A search that fixes the order of two concurrent pushes discovers a wrong choice only at their pops, much later. This
 //! model fixes no order. Consecutive pushes in a linearization may be reordered in any way that their times allow, so
-//! they form an unordered *layer*. A pop takes an element that can be last in the top layer, and later pushes form a
-//! new layer. If several such elements have the same value, the pop takes the element whose push was called last. This
-//! choice is safe because the element that stays has to follow fewer elements, and a layer never grows after a pop.
+//! they form an unordered *layer*. A pop takes an element that can be last in the top layer. Pushes after that pop form
+//! a new layer. If several elements with the same value can be last, the pop takes the element whose push was called
+//! last. This choice is safe because the element that stays has to follow fewer elements, and a layer never grows after
+//! a pop.
 //!
 //! An indeterminate pop may take any element, so histories with such a pop use the plain stack model.
 use super::{Model, StackOp};

@@ -50,7 +50,7 @@ const OTHERS: u32 = 0;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Held {
-    /// The registers that differ from their initial values, with their values, sorted by register.
+    /// The (register, value) pairs of the registers that no longer hold their initial values, sorted by register.
     pub values: Vec<(u32, u32)>,
     /// True if only the listed registers have known values.
     pub is_unknown: bool,

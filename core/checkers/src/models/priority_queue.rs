@@ -53,9 +53,10 @@ impl Model for PriorityQueue {
 
     /// Lets the search postpone an indeterminate dequeue until after an enqueue.
     ///
-    /// The indeterminate dequeue can usually move directly after the enqueue. If the new element is smaller than the
-    /// element that the dequeue removed, the dequeue instead waits until the new element has been dequeued. If that
-    /// never happens, no larger element is seen again, so the indeterminate dequeue has no observable effect.
+    /// The indeterminate dequeue can usually be moved to the position directly after the enqueue. If the new element is
+    /// smaller than the element that the dequeue removed, the dequeue instead waits until the new element has been
+    /// dequeued. If that never happens, no larger element is seen again, so the indeterminate dequeue has no observable
+    /// effect.
     fn may_wait(&self, pending: &PriorityQueueOp, op: &PriorityQueueOp) -> bool {
         matches!((pending, op), (PriorityQueueOp::DequeueUnknown, PriorityQueueOp::Enqueue(_)))
     }

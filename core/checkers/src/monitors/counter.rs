@@ -2,8 +2,9 @@
 //!
 //! If every addition is 1, a read of v is linearized directly after the v-th addition. An addition that follows a read
 //! of v therefore has rank v + 1 or later, and an addition that precedes the read has rank v or earlier. Assigning
-//! ranks to the additions is the same problem as scheduling unit jobs with release times and deadlines, for which
-//! earliest deadline first is optimal. The real-time order of additions is consistent with both bounds.
+//! ranks to the additions is the same problem as scheduling unit-length jobs that have release times and deadlines. The
+//! earliest-deadline-first rule solves that problem optimally. The real-time order of additions is consistent with both
+//! bounds.
 //!
 //! With other amounts, the problem is as hard as subset sum. This monitor then checks only that each read lies between
 //! the smallest and the largest possible sum, and leaves the rest to the search.
@@ -105,7 +106,7 @@ fn find_out_of_bounds(ops: Ops<'_>) -> Option<Judgement<CounterOp>> {
     })
 }
 
-/// The deadline of an addition that no read depends on.
+/// The deadline of an addition that is not followed by any read.
 const NEVER: i128 = i128::MAX;
 
 fn is_schedulable(ops: Ops<'_>, start: i128) -> bool {

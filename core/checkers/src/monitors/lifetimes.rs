@@ -23,10 +23,11 @@ pub struct Lifetime<V> {
     pub put: u32,
     /// The removal, or `None` if no operation is known to have taken the element.
     pub take: Option<u32>,
-    /// The time from which the element is certainly present: the return of its insertion. `NEVER` if the insertion is
-    /// indeterminate.
+    /// The return time of the element's insertion, or `NEVER` if the insertion is indeterminate. The element is
+    /// certainly present from this time on.
     pub from: i64,
-    /// The time until which the element is certainly present: the call of its removal. `NEVER` if no removal is known.
+    /// The call time of the element's removal, or `NEVER` if no removal is known. The element is certainly present
+    /// until this time.
     pub to: i64,
 }
 
@@ -47,13 +48,13 @@ pub struct Lifetimes<V> {
     pub taken: Vec<Lifetime<V>>,
     /// The elements that were certainly inserted but never seen again, sorted by the return times of their insertions.
     ///
-    /// Elements whose insertion is uncertain are omitted. This is safe because deleting such an element's insertion and
-    /// removal leaves a linearization valid.
+    /// Elements whose insertion is uncertain are omitted. This is safe because a linearization stays valid when the
+    /// insertion and the removal of such an element are deleted from it.
     pub left: Vec<Lifetime<V>>,
     /// The indices of the indeterminate removals, sorted by call time.
     ///
-    /// Each may have taken an element of `left` at any time after its call. None can have taken an element that another
-    /// removal returned.
+    /// Each of these removals may have taken an element of `left` at any time after the removal was called. It cannot
+    /// have taken an element that another removal returned.
     pub takers: Vec<u32>,
 }
 

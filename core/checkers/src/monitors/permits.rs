@@ -4,7 +4,7 @@
 //! These counts correspond to a linearization if and only if
 //!
 //! - between any two moments, each count rises by at least the number of its operations that lie wholly in between,
-//! - acquires exceed releases by at least zero and at most the number of permits, and
+//! - the number of acquires minus the number of releases is between zero and the number of permits, and
 //! - neither count exceeds the number of its operations invoked so far. By Hall's theorem, which needs no further
 //!   condition for intervals, each increment can then be matched to an operation.
 //!
@@ -12,8 +12,8 @@
 //! linearizable if and only if these counts satisfy the last condition.
 //!
 //! One pass over the returns computes the counts. An operation that returns must have taken effect. It is matched to
-//! the earliest unmatched increment of its count that happened while it was open. If there is no such increment, the
-//! count rises, which may force the other count to rise too.
+//! the earliest increment of its count that is still unmatched and that happened while the operation was open. If there
+//! is no such increment, the count rises, which may force the other count to rise too.
 //!
 //! With several permits per operation, the problem is as hard as bin packing and is left to the search.
 use std::collections::BTreeSet;

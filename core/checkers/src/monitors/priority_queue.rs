@@ -6,11 +6,11 @@
 //! queue empty counts as taking an element larger than all others.
 //!
 //! To see that the conditions suffice, remove the largest element and linearize the rest. Let `t` be a moment at which
-//! no other element was certainly present. Each other element can then have left by `t` or arrived after `t`. Order the
-//! elements that left before those that arrived, preserving the order within each group. The result is again a
-//! linearization, in which the queue is empty at `t`. The largest element can be dequeued at `t`, and being the largest
-//! it affects no earlier dequeue (compare Lee and Mathur, "Efficient decrease-and-conquer linearizability monitoring",
-//! 2024).
+//! no other element was certainly present. Each of the other elements can then have left by `t` or arrived after `t`.
+//! Put the first group before the second group, and preserve the order within each group. The result is again a
+//! linearization, in which the queue is empty at `t`. The largest element can be dequeued at `t`. Because it is the
+//! largest, it affects no earlier dequeue (compare Lee and Mathur, "Efficient decrease-and-conquer linearizability
+//! monitoring", 2024).
 //!
 //! An indeterminate dequeue may have removed an element that was never seen again. Suppose that another dequeue D took
 //! a larger element or found the queue empty. If the unseen element was enqueued before every moment at which D can

@@ -8,17 +8,18 @@
 //! - Two elements are dequeued out of order.
 //! - A dequeue finds the queue empty, although the queue is certainly non-empty throughout that dequeue.
 //!
-//! An indeterminate dequeue took either nothing or, at any time after its call, an element that was never seen again.
-//! No search is needed to find out which. Sort the unseen elements by the return of their enqueues, sort the
-//! indeterminate dequeues by call, and match the two lists in order. If the history is linearizable at all, it is
-//! linearizable with this matching.
+//! An indeterminate dequeue either took nothing or took an element that was never seen again. It may have taken that
+//! element at any time after its call. No search is needed to find out what it took. Sort the unseen elements by the
+//! return of their enqueues, sort the indeterminate dequeues by call, and match the two lists in order. If the history
+//! is linearizable at all, it is linearizable with this matching.
 //!
 //! Proof: only two things can force an element x to have left by a moment m. First, a dequeue found the queue empty at
-//! m, after x was enqueued. Second, a dequeue that returned at m took an element enqueued strictly after x. Both apply
-//! equally to every element whose enqueue returned before that of x. The elements that must have left by m are
-//! therefore the first k in the sorted list, for some k. The only requirement is that k dequeues were called by m. If
-//! any k were, then so were the first k, which the matching assigns to those elements. An indeterminate dequeue never
-//! returned, so it can be linearized last and never takes an element too early.
+//! m, after x was enqueued. Second, a dequeue that returned at m took an element that was enqueued strictly after x.
+//! Both reasons apply equally to every element whose enqueue returned before the enqueue of x returned. The elements
+//! that must have left by m are therefore the first k in the sorted list, for some k. The only requirement is that k
+//! dequeues were called by m. If any k dequeues were called by m, then the first k dequeues were called by m, and the
+//! matching assigns these dequeues to those elements. An indeterminate dequeue never returned, so it can be linearized
+//! last and never takes an element too early.
 use super::lifetimes::{self, Lifetimes, Move, Spans};
 use super::unknown_takes::blame_takers;
 use super::{Judgement, Pattern};

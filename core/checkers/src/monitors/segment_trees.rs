@@ -50,7 +50,7 @@ impl Largest {
         largest
     }
 
-    /// Returns the first index in the range `part` at which the array holds `least` or more.
+    /// Returns the first index in the range `part` whose value is greater than or equal to `least`.
     pub fn find(&self, part: &Range<usize>, least: i64) -> Option<usize> {
         self.find_below(1, 0..self.nodes.len() / 2, part, least)
     }
@@ -68,8 +68,8 @@ impl Largest {
     }
 }
 
-/// A segment tree that counts the intervals covering each position. As intervals are removed, `uncovered` reports each
-/// position whose count has reached zero, exactly once.
+/// A segment tree that counts the intervals covering each position. Removing intervals lowers the counts. After the
+/// count of a position reaches zero, `uncovered` reports that position exactly once.
 pub struct Cover {
     /// The minimum count in each subtree. The decrements in its ancestors' `taken` entries are not yet subtracted.
     least: Vec<i64>,

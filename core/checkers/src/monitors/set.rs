@@ -123,7 +123,7 @@ impl Chain<'_> {
         Judgement::Violation(Pattern { kind, ops, text: text.to_owned() })
     }
 
-    /// Checks that the order of operations implied by the reads agrees with real time.
+    /// The reads imply an order of the operations. Checks that this order agrees with real time.
     fn in_order(&self, levels: &FastMap<u32, u32>) -> Judgement<SetOp> {
         let last = self.reads.len() as u32;
         // Entries are (level, addition before read, operation). Reads of equal sets share the position of the first.

@@ -10,9 +10,10 @@
 //!
 //! A *stretch* is a maximal period covered by spans. The stack was never empty during a stretch, so one element was at
 //! the bottom from start to end. Any element whose push can be first and whose pop can be last in the stretch is a
-//! valid choice. Its push, any linearization of the other elements, and its pop together form a linearization. Removing
-//! the element may split the stretch, and the procedure recurses. If no element qualifies, the history is not
-//! linearizable (compare Lee and Mathur, "Efficient decrease-and-conquer linearizability monitoring", 2024).
+//! valid choice for the bottom element. Its push, any linearization of the other elements, and its pop together form a
+//! linearization. Removing the element may split the stretch, and the procedure recurses. If no element qualifies, the
+//! history is not linearizable (compare Lee and Mathur, "Efficient decrease-and-conquer linearizability monitoring",
+//! 2024).
 //!
 //! An indeterminate pop may have removed an element X that was never seen again. If Y was certainly on the stack when X
 //! was pushed, X must have left before Y was popped.
@@ -130,8 +131,8 @@ fn moments(spans: &[&Lifetime]) -> Vec<i64> {
 
 /// The state of the stack check.
 ///
-/// The check repeatedly takes a period in which the stack was never empty. It removes every element that may have been
-/// at the bottom for that whole period.
+/// The check repeatedly selects a period in which the stack was never empty. It removes every element that may have
+/// been at the bottom for that whole period.
 struct Peeling<'a> {
     ops: Ops<'a>,
     /// The elements whose push returned before their pop was called, sorted by the return time of the push.
@@ -144,9 +145,10 @@ struct Peeling<'a> {
     covered: Cover,
     /// The call time of each element's push, bitwise inverted so that the earliest call is the maximum.
     ///
-    /// An element moves to `late` once it was pushed early enough to be at the bottom.
+    /// An element moves to `late` when the check finds that its push was early enough for it to be at the bottom.
     early: Largest,
-    /// The return time of each element's pop. Only elements pushed early enough to be at the bottom have an entry.
+    /// The return time of each element's pop. An element has an entry only if it was pushed early enough to be at the
+    /// bottom.
     late: Largest,
 }
 

@@ -1,14 +1,14 @@
 //! Monitoring of collections with indeterminate removals, such as a dequeue that timed out.
 //!
-//! An indeterminate removal may have taken an element that was never seen again, at any time after its call. The task
-//! is to determine which of those elements left, and by when. Each element has a deadline, which is the latest moment
-//! at which it can have been taken. The element with the earliest deadline is matched to the earliest removal, and so
-//! on. If that fails, no matching exists (Hall's theorem).
+//! At any time after its call, an indeterminate removal may have taken an element that was never seen again. The task
+//! is to determine which of those elements were removed, and by what time. Each element has a deadline, which is the
+//! latest moment at which it can have been taken. The element with the earliest deadline is matched to the earliest
+//! removal, and so on. If that fails, no matching exists (Hall's theorem).
 //!
 //! A matching gives every removal a result, so a monitor can check the history. If the monitor accepts it, the original
 //! history is linearizable. Otherwise some element in the reported violation must have been taken earlier than in this
 //! matching, because taking an element later only adds constraints. If there is one such element, its deadline is
-//! lowered; if there are several, each is tried. Deadlines only decrease, so the procedure terminates.
+//! lowered; if there are several, this is tried for each of them. Deadlines only decrease, so the procedure terminates.
 use super::lifetimes::{Lifetime, Lifetimes};
 use super::{Judgement, Pattern};
 use crate::intern::{FastMap, FastSet};
@@ -35,8 +35,8 @@ pub trait Collection {
     /// If such elements are interchangeable, they may all get the same value. That makes the proof cheaper to confirm.
     fn unseen(&self, value: Self::Value) -> Self::Op;
 
-    /// Finds a violation, given which operation removed each element (`Lifetime::take`). `None` there means that the
-    /// element stayed.
+    /// Finds a violation, assuming that each element was removed by the operation in its `Lifetime::take` field. If
+    /// that field is `None`, the element stayed in the collection.
     fn violation(&self, ops: &[Timed<Self::Op>], lifetimes: &[Lifetime<Self::Value>]) -> Option<Judgement<Self::Op>>;
 
     /// Returns the removal deadline of each element in `lifetimes.left`. An element that may have stayed gets `NEVER`.
@@ -114,8 +114,8 @@ impl<C: Collection> Matching<'_, C> {
         Some(left)
     }
 
-    /// Tests the matching of elements to removals in `left`. Returns the indices of the elements involved in a
-    /// violation. At least one of these elements must be removed earlier.
+    /// Tests the matching in `left`, which assigns removals to elements. Returns the indices of the elements involved
+    /// in a violation. At least one of these elements must be removed earlier.
     ///
     /// Returns an empty list if the matching is valid, and `None` if the work limit is reached.
     fn obstacles(&mut self, left: &[Lifetime<C::Value>]) -> Option<Vec<usize>> {
@@ -163,8 +163,8 @@ impl Demands {
 
 /// Finds a few operations that are not linearizable, no matter what the indeterminate removals returned.
 ///
-/// The function drops whole elements, and operations that found the collection empty. Neither can introduce a
-/// violation.
+/// The function drops either all operations on an element, or an operation that found the collection empty. Neither
+/// change can introduce a violation.
 fn shorten<C: Collection>(collection: &C, ops: &[Timed<C::Op>]) -> Judgement<C::Op> {
     let Ok(lifetimes) = collection.lifetimes(ops) else { return Judgement::Undecided };
     let of_elements: Vec<Vec<u32>> =
@@ -213,8 +213,8 @@ fn shorten<C: Collection>(collection: &C, ops: &[Timed<C::Op>]) -> Judgement<C::
 /// Completes a proof that involves elements that were never seen again. Adds every element that had to leave earlier.
 /// Also adds the indeterminate removals that could have taken any of these elements.
 ///
-/// `lifetimes.left` must be in the required order of removal. `put` returns the operation that stands in the proof for
-/// the insertion of an unseen element (see `Collection::unseen`).
+/// `lifetimes.left` must be in the required order of removal. `put` returns the operation that the proof uses as the
+/// insertion of an unseen element (see `Collection::unseen`).
 pub fn blame_takers<O: Clone, V: Copy + Eq + Hash>(
     ops: &[Timed<O>],
     lifetimes: &Lifetimes<V>,

@@ -5,7 +5,7 @@ use crate::limits::Limits;
 use crate::models::Readable;
 use crate::search::{is_span_impossible, is_span_impossible_by_brute_force, Answer, Refutation};
 
-/// The maximum number of operations in a proof that is shrunk. Larger proofs are reported unchanged.
+/// A proof is shrunk only if it has at most this many operations. Larger proofs are reported unchanged.
 const SHRINK_OPS_MAX: usize = 2_000;
 
 /// The step limit of each attempt to shrink the proof of a violation.

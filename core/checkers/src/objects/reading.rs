@@ -16,8 +16,8 @@ pub fn read<'a, M: Readable + Clone + Send>(
     read_after(events, model, by_key, &[])
 }
 
-/// Like `read`, but prepends the setup operations in `before` to each object's history. Each is a (function, argument)
-/// pair.
+/// Like `read`, but prepends the setup operations in `before` to each object's history. Each setup operation is a
+/// (function, argument) pair.
 ///
 /// Setup operations give objects their initial contents, so the checkers need no special support for initial values.
 pub fn read_after<'a, M: Readable + Clone + Send>(

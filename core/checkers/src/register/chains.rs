@@ -157,7 +157,7 @@ impl Chains {
         Link { writer, value, reads: self.reads[value as usize] }
     }
 
-    /// Returns the number of compare-and-sets that took effect. Any of them that belong to no chain form a cycle.
+    /// Returns the number of compare-and-sets that took effect. If some of these belong to no chain, they form a cycle.
     pub fn cas_count(&self) -> usize {
         self.cas_count
     }

@@ -52,8 +52,9 @@ impl<E: Events> Labels for Register<'_, E> {
 impl<'a, E: Events> Register<'a, E> {
     /// Reads all registers of a history, in order of first appearance.
     ///
-    /// Every thread scans all rows in order and processes those of its own keys. Reading key by key would access every
-    /// column randomly, which makes a thousand keys three times as expensive as one.
+    /// Every thread scans all rows in order and processes the rows of its own keys. Reading key by key would access
+    /// every column randomly, and a history with a thousand keys would then take three times as long as a history with
+    /// one key.
     pub fn read_all(events: &'a E, reading: &Reading<'a>) -> Result<Vec<Register<'a, E>>, Malformed> {
         let invocations = Invocations::of(events);
         let shards = rayon::current_num_threads().clamp(1, invocations.keys.len().max(1));

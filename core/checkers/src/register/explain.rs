@@ -117,7 +117,7 @@ impl<S: Labels> Explainer<'_, S> {
     }
 
     /// Explains a contradiction: the values show that `earlier` took effect first, but real time shows that `later`
-    /// did.
+    /// took effect first.
     fn order(&self, earlier: u32, later: u32) -> (&'static str, String) {
         let (late, early) = (self.op(later), self.op(earlier));
         match (early.action, late.action) {

@@ -1,10 +1,10 @@
-//! Detection of lost writes: acknowledged writes that later operations show to be gone.
+//! Detection of lost writes. A write is lost if it was acknowledged, but a later operation shows that it is gone.
 //!
-//! A stale read may only mean that a replica lagged. Two kinds of operation can show that a write is gone. The first is
-//! a successful compare-and-set, which saw the value that it replaced. The second is a final read, made after all
-//! faults have healed and the system has settled. If such an operation saw a value older than an acknowledged write,
-//! that write is lost. If a value was written once but several compare-and-sets replaced it, all but one of those
-//! compare-and-sets are also lost.
+//! A stale read does not prove a loss, because a replica may simply have lagged. Two kinds of operation can show that a
+//! write is gone. The first is a successful compare-and-set, which saw the value that it replaced. The second is a
+//! final read, made after all faults have healed and the system has settled. If such an operation saw a value older
+//! than an acknowledged write, that write is lost. If a value was written once but several compare-and-sets replaced
+//! it, all but one of those compare-and-sets are also lost.
 use super::op::{RegisterHistory, RegisterOp, Value, INITIAL};
 use crate::sorting::sort_by_integer;
 
@@ -18,8 +18,8 @@ pub struct LostWrite {
 /// Returns all lost writes, sorted by the `write` field. Takes O(n log n).
 ///
 /// Reads with an id of at least `final_from` are final reads, made after the system has settled. If a compare-and-set
-/// or final read saw a value with two writers, it is assumed to have seen the later write. The result is then a lower
-/// bound.
+/// or a final read saw a value that was written twice, the operation is assumed to have seen the later write. The
+/// result is then a lower bound.
 pub fn lost_writes(history: &RegisterHistory, final_from: Option<u32>) -> Vec<LostWrite> {
     let written = last_written(history);
     let mut lost = overlooked(history, &written, final_from);

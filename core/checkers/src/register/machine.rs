@@ -16,7 +16,7 @@ impl RegisterMachine {
         Self { actions }
     }
 
-    /// Makes the action number `number` stand for `action`.
+    /// Stores `action` in the action table at index `number`.
     pub fn set(&mut self, number: u32, action: Action) {
         self.actions[number as usize] = action;
     }

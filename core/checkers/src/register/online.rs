@@ -11,7 +11,7 @@
 //! a chain appears when an operation sees a value that had certainly been replaced.
 //!
 //! *Timing.* A history is refuted exactly when no continuation of it can be linearized. Open operations may or may not
-//! take effect, so they are treated like crashed ones.
+//! take effect, so they are treated like crashed operations.
 //!
 //! *Cost.* Chains are ordered by `min`. A chain with `min < max` has a *forward zone* between those times. Forward
 //! zones are disjoint (otherwise there was an earlier violation), so a search tree finds the only zone that may contain
@@ -20,14 +20,14 @@
 //!
 //! *Memory.* Let L be the earliest call of an open operation, or the current time if none is open. Every operation that
 //! completes later was called at or after L. If X.min < L and X.max > Y.min, any operation that joins Y is a violation.
-//! Y's values are therefore discarded, and seeing an unknown value counts as a violation. Only the greatest `max` of
-//! the discarded chains is stored. A value in the middle of a chain is likewise discarded if its successor was
-//! established before L. The following are retained:
+//! Y's values are therefore discarded, and an operation that sees an unknown value counts as a violation. Only the
+//! greatest `max` of the discarded chains is stored. A value in the middle of a chain is likewise discarded if its
+//! successor was established before L. The following are retained:
 //!
-//! - values of open or crashed writes that have not been seen. They may take effect at any time, so each crashed write
-//!   costs an entry until it is seen and overwritten;
-//! - chains created since L, so an operation that stays open for a minute retains a minute of chains;
-//! - older chains that were all written concurrently, any of which may still be the last.
+//! - values that an open or crashed operation wrote and that no operation has seen. Such writes may take effect at any
+//!   time, so each crashed write costs an entry until its value is seen and overwritten;
+//! - chains that were created since L. If an operation stays open for a minute, all chains of that minute are retained;
+//! - older chains that were all written concurrently, since any of them may still be the last chain.
 use std::collections::BTreeSet;
 
 use super::chains::NONE;
@@ -173,7 +173,7 @@ impl OnlineRegister {
         }
     }
 
-    /// Records that `op` failed but reported the current value, and treats it as a read from now on.
+    /// Records that `op` failed but reported the current value, and treats `op` as a read from now on.
     pub fn fail_to_read(&mut self, op: u32) {
         let call = self.open.get(&op).map(|open| open.call);
         self.fail(op);

@@ -4,7 +4,7 @@ use crate::model::NEVER;
 /// An interned register value. Two values are equal if their numbers are equal.
 pub type Value = u32;
 
-/// The value the register holds before the first write.
+/// The value that the register holds before the first write.
 pub const INITIAL: Value = 0;
 
 /// The effect of an operation, including its result.

@@ -1,10 +1,10 @@
-//! Reduces a violation that the search found to a short, readable proof.
+//! Builds a short, readable proof of a violation that the search found.
 //!
 //! The search returns the conflicting operations of a short span. Two kinds of operation can be dropped without
 //! introducing a violation: read-only operations, and writes whose value no remaining operation saw.
 //!
-//! Shrinking takes about a hundred searches of a dozen operations each. They work on indices and share one machine and
-//! one set of buffers, because allocation would otherwise dominate their cost.
+//! Shrinking takes about a hundred searches of a dozen operations each. These searches work on indices and share one
+//! machine and one set of buffers, because allocation would otherwise dominate their cost.
 use std::ops::Range;
 
 use super::explain::Labels;
@@ -15,7 +15,7 @@ use crate::limits::Limits;
 use crate::model::{Interval, Machine, NEVER};
 use crate::search::{Refutation, Searches};
 
-/// The maximum number of operations in a proof that is shrunk. Larger proofs are reported unchanged.
+/// A proof is shrunk only if it has at most this many operations. Larger proofs are reported unchanged.
 const SHRINK_OPS_MAX: usize = 2_000;
 
 /// Conflicting operations, sorted by call.
@@ -103,8 +103,8 @@ impl Refuted {
         })
     }
 
-    /// Finds the last operation that could resolve the conflict by returning a different value. Returns its index and
-    /// those values.
+    /// Finds the last operation that could resolve the conflict by returning a different value. Returns the index of
+    /// that operation, and the values that would resolve the conflict.
     fn find_culprit(&self, limits: Limits) -> Option<(usize, Vec<Value>)> {
         let mut values: Vec<Value> = self.ops.iter().filter_map(|op| op.action.written()).collect();
         values.extend(self.ops.iter().filter_map(|op| op.action.observed()));

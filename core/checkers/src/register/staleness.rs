@@ -31,8 +31,8 @@ pub struct Late {
     pub newer: u32,
 }
 
-/// Computes the staleness of one register's reads. This is how much earlier they would have to start to be
-/// linearizable.
+/// Computes the staleness of one register's reads. The staleness is how much earlier the reads would have to start for
+/// the history to be linearizable.
 pub fn staleness(history: &RegisterHistory) -> Staleness {
     match Chains::build(history).and_then(|chains| measure(history, &chains).map_err(Obstacle::Violation)) {
         Ok((delta, worst)) => Staleness::Within { delta, worst },

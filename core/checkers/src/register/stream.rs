@@ -1,9 +1,9 @@
 //! Online checking of all registers of a history while it is recorded.
 //!
 //! Events arrive in batches, which are not retained. A process has at most one open operation, so a completion is
-//! matched to its invocation by process. Values are stored as 128-bit tokens instead of text: an integer stands for
-//! itself, and any other value is fingerprinted. Collisions are negligibly unlikely, and callers prove a violation from
-//! the recorded history before acting on it.
+//! matched to the open invocation of the same process. Values are stored as 128-bit tokens instead of text: an integer
+//! stands for itself, and any other value is fingerprinted. The probability of a collision is negligible, and callers
+//! prove a violation from the recorded history before acting on it.
 use std::hash::{DefaultHasher, Hasher};
 
 use super::columns::{FailedCas, Reading};

@@ -1,10 +1,10 @@
 //! Staleness of reads, measured in versions (k-atomicity).
 //!
 //! A history is k-atomic if its operations have an order, consistent with real time, in which each read returns one of
-//! the last k values written; k = 1 is linearizability. No polynomial algorithm is known for k > 2 (Golab, Hurwitz and
-//! Li, ICDCS 2013), so this module computes bounds. The lower bound counts the writes that lie wholly between a value's
-//! write and a read of it. The upper bound is the k that one heuristic order needs. The bounds agree on nearly all
-//! histories of real stores.
+//! the last k values written; 1-atomicity is the same as linearizability. No polynomial algorithm is known for k > 2
+//! (Golab, Hurwitz and Li, ICDCS 2013), so this module computes bounds. The lower bound counts the writes that lie
+//! wholly between the write of a value and a read of that value. The upper bound is the smallest k that is valid for
+//! one order, which a heuristic chooses. The bounds agree on nearly all histories of real stores.
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -24,8 +24,8 @@ pub struct Versions {
     pub witness: Vec<u32>,
 }
 
-/// Computes bounds on how many versions stale the reads are, in O(n log n). Returns `None` if a value that was read has
-/// two writers or none.
+/// Computes bounds on the staleness of the reads, measured in versions. Takes O(n log n). Returns `None` if a value
+/// that was read has two writers or no writer.
 ///
 /// A history with compare-and-sets gets only a lower bound, because a compare-and-set must see the latest value.
 pub fn versions(history: &RegisterHistory) -> Option<Versions> {
@@ -79,8 +79,8 @@ impl Writes {
 
     /// Returns a lower bound on the staleness k, and the read that proves it.
     ///
-    /// A read skipped every write that lies wholly between the write that it saw and the read itself. The bound is the
-    /// largest number of skipped writes, plus one.
+    /// If a read saw write W, it skipped every write that lies wholly between W and the read. The bound is the largest
+    /// number of skipped writes, plus one.
     fn certainly_between(&self, history: &RegisterHistory) -> (usize, Option<u32>) {
         // Process gaps by descending start: insert the writes that begin late enough, then count those that end early
         // enough.
@@ -126,7 +126,7 @@ impl Writes {
     /// Returns an upper bound on the staleness k by building one valid order of the operations. The writes are sorted
     /// by `written_by`, and every read is placed as early as real time allows.
     ///
-    /// The order agrees with real time: if write A returns before write B begins, A has been written before B.
+    /// The order agrees with real time: if write A returns before write B begins, `written_by` sorts A before B.
     fn in_one_order(&self, history: &RegisterHistory) -> Option<usize> {
         let value = |write: u32| history.ops[write as usize].action.written().unwrap_or(INITIAL);
         let mut order = self.counted.clone();

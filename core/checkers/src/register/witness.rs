@@ -1,9 +1,9 @@
 //! Reduces a conflict to the few operations that prove it.
 //!
-//! A proof is a small sub-history that is not linearizable. It is chosen so that the whole history cannot be
-//! linearizable either. Reads can always be dropped. The writer of an observed value must stay, or its readers would
-//! appear to have seen a value that was never written. A compare-and-set can still be weakened to a plain write, which
-//! removes the need for the values before it.
+//! A proof is a small sub-history that is not linearizable. It is chosen in a way that guarantees that the whole
+//! history is not linearizable either. Reads can always be dropped. The writer of an observed value must stay, because
+//! otherwise the readers of the value would appear to have seen a value that was never written. A compare-and-set can
+//! still be weakened to a plain write, and the proof then does not need the earlier values of the chain.
 use std::collections::{HashMap, HashSet};
 
 use super::chains::NONE;
@@ -14,7 +14,8 @@ use super::zones::{judge, Outcome};
 use crate::brute;
 use crate::model::Interval;
 
-/// The size up to which a proof also shows the compare-and-sets that led to the conflicting values.
+/// A proof also shows the compare-and-sets that led to the conflicting values, provided that it then has at most this
+/// many operations.
 const READABLE_OPS_MAX: usize = 6;
 
 /// A sub-history that is not linearizable, confirmed by brute force.
@@ -22,7 +23,7 @@ const READABLE_OPS_MAX: usize = 6;
 pub struct Witness {
     /// The operations, sorted by call. A compare-and-set may appear as a plain write of its new value.
     pub ops: Vec<RegisterOp>,
-    /// The conflict among the operations in `ops`, which it identifies by index.
+    /// The conflict. It identifies each operation by its index in `ops`.
     pub conflict: Conflict,
 }
 
@@ -105,7 +106,8 @@ impl<'a> Lineage<'a> {
     }
 
     /// Returns the operations of `core`, plus the operations that they depend on. These are the writer of each observed
-    /// value and an observer of each indeterminate write. Returns `None` if there are too many for brute force.
+    /// value and an observer of each indeterminate write. Returns `None` if there are too many operations for brute
+    /// force.
     ///
     /// Unless `full` is set, omits the compare-and-sets that led up to the values in `core.places`. The first
     /// compare-and-set that remains in each chain then becomes a plain write.

@@ -1,17 +1,19 @@
-//! The zone algorithm, which checks the linearizability of a register whose written values are unique. It takes O(n log
-//! n), no matter how many clients crashed.
+//! The zone algorithm, which checks the linearizability of a register whose written values are unique. Its running time
+//! is O(n log n), no matter how many clients crashed.
 //!
 //! General searches are exponential in the number of open operations, and an operation whose client crashed stays open
 //! forever. When no observed value has two writers, the data identifies the write that each read saw, and no search is
 //! needed (Gibbons and Korach, SIAM J. Comput. 1997; Golab, Li and Shah, PODC 2011). All operations on one value are
-//! contiguous in any linearization, and so are all values that compare-and-sets link into a chain. Such a cluster has a
-//! zone from `min`, its earliest return, to `max`, its latest call. X must precede Y if and only if `X.min < Y.max`.
+//! contiguous in any linearization, and this also holds for the operations on a chain of values linked by
+//! compare-and-sets. Such a group of operations is a *cluster*. Its *zone* runs from its earliest return (`min`) to its
+//! latest call (`max`). Cluster X must precede cluster Y if and only if `X.min < Y.max`.
 //!
-//! Two clusters that must precede each other are a violation: either two *forward* zones (min < max, so the value was
-//! held throughout) overlap, or a *backward* zone lies inside a forward one. Longer cycles need not be checked. In a
-//! shortest cycle X1 -> X2 -> ... -> Xk with k >= 4 and no 2-cycle, either max(X2) >= max(X4), so X3 -> X2, which forms
-//! a 2-cycle with X2 -> X3; or min(X1) < max(X4), so X1 -> X4 and the cycle was not shortest. With k = 3, the absence
-//! of 2-cycles gives min1 < max2 <= min3 < max1 <= min2 < max3 <= min1, a contradiction.
+//! A zone is *forward* if min < max, which means that the register held the value throughout the zone. Any other zone
+//! is *backward*. Two clusters that must precede each other are a violation. This happens if two forward zones overlap,
+//! or if a backward zone lies inside a forward zone. Longer cycles need not be checked. Suppose that there is no
+//! 2-cycle, and that X1 -> X2 -> ... -> Xk is a shortest cycle. First let k >= 4. If max(X2) >= max(X4), then X3 -> X2,
+//! which forms a 2-cycle with X2 -> X3. Otherwise min(X1) < max(X4), so X1 -> X4, and a shorter cycle exists. Now let
+//! k = 3. The absence of 2-cycles gives min1 < max2 <= min3 < max1 <= min2 < max3 <= min1, which is a contradiction.
 use super::chains::{Chains, Extreme, Link, Obstacle};
 use super::conflict::Conflict;
 use super::op::{RegisterHistory, RegisterOp};
@@ -25,7 +27,7 @@ pub enum Outcome {
 }
 
 /// The earliest return (`min`) and the latest call (`max`) among the operations on one chain of values. These two times
-/// determine which chains must precede which.
+/// determine the required order of the chains.
 #[derive(Clone, Copy, Debug)]
 pub struct Zone {
     pub min: Extreme,

@@ -1,13 +1,15 @@
 //! Checks whether a search has exhausted its time or memory, without reading the clock at every step.
 //!
-//! Reading the clock costs a tenth of a typical step, but steps of types with large states, or of Python models, take
-//! thousands of times longer. The interval between reads therefore adapts to the duration of recent steps.
+//! Reading the clock takes a tenth as long as a typical step. However, a step takes thousands of times longer if the
+//! data type has large states or the model is written in Python. The interval between reads of the clock therefore
+//! adapts to the duration of recent steps.
 use std::time::{Duration, Instant};
 
 use super::Resource;
 use crate::limits::Limits;
 
-/// The target for the longest time between two clock reads. It is exceeded only if the search's steps slow down.
+/// The intended maximum time between two reads of the clock. It is exceeded only if the steps of the search become
+/// slower.
 const UNSEEN_MAX: Duration = Duration::from_millis(2);
 const STEPS_MAX: u32 = 256;
 
@@ -53,7 +55,8 @@ impl BudgetCheck {
     }
 }
 
-/// Returns how many steps to take before reading the clock again. The last `steps` steps took the time `took`.
+/// Returns how many steps to take before reading the clock again. `steps` is the number of steps since the previous
+/// read of the clock, and `took` is their total duration.
 fn next_check_interval(steps: u32, took: Duration) -> u32 {
     let fitting = u128::from(steps) * UNSEEN_MAX.as_nanos() / took.as_nanos().max(1);
     fitting.clamp(1, u128::from(STEPS_MAX.min(2 * steps))) as u32

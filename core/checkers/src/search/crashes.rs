@@ -81,7 +81,8 @@ impl Crashes {
     /// Linearizing an operation that was called after this deadline rules out an optional operation. The search must
     /// therefore treat that step as a choice that it may have to undo.
     ///
-    /// An operation that is linearized without branching, or in place of an equivalent one, must respect this bound.
+    /// An operation can be linearized without branching, or in place of an equivalent operation, only if it was called
+    /// no later than this deadline.
     pub fn latest_safe_call(&self, latest_call: i64) -> i64 {
         let live = |(class, &used): (&Class, &u32)| {
             ((used as usize) < class.members.len() && class.deadline >= latest_call).then_some(class.deadline)

@@ -1,12 +1,12 @@
 //! Finds *detours*: sequences of crashed operations that the search linearizes to make a completed operation possible.
 //! For example, a read of 5 may be possible only after a crashed write of 5.
 //!
-//! It is enough to find a linearization that uses as few crashed operations as possible, each as late as possible. The
-//! search therefore skips a crashed operation if it
+//! It is enough to find a linearization that uses as few crashed operations as possible, and that places each of them
+//! as late as possible. The search therefore skips a crashed operation if it
 //!
 //! - is irrelevant to the next completed operation,
 //! - leaves the state unchanged, or returns to a state that the sequence has already visited,
-//! - would reach the same state without the crashed operations directly before it, as a write does, or
+//! - would reach the same state without the crashed operations directly before it (a write always would), or
 //! - can be postponed until after the next completed operation (see `Machine::may_wait`).
 use std::ops::RangeInclusive;
 

@@ -1,7 +1,7 @@
-//! A depth-first search for a linearization, which can be paused and resumed.
+//! A depth-first search for a linearization. The search can be paused and resumed.
 //!
-//! Shrinking a proof takes hundreds of searches of a few operations each, which would spend most of their time
-//! allocating. One `Dfs` therefore runs successive searches in the same buffers.
+//! Shrinking a proof takes hundreds of searches of a few operations each. With separate buffers, these searches would
+//! spend most of their time allocating memory. One `Dfs` therefore runs successive searches in the same buffers.
 use super::budget_check::BudgetCheck;
 use super::candidates::{Candidate, Candidates};
 use super::crashes::Crashes;
@@ -165,11 +165,11 @@ impl Dfs {
         self.memo.bytes() + self.at_cuts.bytes() + self.remaining.bytes() + path + self.detour_bytes
     }
 
-    /// Linearizes every read-only operation that fits the current state. Stores the other operations that may come next
-    /// in `candidates`, sorted by return time.
+    /// Linearizes every read-only operation that fits the current state. Fills `candidates` with the other operations
+    /// that may come next, sorted by return time.
     ///
-    /// An operation may come next if no remaining operation returned before it was called. Linearizing one operation
-    /// never disqualifies another, so one pass in call order suffices.
+    /// An operation may come next if its call is no later than the return of every remaining operation. Linearizing one
+    /// operation never disqualifies another, so one pass in call order suffices.
     fn scan(&mut self, machine: &mut impl Machine) {
         self.candidates.clear(&self.remaining);
         let safe_until = self.crashes.latest_safe_call(self.latest_call);

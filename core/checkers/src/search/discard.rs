@@ -4,8 +4,8 @@
 //! deadline.
 use std::thread::Builder;
 
-/// The maximum number of allocations that the calling thread frees itself. Up to this number, a background thread would
-/// be slower.
+/// The calling thread frees a value directly if the value has at most this many allocations. For such a value, a
+/// background thread would be slower.
 const SMALL_MAX: usize = 10_000;
 
 /// Frees a value made of `parts` allocations, in the background if there are many.

@@ -1,8 +1,9 @@
 //! The memo of configurations that were explored without success.
 //!
 //! A configuration is a set of linearized operations and a state. Earlier tools store the set itself, in n bits per
-//! entry. This memo gives every operation a random 128-bit number and represents a set by the XOR of its members, which
-//! is updated in one step and takes 16 bytes. Among a billion configurations, the probability of a collision is 10^-21.
+//! entry. This memo gives every operation a random 128-bit number and represents a set by the XOR of its members'
+//! numbers. The XOR is updated in one step and takes 16 bytes. Among a billion configurations, the probability of a
+//! collision is 10^-21.
 //!
 //! The fingerprint includes the state even for types whose state follows from the set (counters, sets, permits).
 //! Omitting the state would produce the same entries, and would save one XOR but no memory. Omitting it would also be
@@ -22,7 +23,8 @@ fn mix(mut z: u64) -> u64 {
     z ^ (z >> 31)
 }
 
-/// A set of fingerprints with open addressing, at most three quarters full. Allocates on the first insertion.
+/// A hash set of fingerprints. It uses open addressing, is at most three quarters full, and allocates memory on the
+/// first insertion.
 #[derive(Default)]
 struct Fingerprints {
     slots: Vec<u128>,
@@ -112,8 +114,8 @@ const ANTICHAIN_MAX: usize = 64;
 const ENTRY_BYTES: usize = 56;
 
 impl Memo {
-    /// Records a configuration. Returns false if it is a known dead end, that is, if `key` was recorded before with no
-    /// count higher than in `used`.
+    /// Records a configuration. Returns false if it is a known dead end, that is, if `key` was already recorded with
+    /// counts that are all less than or equal to the counts in `used`.
     pub fn insert(&mut self, key: u128, used: &Used) -> bool {
         let key = key.max(1);
         if used.iter().all(|&count| count == 0) {

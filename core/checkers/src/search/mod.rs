@@ -3,8 +3,8 @@
 //! The problem is NP-complete. The classic search (Wing and Gong 1993, Lowe 2017) tries, at each point, every operation
 //! that no other remaining operation precedes. Six optimizations reduce the search space:
 //!
-//! - Each *configuration* (a set of linearized operations and the resulting state) that fails is remembered as a
-//!   16-byte fingerprint (`memo`).
+//! - A *configuration* is a set of linearized operations and the resulting state. Each configuration that fails is
+//!   remembered as a 16-byte fingerprint (`memo`).
 //! - A read-only operation that fits the state is linearized immediately, since delaying it gains nothing.
 //! - Of several candidates with the same action, only the first to return is tried. If a linearization takes another of
 //!   these candidates first, exchanging the two also gives a linearization.
@@ -16,14 +16,14 @@
 //!
 //! A *cut* is a point at which no completed operation is open. What can follow a cut depends only on the state. The
 //! search continues from the first state that it reaches at a cut, and backtracks to find another state only if the
-//! first fails. Once failed configurations and states take a quarter of the memory, the search discards them at a cut,
-//! except for the states on its current path. Memory use is thus bounded by the longest segment between cuts and by the
-//! path.
+//! first fails. When the stored states and failed configurations fill a quarter of the memory, the search discards them
+//! at a cut. It keeps only the states on its current path. Memory use is thus bounded by the longest segment between
+//! cuts and by the path.
 //!
-//! Two alternatives were rejected. Collecting all end states of a segment would allow discarding its path too, but
-//! requires exploring every segment exhaustively, and queues and stacks have exponentially many end states. Searching
-//! segments in parallel would require either their predecessors' end states or all states; keys and independent parts
-//! already occupy every core.
+//! Two alternatives were rejected. The first is to collect all end states of a segment, so that its path can be
+//! discarded too. That requires an exhaustive search of every segment, and queues and stacks have exponentially many
+//! end states. The second is to search segments in parallel. Each segment would then have to start either from the end
+//! states of its predecessor or from all states. Besides, keys and independent parts already occupy every core.
 mod budget_check;
 mod candidates;
 mod crashes;

@@ -1,10 +1,10 @@
 //! Proves that a history is not linearizable by searching only a short time window of it.
 //!
-//! Cut a history at moments A and B. If it is linearizable, the operations between the cuts are linearizable from some
-//! state at A. Operations open at A may have taken effect earlier, and operations open at B may take effect later. A
-//! window is therefore searched from an *unknown* state, and every operation that crosses a cut is optional. If the
-//! window has no linearization, neither has the whole history. Violations are nearly always local, so a small window
-//! usually suffices.
+//! Suppose that a history is cut at moments A and B. If the history is linearizable, the operations between the cuts
+//! are linearizable from some state at A. An operation that is open at A may have taken effect earlier, and an
+//! operation that is open at B may take effect later. A window is therefore searched from an *unknown* state, and every
+//! operation that crosses a cut is optional. If the window has no linearization, the whole history has no linearization
+//! either. Violations are nearly always local, so a small window usually suffices.
 use super::dfs::{Dfs, Step};
 use super::{Refutation, SEEDS};
 use crate::limits::Limits;

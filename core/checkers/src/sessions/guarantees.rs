@@ -29,8 +29,8 @@ pub fn judge(history: &SessionHistory, guarantee: Guarantee) -> Outcome {
     Outcome::Holds
 }
 
-/// A flag bit for the second element of a `Forced` pair. If set, that element is a read of the initial value instead of
-/// a write.
+/// A flag bit for the second element of a `Forced` pair. If the bit is set, that element is a read of the initial value
+/// instead of a write.
 const INITIAL_READ: u32 = 1 << 31;
 
 /// Returns the orderings that writes-follow-reads requires. If a session reads a write W of a key and later writes that

@@ -1,8 +1,8 @@
 //! Reduces a violation to the few events that prove it, and confirms it by brute force.
 //!
-//! The confirmation is independent of the main algorithms. It takes at most 64 events, and tests their possible orders
+//! The confirmation is independent of the main algorithms. It takes at most 64 events, and tests each possible order
 //! against the definition of the guarantee. Two incomplete orders are equivalent if they contain the same events and
-//! leave the same last write on each key. Only one of them is extended.
+//! leave the same last write on each key. Among equivalent orders, only one is extended.
 use std::collections::HashSet;
 use std::time::Instant;
 
@@ -18,7 +18,8 @@ const PREFIXES_MAX: usize = 200_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proof {
-    /// The events of a minimal proof. Removing any event, together with the reads of its write, removes the violation.
+    /// The events of a minimal proof. The violation disappears if any event is removed, together with the reads that
+    /// saw that event's write.
     Events(Vec<u32>),
     /// The proof could not be made small enough for the brute-force check. Holds the number of events that remain.
     TooLarge(usize),

@@ -30,7 +30,7 @@ pub fn judge(history: &SessionHistory, limits: Limits) -> Outcome {
     }
 }
 
-/// Orders each read before the writes that overwrite the value it saw. Returns whether any edge was added.
+/// Orders each read before the writes that overwrite the value that the read saw. Returns whether any edge was added.
 fn add_overwrites(
     history: &SessionHistory,
     order: &mut Order<'_>,

@@ -1,15 +1,16 @@
 //! Connects every node of a left group to every node of a right group, without a quadratic number of edges.
 //!
 //! For example, all readers of a key's initial version precede all writers of that key. To avoid one edge per pair, the
-//! right nodes become the leaves of a tree of auxiliary nodes. A node that is only in the left group gets one edge to
-//! the root. A node in both groups must not reach itself, so it gets edges to the subtrees that together contain all
-//! other leaves.
+//! nodes of the right group become the leaves of a tree of auxiliary nodes. A node that is only in the left group gets
+//! one edge to the root. A node in both groups must not reach itself, so it gets edges to the subtrees that together
+//! contain all other leaves.
 use super::graph::{Edge, VIA};
 
 const FAN: usize = 8;
 
-/// Connects each node of `left` to each node of `right`, except itself, with edges of `kind`. `right` must have no
-/// duplicates. `nodes` is the number of nodes in the graph, and is increased when auxiliary nodes are added.
+/// Connects each node of `left` to each node of `right` with edges of `kind`, but never connects a node to itself.
+/// `right` must have no duplicates. `nodes` is the number of nodes in the graph, and is increased when auxiliary nodes
+/// are added.
 pub fn connect(left: &[u32], right: &[u32], kind: u8, nodes: &mut u32, edges: &mut Vec<Edge>) {
     if left.len() * right.len() <= 4 * (left.len() + right.len()) {
         let pairs = left.iter().flat_map(|&from| right.iter().map(move |&to| (from, to)));

@@ -40,8 +40,8 @@ struct Past<'a> {
     /// The writers of all keys. Each entry is `(key, (session, position in session, transaction))`.
     writers: Vec<(u32, (u32, u32, u32))>,
     key_first: Vec<u32>,
-    /// For each session, the range of `order` that the session's writes can affect. The range runs from its first write
-    /// to the last read of any key that it wrote.
+    /// For each session, the range of `order` that the session's writes can affect. The range runs from the session's
+    /// first write to the last read of any key that the session wrote.
     span: Vec<(u32, u32)>,
 }
 
@@ -114,8 +114,8 @@ impl<'a> Past<'a> {
 
     /// Adds the orderings that one read forces.
     ///
-    /// In each session, finds the last writer of the key that causally precedes the reader. That writer must precede
-    /// the writer that the read saw.
+    /// In each session, finds the last transaction that wrote the key and causally precedes the reader. That
+    /// transaction must precede the writer whose value the read saw.
     fn read(
         &self,
         base: u32,

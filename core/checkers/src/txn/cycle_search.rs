@@ -26,7 +26,7 @@ struct Place {
 /// The set of (node, flags) pairs that the current search has visited.
 ///
 /// There are many searches and most are short, so they share one array. Each entry holds the number of the last search
-/// that visited it, which avoids clearing the array between searches.
+/// that visited it, so the array does not have to be cleared between searches.
 pub struct Seen {
     walk: u32,
     last: Vec<u32>,
@@ -54,8 +54,8 @@ impl Seen {
     }
 }
 
-/// A breadth-first search that completes a given edge to a cycle, by finding a path from the edge's target back to its
-/// source.
+/// A breadth-first search for a cycle that contains a given edge. It looks for a path from the edge's target back to
+/// its source.
 pub struct Walk<'a> {
     graph: &'a Graph,
     comp: &'a [u32],

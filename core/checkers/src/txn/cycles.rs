@@ -1,9 +1,9 @@
 //! Finds the dependency cycles of each class, such as G0 or G2. Reports a short example cycle (a *witness*) for each
 //! class.
 //!
-//! The strongly connected components of twelve subgraphs decide, exactly and in linear time, whether a level holds.
-//! There are three subgraphs for each of four classes of cycles. The first has only data dependencies, the second adds
-//! process order, and the third adds real-time order.
+//! Whether an isolation level holds is decided from the strongly connected components of twelve subgraphs. The decision
+//! is exact and takes linear time. There are four classes of cycles, and each class has three subgraphs. The first
+//! subgraph has only data dependencies, the second adds process order, and the third adds real-time order.
 //!
 //! A breadth-first search then finds witnesses, starting with the most severe class. Every cycle of a class contains a
 //! certain kind of edge, so searching from each edge of that kind finds the shortest cycle. In a large component, a
@@ -19,7 +19,8 @@ use crate::intern::FastMap;
 use crate::parallel;
 use crate::sorting::sort_by_integer;
 
-/// A cycle, as a list of transactions, each with the kind of its edge to the next. The last edge leads to the first.
+/// A cycle. Each entry holds a transaction and the kind of the edge from that transaction to the next. The last edge
+/// leads to the first transaction.
 #[derive(Clone, Debug)]
 pub struct Cycle {
     pub class: Class,

@@ -45,7 +45,7 @@ pub enum Evidence<'a> {
         order: Vec<Precedes>,
         assume: Assumptions,
     },
-    /// The text of the events is the only evidence needed.
+    /// The explanations need no evidence other than the text of the events.
     Events,
 }
 

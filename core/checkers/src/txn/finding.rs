@@ -19,7 +19,7 @@ pub fn some(txns: impl IntoIterator<Item = u32>) -> Vec<u32> {
     txns.into_iter().filter(|&txn| txn != NONE).collect()
 }
 
-/// The dependencies between transactions that the values of a history imply.
+/// The dependencies between transactions, as inferred from the values in a history.
 #[derive(Default)]
 pub struct Dependencies {
     pub edges: Vec<Edge>,

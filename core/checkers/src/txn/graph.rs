@@ -146,8 +146,8 @@ fn order_edge(graph: &Graph, node: u32, cursor: &mut u32, degree: u32, mask: u8,
     None
 }
 
-/// A view of a graph in which no path has two consecutive anti-dependencies. Its cycles are the cycles that snapshot
-/// isolation forbids.
+/// A view of a graph. In this view, no path has two consecutive anti-dependencies, so its cycles are the cycles that
+/// snapshot isolation forbids.
 ///
 /// Every node has two copies. Anti-dependencies lead to one copy, which has no outgoing anti-dependencies. All other
 /// edges lead to the other copy.

@@ -30,7 +30,8 @@ pub enum Status {
 #[derive(Clone, Copy, Debug)]
 pub struct Mop<'a> {
     pub key: u32,
-    /// The value written or read. For a read of a list, its last element; `NONE` if the key was empty.
+    /// The value written or read. For a read of a list, this is the last element of the list. It is `NONE` if the key
+    /// was empty.
     pub value: u32,
     pub is_write: bool,
     /// The text between the brackets of a list that was read.

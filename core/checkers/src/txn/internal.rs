@@ -140,8 +140,8 @@ fn lost_updates(txns: &Txns, writes: &Writes, findings: &mut Vec<Finding>) {
     }
 }
 
-/// Returns the value that a transaction first read from a key before writing it at `at`. Returns `None` unless `at` is
-/// the transaction's first write to that key.
+/// Returns the result of a transaction's first read of a key, if that read precedes the write of the key at `at`.
+/// Returns `None` unless `at` is the transaction's first write to that key.
 fn read_before(txns: &Txns, writes: &Writes, at: usize) -> Option<u32> {
     let mut earlier = writes.before[at];
     let mut read = None;

@@ -8,7 +8,7 @@ use crate::events::{moment, Events, Kind};
 impl<'a, E: Events> Explainer<'a, E> {
     /// Explains why the transaction `path[0]` precedes the transaction `to`. Both wrote `key`.
     ///
-    /// A reader at the end of `path` depends on `path[0]`, but read the value that `to` wrote.
+    /// The last transaction of `path` depends on `path[0]`, but it saw the value that `to` wrote.
     pub fn aware_reason(&self, path: &[u32], key: u32, to: u32, (a, b): (&str, &str)) -> Option<Reason> {
         let (&from, &reader) = (path.first()?, path.last()?);
         let key = self.txns.keys[key as usize];

@@ -68,7 +68,7 @@ fn without_sessions<E: Events>(
 
 /// Builds the input of the search for a transaction order.
 ///
-/// Completion rows serve as timing estimates, unless no transaction began after another ended.
+/// Completion rows serve as timing estimates only if at least one transaction began after another transaction ended.
 pub fn facts(events: &impl Events, txns: &Txns, registers: &Registers, orders: &Orders) -> Facts {
     let has_order = orders.start.iter().any(|&start| start != NONE);
     let ended = |&row: &u32| events.partner(row as usize).map_or(NONE, |row| row as u32);

@@ -6,9 +6,10 @@
 //! others on a key is reported as an anomaly and dropped for that key.
 //!
 //! If keys are linearizable, real time orders versions. Suppose that one transaction ended with version X before
-//! another began with version Y. Then X precedes Y. It is enough to compare the earliest such end for X with the latest
-//! such begin for Y. The number of ordered pairs is quadratic, so only their transitive reduction is stored. Sorting
-//! finds the reduction. Its edges per version are bounded by the number of concurrent transactions.
+//! another began with version Y. Then X precedes Y. It is enough to compare two times: the earliest end of a
+//! transaction that ended with X, and the latest start of a transaction that began with Y. The number of ordered pairs
+//! is quadratic, so only their transitive reduction is stored. Sorting finds the reduction. In the reduction, the
+//! number of edges per version is bounded by the number of concurrent transactions.
 use super::components::components;
 use super::finding::{some, Finding};
 use super::graph::{Edge, Graph, Masked, WW};

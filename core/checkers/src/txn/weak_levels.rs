@@ -6,8 +6,8 @@
 //! is aware of t2:
 //!
 //! - monotonic atomic view (read committed in that paper): t3 read from t2 earlier;
-//! - read atomic: t3 reads from t2 or follows it in its session;
-//! - causal: any path of such steps leads from t2 to t3.
+//! - read atomic: t3 reads from t2, or follows t2 in the same session;
+//! - causal: some path of such steps leads from t2 to t3.
 //!
 //! Session order is included only on request. The total order exists if and only if the graph of these constraints is
 //! acyclic. Only a subset of the edges is needed, as shown by Møldrup and Pavlogiannis, "AWDIT: an optimal weak
@@ -173,7 +173,7 @@ impl Sessions<'_> {
     /// Adds the orderings that monotonic atomic view requires.
     ///
     /// Suppose that `txn` reads x from writer W, and later reads y from writer V. If W also wrote y, then W precedes V.
-    /// Only the first such read needs an edge, because the rest follow by transitivity.
+    /// Only the first such read needs an edge, because the other orderings follow by transitivity.
     fn monotonic_view(&self, txn: u32, forced: &mut Vec<Forced>) {
         let reads = self.reads_of(txn);
         if reads.len() < 2 {
@@ -199,8 +199,8 @@ impl Sessions<'_> {
 
     /// Returns the orderings that the read atomic level requires.
     ///
-    /// Suppose that transaction T reads x from writer W. Another writer of x must precede W if T also reads from it. So
-    /// must the last writer of x before T in T's session.
+    /// Suppose that transaction T reads x from writer W. If T also reads from a transaction V that wrote x, then V must
+    /// precede W. The last writer of x before T in T's session must also precede W.
     fn read_atomic(&self, deadline: Instant) -> Option<Vec<Forced>> {
         let mut forced = self.each(deadline, |txn, forced| {
             let reads = self.reads_of(txn);

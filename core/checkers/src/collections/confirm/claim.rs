@@ -154,8 +154,8 @@ pub fn times(list: &[&str], value: &str) -> usize {
     list.iter().filter(|item| **item == value).count()
 }
 
-/// Finds an operation that tried to write the finding's value but cannot explain it, such as a failed write.
-/// `is_source` selects the candidates.
+/// Finds an operation, such as a failed write, that tried to write the finding's value but cannot be the source of that
+/// value. `is_source` selects the candidates.
 ///
 /// Returns the row of a candidate from the witness, or an empty list if the history has no candidates. Returns `None`
 /// if candidates exist but the witness contains none.

@@ -7,7 +7,7 @@
 //!
 //! Some definitions depend on the whole history, for example "the element was never added". These use `Claim::of`,
 //! which returns all operations that mention the element. If the element has a failed add, the proof includes one such
-//! add, because a user would look for it.
+//! add, because a user would expect to see that add.
 mod claim;
 mod logs;
 mod numbers;

@@ -62,7 +62,7 @@ fn lacks(claim: &Claim<'_, '_>, op: &Operation<'_>) -> bool {
     op.returned("read") && !op.list().contains(&claim.about)
 }
 
-/// Returns whether `read` lacks the element although it was invoked after `add` was acknowledged.
+/// Returns whether `read` lacks the element although `read` was invoked after `add` was acknowledged.
 fn is_missed(claim: &Claim<'_, '_>, add: &Operation<'_>, read: &Operation<'_>) -> bool {
     is_add(claim, add) && add.is_ok && lacks(claim, read) && add.ret < read.call
 }

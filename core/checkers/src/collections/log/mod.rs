@@ -2,7 +2,7 @@
 //! messages.
 //!
 //! The contents of a log are inferred from acknowledged sends that report an offset, and from completed polls. A
-//! message whose send is indeterminate counts only once it is polled, and is never reported missing.
+//! message whose send is indeterminate counts only after it has been polled, and is never reported missing.
 //!
 //! | anomaly | meaning |
 //! | --- | --- |
@@ -27,7 +27,7 @@ use super::report::Report;
 use crate::events::{Events, Malformed};
 use messages::Messages;
 
-/// Checks the append-only logs of a history. Set `caught_up` if the final polls read to the end of every log. A message
+/// Checks the append-only logs of a history. Set `caught_up` if the final polls reached the end of every log. A message
 /// that was never polled is then lost.
 pub fn check_log(events: &impl Events, caught_up: bool) -> Result<Report, Malformed> {
     whole(events, |object| {

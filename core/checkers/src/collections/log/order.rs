@@ -4,9 +4,11 @@ use crate::collections::object::{short, Outcome};
 use crate::collections::report::Report;
 use crate::events::Events;
 
-/// Finds reordered messages. Message A was acknowledged before message B was sent, yet B precedes A in the log.
+/// Finds reordered messages. Two messages A and B are reordered if A was acknowledged before B was sent, but B precedes
+/// A in the log.
 ///
-/// For each B, it is enough to check the eligible A with the greatest offset.
+/// For each B, it is enough to check one A: of the messages that were acknowledged before B was sent, the message with
+/// the greatest offset.
 pub fn find_reordered<E: Events>(messages: &Messages<'_, '_, E>, report: &mut Report) {
     let placed = |message: &&Message<'_>| message.offset.is_some() && message.outcome != Some(Outcome::Failed);
     let mut sent: Vec<&Message<'_>> = messages.all.iter().filter(|m| m.outcome.is_some()).filter(placed).collect();

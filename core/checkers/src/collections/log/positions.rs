@@ -1,9 +1,10 @@
 //! Checks that a consumer's polls neither go backwards nor skip messages, and that the sends within one operation
 //! receive increasing offsets.
 //!
-//! Each poll must resume where the consumer's previous poll of that key ended. This position becomes unknown when the
-//! consumer is assigned other keys or one of its operations fails. A consumer that uses `subscribe` can be reassigned
-//! without notice, so changes in its position between operations are counted but are not violations.
+//! Each poll must resume where the consumer's previous poll of that key ended. This position becomes unknown when other
+//! keys are assigned to the consumer, or when one of its operations fails. A consumer that uses `subscribe` can be
+//! reassigned without notice, so its position may change between operations. Such changes are counted, but they are not
+//! violations.
 use super::entry::{answered, is_transfer, Entry};
 use super::messages::{Messages, Place};
 use crate::collections::object::{short, Op, Outcome};

@@ -1,4 +1,4 @@
-//! Finds lost values: enqueued, never dequeued, and missing when the queue was found empty.
+//! Finds lost values. A value is lost if it was enqueued and never dequeued, yet the queue was later found empty.
 use super::{Queue, ValueOp};
 use crate::collections::object::{Op, Outcome};
 use crate::collections::report::Report;
@@ -6,8 +6,8 @@ use crate::events::Events;
 use crate::model::NEVER;
 use crate::sorting::sort_by_integer;
 
-/// Chooses which `count` acknowledged enqueues of a value to treat as missing. Chooses the latest, because their loss
-/// is the hardest to prove.
+/// Chooses `count` of a value's acknowledged enqueues to treat as missing. The latest enqueues are chosen, because
+/// their loss is the hardest to prove.
 pub fn left_over(put: &[ValueOp], count: usize) -> Vec<ValueOp> {
     let mut sure: Vec<ValueOp> = put.iter().copied().filter(|(_, op)| op.outcome == Outcome::Ok).collect();
     sort_by_integer(&mut sure, |(_, op)| !op.ret);
@@ -63,8 +63,8 @@ pub fn find_lost<E: Events>(queue: &Queue<'_, '_, E>, report: &mut Report, left:
 
 /// An index of the operations that found the queue empty.
 struct Proofs {
-    /// The call time of each operation that found the queue empty, in ascending order. Each time is paired with the
-    /// first such operation to return, counting only those called at that time or later.
+    /// The call time of each operation that found the queue empty, in ascending order. Each call time is paired with
+    /// one of these operations: of those that were called at that time or later, the operation that returned first.
     by_call: Vec<(i64, Op)>,
 }
 
@@ -80,7 +80,8 @@ impl Proofs {
         Self { by_call }
     }
 
-    /// Returns the first operation to complete that found the queue empty. Only operations called after `time` count.
+    /// Among the operations that were called after `time` and found the queue empty, returns the operation that
+    /// completed first.
     fn after(&self, time: i64) -> Option<Op> {
         self.by_call.get(self.by_call.partition_point(|(call, _)| *call <= time)).map(|(_, op)| *op)
     }

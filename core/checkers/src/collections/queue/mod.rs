@@ -6,10 +6,11 @@
 //! failed with an "empty" error all show an empty queue. The `drained` option declares the queue empty at the end of
 //! the history.
 //!
-//! Indeterminate operations invoked before the queue was found empty can account for missing values. A dequeue may have
-//! removed one value, and a drain any number. The checker matches missing values with such operations and reports the
-//! unmatched values as lost. Values are matched in the order in which they were proved missing. This order is optimal,
-//! because an operation that can account for one value can also account for any value proved missing later.
+//! An indeterminate operation can account for missing values if it was invoked before the queue was found empty. A
+//! dequeue may have removed one value, and a drain may have removed any number of values. The checker matches missing
+//! values with such operations and reports the unmatched values as lost. Values are matched in the order in which they
+//! were proved missing. This order is optimal, because an operation that can account for one value can also account for
+//! any value that was proved missing later.
 //!
 //! A value is *duplicated* if its dequeues outnumber its possible enqueues. It is *unexpected* if it was never
 //! enqueued, or was dequeued before its enqueue began.

@@ -1,8 +1,8 @@
 //! Dependencies between transactions on lists.
 //!
-//! A read of a list shows the order of all its appends. The longest read of a key defines its version order, and every
-//! other read must be a prefix of it. The JSON text is canonical, so comparing the bytes of two reads is enough to
-//! check this. Only the longest reads need to be parsed element by element.
+//! A read of a list shows the order of all appends to that list. The longest read of a key defines the key's version
+//! order, and every other read must be a prefix of the longest read. The JSON text is canonical, so comparing the bytes
+//! of two reads is enough to check this. Only the longest reads need to be parsed element by element.
 mod lists;
 mod order;
 mod reads;

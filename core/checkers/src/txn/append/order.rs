@@ -70,7 +70,7 @@ impl Lists<'_, '_> {
         unseen
     }
 
-    /// Adds edges to the transactions whose appends no read saw.
+    /// Adds the edges that lead to transactions whose appends were never read.
     ///
     /// Such an append must follow the last observed append to its key. It must also follow the reads in `tails`, which
     /// saw all observed appends.

@@ -6,10 +6,10 @@ use super::problem::Problem;
 use crate::intern::FastMap;
 use crate::txn::history::NONE;
 
-/// A pair of transactions that write the same key, in the order that the search chose for them.
+/// Two transactions that write the same key. The pair lists them in the order that the search chose.
 pub type Choice = (u32, u32);
 
-/// Sets of choices that cannot all hold, and a SAT solver that finds choices avoiding every such set.
+/// Sets of choices that cannot all hold, and a SAT solver that finds choices that avoid every such set.
 #[derive(Default)]
 pub struct Choices {
     solver: BasicSolver,
@@ -61,9 +61,9 @@ impl Choices {
 
     /// Selects the writer orders that the schedule must follow from now on.
     ///
-    /// Takes one choice per clause from the solver's last solution, and prefers choices that undo little of the
-    /// schedule. Returns the chosen predecessors of each transaction, and the length of the schedule's prefix that
-    /// stays valid.
+    /// Takes one choice per clause from the solver's last solution, and prefers choices that undo only a small part of
+    /// the schedule. Returns the chosen predecessors of each transaction, and the length of the prefix of the schedule
+    /// that stays valid.
     pub fn keep(&self, problem: &Problem, place: &[u32]) -> (FastMap<u32, Vec<u32>>, u32) {
         // For each variable: the literal that holds, whether it is enforced, and the position of its second transaction
         // if the first is not placed before it.

@@ -1,10 +1,10 @@
-//! Vector clocks that record which transaction begins and commits are known to precede each other.
+//! Vector clocks that record the known order of the begins and commits of transactions.
 use super::problem::Problem;
 
 /// A vector clock (Fidge, Mattern) for each begin and commit of a transaction.
 ///
-/// The table has one row per point and one column per chain (see [`Problem`]). An entry is the position of the chain's
-/// last point that is known to precede the row's point.
+/// The table has one row per point and one column per chain (see [`Problem`]). Each entry holds a position in the
+/// column's chain: the last position whose point is known to precede the row's point.
 pub struct Clocks {
     width: usize,
     places: Vec<u32>,

@@ -17,7 +17,8 @@ pub struct Wait {
 
 /// Finds a deadlock through each blocked chain, and returns the sorted choices that cause each deadlock.
 ///
-/// Prefers deadlocks with few choices. Omits duplicates, and results much longer than the shortest.
+/// Prefers deadlocks with few choices. Omits duplicates, and omits any result that is much longer than the shortest
+/// result.
 pub fn wait_cycles(waits: &[Vec<Wait>]) -> Vec<Vec<Choice>> {
     let mut found: Vec<Vec<Choice>> = Vec::new();
     for start in (0..waits.len() as u32).filter(|&chain| !waits[chain as usize].is_empty()) {
@@ -35,7 +36,8 @@ pub fn wait_cycles(waits: &[Vec<Wait>]) -> Vec<Vec<Choice>> {
     found
 }
 
-/// A deadlock is discarded if it needs more than this many choices beyond the shortest deadlock.
+/// The maximum difference in length between a deadlock and the shortest deadlock, counted in choices. Longer deadlocks
+/// are discarded.
 const LONGER_MAX: usize = 1;
 
 /// Returns the choices that cause a deadlock through the chain `start`. A breadth-first search finds the deadlock with

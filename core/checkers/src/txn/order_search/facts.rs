@@ -124,7 +124,7 @@ impl Facts {
         self.session.len()
     }
 
-    /// Returns the keys that a transaction read from other transactions, each with its writer.
+    /// Returns a (key, writer) pair for each key that a transaction read from another transaction.
     pub fn reads(&self, txn: u32) -> impl Iterator<Item = (&u32, &u32)> {
         let span = self.span(&self.first_read, txn);
         self.read_key[span.clone()].iter().zip(&self.read_from[span])

@@ -1,6 +1,6 @@
 //! A greedy first attempt at a serial order, which takes transactions in the order in which they completed.
 //!
-//! A transaction is moved earlier when another transaction needs its write, or is about to overwrite a value that it
+//! A transaction T is moved earlier when another transaction needs T's write, or is about to overwrite a value that T
 //! read. With these adjustments, the attempt succeeds for most histories of correct databases.
 //!
 //! The attempt is cheap. The resulting order is verified by checking that every read sees the last write. A history

@@ -1,6 +1,6 @@
 //! A serial order built by insertion, in which each transaction is placed as late as its reads allow.
 //!
-//! In databases that allow stale reads, most transactions take effect when they end, and some much earlier.
+//! In databases that allow stale reads, most transactions take effect when they end, and some take effect much earlier.
 //! Transactions are therefore taken in completion order, and each is inserted before the first write that it failed to
 //! see. This is a heuristic; the caller must verify that the order explains every read.
 use super::problem::Problem;

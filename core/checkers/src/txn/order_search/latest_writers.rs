@@ -15,8 +15,8 @@ pub struct Latest {
     pool: Vec<u32>,
     /// For each version, the (chain, position) at which its writer begins.
     begin: Vec<(u32, u32)>,
-    /// The versions of each key, grouped by their writers' chains. `groups` holds each group's range as (chain, from,
-    /// to).
+    /// The versions of each key, grouped by the chain of their writer. `groups` holds each group's range as (chain,
+    /// from, to).
     versions: Rows,
     groups: Vec<Vec<(u32, u32, u32)>>,
     seen: Vec<u32>,

@@ -18,7 +18,8 @@ pub fn minimal(facts: &Facts, members: &[u32], order: Order, isolation: Isolatio
     reduced(members.to_vec(), has_none)
 }
 
-/// Shrinks `members` to a minimal subset that still satisfies the predicate `has_none`.
+/// Shrinks `members` to a minimal subset that still satisfies `has_none`, which returns true if a subset has no valid
+/// order.
 pub fn reduced(mut members: Vec<u32>, has_none: impl Fn(&[u32]) -> bool) -> Vec<u32> {
     let end = least(members.len(), |end| has_none(&members[..end]));
     members.truncate(end);

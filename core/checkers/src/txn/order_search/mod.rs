@@ -47,8 +47,8 @@ pub struct Effort {
     pub memory_bytes: usize,
 }
 
-/// The threshold at which the search stops deriving edges and tries to build an order. It is compared with the number
-/// of new edges per transaction in the last pass.
+/// When a pass adds fewer than this many edges per transaction, the search stops deriving edges and tries to build an
+/// order.
 const MUCH: f64 = 0.3;
 
 /// The number of dead ends allowed in the first attempt to build an order. After that, the search derives more edges.

@@ -4,7 +4,8 @@ use crate::txn::compressed_rows::Rows;
 use crate::txn::history::NONE;
 
 /// The execution model. A serializable transaction takes effect atomically. A snapshot transaction reads at one moment
-/// and commits at a later moment. No other transaction writes its keys in between.
+/// and commits at a later moment. In between, no other transaction writes the keys that the snapshot transaction
+/// writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Isolation {
     Serializable,

@@ -1,5 +1,5 @@
-//! Derives the orderings between transactions that every valid order must contain. Repeats until no new ordering
-//! appears.
+//! Derives the orderings that must hold between transactions in every valid order. The derivation repeats until no new
+//! ordering appears.
 //!
 //! Two transactions V and W that write a key x must be ordered, and usually only one order is possible. Rule (a): V
 //! precedes W if V committed before some transaction read W's version of x. Rule (b): V precedes W if V began before W
@@ -85,8 +85,8 @@ impl<'a> Saturation<'a> {
         self.clocks.join(to, from)
     }
 
-    /// Repeatedly sweeps over the transactions to derive edges. Stops when a sweep adds none, or fewer than `enough`
-    /// per transaction.
+    /// Repeatedly sweeps over the transactions to derive edges. Stops when a sweep adds no edges, or adds fewer than
+    /// `enough` edges per transaction.
     pub fn run(&mut self, enough: f64, deadline: Instant) -> Result<Saturated, Contradiction> {
         loop {
             self.sweep += 1;

@@ -34,7 +34,7 @@ pub struct Schedule<'a> {
     due: &'a [u64],
     /// For each chain, the next begin or commit to place.
     head: Vec<u32>,
-    /// For each chain, the exclusive end of its points.
+    /// For each chain, the number of its last point plus one.
     end: Vec<u32>,
     /// For each chain, the number of its begins and commits placed so far.
     done: Vec<u32>,
@@ -194,8 +194,8 @@ impl<'a> Schedule<'a> {
         others.filter(|(_, (known, done))| known > done).map(|(chain, (&known, _))| (chain, known)).next()
     }
 
-    /// Finds a reader that must begin before the commit `point`, because the commit would overwrite a version that it
-    /// reads. Returns the (chain, position) of the reader's begin.
+    /// Finds a reader that must begin before the commit `point`, because the commit would overwrite a version that the
+    /// reader needs. Returns the (chain, position) of the reader's begin.
     fn unread(&self, point: u32) -> Option<(u32, u32)> {
         let problem = self.problem;
         if !problem.is_commit(point) {

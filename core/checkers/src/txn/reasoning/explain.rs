@@ -1,5 +1,5 @@
-//! The text of a proof: the transactions involved, the forced orders of writers with their reasons, and the final
-//! cycle.
+//! Builds the text of a proof. The text lists the transactions, explains why each forced order of two writers must
+//! hold, and ends with the cycle.
 use super::{Edge, Proof, Refuted, Search};
 use crate::events::Events;
 use crate::txn::cycle_class::name_of_alternatives;

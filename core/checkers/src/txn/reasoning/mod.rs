@@ -1,4 +1,4 @@
-//! A step-by-step proof that a few transactions have no valid order, derived from the event text alone.
+//! A step-by-step proof that a few transactions have no valid order. The proof is derived from the event text alone.
 //!
 //! The proof starts with the dependencies that follow from reads, sessions and real time. It then considers pairs of
 //! transactions that write the same key. If one order of a pair would close a cycle, the opposite order must hold,
@@ -26,7 +26,8 @@ struct Edge<'a> {
     /// The key, and two of its values. The edge's source read or wrote the first value, and its target wrote the
     /// second.
     about: Option<(&'a str, &'a str, &'a str)>,
-    /// The index in `Proof::refuted` of the argument that rules out the opposite order, if this edge relies on one.
+    /// If this edge holds because the opposite order was ruled out, this is the index of that argument in
+    /// `Proof::refuted`.
     because: Option<usize>,
     is_assumed: bool,
 }
@@ -221,8 +222,8 @@ impl<'a, E: Events> Search<'_, 'a, E> {
 
     /// Returns the shortest cycle in `edges`.
     ///
-    /// Under snapshot isolation, a cycle with two consecutive anti-dependencies does not count. A transaction can read
-    /// before another commits, and still commit later.
+    /// Under snapshot isolation, a cycle with two consecutive anti-dependencies does not count. The reason is that a
+    /// transaction A can read before a transaction B commits, and still commit after B.
     fn cycle(&self, edges: &[Edge<'a>]) -> Option<Vec<Edge<'a>>> {
         let fits = |one: &Edge, other: &Edge| {
             one.to == other.from && !(self.isolation == Isolation::Snapshot && one.kind == RW && other.kind == RW)

@@ -5,9 +5,9 @@
 //! first. Either order may close a cycle. This matters only for writers in the same strongly connected component of the
 //! dependency graph, because different components can run one after another.
 //!
-//! The search builds a schedule of begins and commits. Whenever two writers of a key overlap in the schedule, it
-//! chooses an order for them. If the choices close a cycle, it forbids that combination. The level holds if the search
-//! finds a schedule without overlapping writers, and is violated if every combination is forbidden.
+//! The search builds a schedule of begins and commits. Whenever two writers of a key overlap in the schedule, the
+//! search chooses an order for them. If the choices close a cycle, the search forbids that combination. The level holds
+//! if the search finds a schedule without overlapping writers, and is violated if every combination is forbidden.
 mod explain;
 mod points;
 
@@ -26,7 +26,7 @@ use super::strong_levels::Strong;
 use crate::events::Events;
 use points::{Points, CHOSEN};
 
-/// A cycle, as a list of transactions, each with the kind of its edge to the next.
+/// A cycle. Each entry holds a transaction and the kind of the edge from that transaction to the next.
 type Steps = Vec<(u32, u8)>;
 
 /// Decides whether the appends in `unread` have an order that snapshot isolation allows. `unread` holds sorted (key,

@@ -1,7 +1,8 @@
 //! The dependency graph with two nodes for each transaction, its begin and its commit.
 //!
 //! An anti-dependency leads from a begin to a commit. Every other dependency leads from a commit to a begin. A cycle of
-//! this graph therefore never has two consecutive anti-dependencies, and snapshot isolation forbids such cycles.
+//! this graph therefore never has two consecutive anti-dependencies. Snapshot isolation forbids every cycle of this
+//! graph.
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -12,7 +13,7 @@ use crate::txn::history::NONE;
 use crate::txn::order_search::Choice;
 use crate::txn::weak_levels::shortest;
 
-/// The edge kind for an order of two writers that the search chose.
+/// The kind of edge that the search adds when it chooses an order for two writers.
 pub const CHOSEN: u8 = 64;
 
 /// A graph in which each transaction has a begin node and a commit node, called its *points*.
