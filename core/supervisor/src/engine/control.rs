@@ -136,9 +136,10 @@ impl Engine {
         self.kill_all(&killed);
         Ok(json!({"killed": killed.len()}))
     }
-    /// Returns a program's exit status, or null if the program is still running. An exited program is then forgotten.
+    /// Returns a program's exit status and then forgets the program. Returns null if the program is still running.
     ///
-    /// The `kill` flag first kills the program and its descendants. It has no effect on a program that awaits launch.
+    /// If the `kill` flag is set, the program and its descendants are killed first. The flag is ignored if the program
+    /// has not been launched yet.
     fn reap_program(&mut self, command: &Value) -> Reply {
         let name = command["name"].as_str().ok_or("name: expected a string")?;
         if self.to_launch.iter().any(|waiting| waiting == name) {

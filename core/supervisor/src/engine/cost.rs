@@ -3,8 +3,8 @@
 //! The system calls and clock reads of the harness and its clients are free: they take no virtual time. A history
 //! therefore does not depend on how many calls the harness's interpreter and libraries make.
 //!
-//! The number of free calls and reads is limited, so that a loop that waits for the clock still ends. This allowance is
-//! renewed whenever the harness blocks.
+//! The harness has only a limited allowance of free calls and reads. Otherwise, a loop that waits for time to pass
+//! would never end. The allowance is renewed whenever the harness blocks.
 use super::launch::Launch;
 use super::Engine;
 
@@ -30,8 +30,8 @@ impl Engine {
         self.config.call_ns
     }
 
-    /// Sets up the accounting for `process`, which is about to run. The harness's clock reads take no virtual time, and
-    /// its system calls are left out of the run's hash.
+    /// Sets up the accounting for `process`, which is about to run. If the process belongs to the harness, its clock
+    /// reads take no virtual time, and its system calls are left out of the run's hash.
     pub(super) fn set_costs(&mut self, process: usize) {
         let is_outside = self.is_outside(self.processes[process].node);
         self.clock.allow_free_reads(is_outside);

@@ -91,7 +91,8 @@ impl Engine {
         self.remove_process(process, status.unwrap_or(SIGKILL));
     }
 
-    /// Handles the unexpected exit of a thread. Returns `true` if the exit ended the process of the running thread.
+    /// Handles the unexpected exit of a thread. Returns `true` if a whole process has ended and the running thread
+    /// belonged to that process.
     pub(super) fn exited(&mut self, tid: i32, status: i32) -> bool {
         if let Some(&process) = self.pids.get(&tid) {
             let was_running = self.is_running(process);

@@ -27,8 +27,8 @@ pub struct Inputs {
     /// The absolute paths that each node has passed to system calls, including nonexistent paths. Each path maps to its
     /// most significant use: executed, read or examined.
     paths: BTreeMap<usize, BTreeMap<String, Use>>,
-    /// The threads that are loading a shared library. The dynamic loader maps the library's code and then closes the
-    /// file. The code runs only after that.
+    /// The threads that are loading a shared library. The dynamic loader maps the library's code, and closes the file
+    /// before any of that code runs.
     loading: BTreeSet<i32>,
     sites: Sites,
 }

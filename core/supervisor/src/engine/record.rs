@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufWriter, Write};
 
-/// The value that enters the run's hash in place of a system call's result when the kernel executes the call.
+/// A placeholder result for system calls that the kernel executes. The run's hash includes this value instead of the
+/// real result.
 const BY_KERNEL: i64 = -9999;
 
 #[derive(Default)]

@@ -116,8 +116,8 @@ impl Engine {
         self.clock.advance_to(self.clock.now() + cost);
     }
 
-    /// Handles a notice from the tracer. Returns whether the main loop should stop waiting for the running thread's
-    /// next system call.
+    /// Handles a notice from the tracer. The main loop is waiting for the running thread's next system call. Returns
+    /// `true` if the loop should stop waiting.
     fn handle_notice(&mut self, notice: Notice) -> bool {
         match notice {
             Notice::Exited(tid, status) => {

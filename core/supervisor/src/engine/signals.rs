@@ -23,7 +23,8 @@ const NEVER_RESTARTED: [i64; 15] = [
     SYS_select, SYS_pselect6, SYS_epoll_wait, SYS_epoll_pwait, SYS_epoll_pwait2, SYS_semop, SYS_semtimedop,
     SYS_io_getevents,
 ];
-/// The blocking system calls that take no timeout. Any deadline on such a call is only the supervisor's next poll.
+/// The blocking system calls that take no timeout. If such a call has a deadline, the deadline only marks when the
+/// supervisor will next check the call.
 const ALWAYS_RESTARTED: [i64; 4] = [SYS_wait4, SYS_waitid, SYS_flock, SYS_fcntl];
 const TERMINAL_STOPS: u64 = bit(SIGTSTP) | bit(SIGTTIN) | bit(SIGTTOU);
 /// The signals that interrupt a system call only if they have a handler. The set includes the terminal stop signals,
@@ -58,8 +59,8 @@ impl Signals {
     pub fn may_take_shared(&self) -> bool {
         self.shared & self.effective() & !self.blocked != 0
     }
-    /// Returns the signals that would run a handler or terminate the process. Other signals can be pending too, because
-    /// the kernel queues a signal for a traced process even if the process ignores the signal.
+    /// Returns the signals that would run a handler or terminate the process. This excludes ignored signals, which can
+    /// be pending too: the kernel queues them for a traced process.
     fn effective(&self) -> u64 {
         self.caught | !(self.ignored | HARMLESS)
     }
@@ -84,11 +85,11 @@ impl Engine {
         sys::signal_process(self.processes[process].pid, signal);
         self.process_signalled(process);
     }
-    /// Marks a process as signalled. The signal may not be pending until the sender's system call has returned.
+    /// Marks a process as signalled. The signal might become pending only after the sender's system call has returned.
     pub(super) fn process_signalled(&mut self, process: usize) {
         self.signalled.push(process);
     }
-    /// Marks a thread as signalled. The signal may not be pending until the sender's system call has returned.
+    /// Marks a thread as signalled. The signal might become pending only after the sender's system call has returned.
     pub(super) fn thread_signalled(&mut self, tid: i32) {
         let Some(process) = self.threads.get(&tid).map(|thread| thread.process) else { return };
         self.mark_signalled(tid, true);
@@ -123,8 +124,8 @@ impl Engine {
             .collect()
     }
 
-    /// Notifies the signalfds of each signalled process. Also assigns each signal of the process to the first thread
-    /// that accepts the signal.
+    /// Notifies the signalfds of each process that was sent a signal. Then assigns each of the process's signals to a
+    /// thread. The first thread that accepts a signal gets it.
     pub(super) fn assign_signals(&mut self) {
         while !self.signalled.is_empty() {
             let process = self.signalled.remove(0);
@@ -161,8 +162,8 @@ impl Engine {
         }
     }
 
-    /// Returns whether a signal can interrupt `wait`. Disk waits are uninterruptible, because PostgreSQL panics if
-    /// `fsync` fails.
+    /// Returns whether a signal can interrupt `wait`. A wait for the disk cannot be interrupted. An interrupted `fsync`
+    /// would fail, and PostgreSQL panics on such a failure.
     fn is_interruptible(&self, thread: &Thread, wait: &WaitFor) -> bool {
         let is_for_object = match wait {
             WaitFor::Objects(objects) => !objects.is_empty(),

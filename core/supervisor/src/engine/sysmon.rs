@@ -3,18 +3,20 @@
 //! Sysmon wakes several times while a node waits for each line of input. These wakeups account for more than half of
 //! all system calls, so the supervisor lengthens sysmon's sleeps.
 //!
-//! Sysmon's job is to reassign a processor (P) of the Go scheduler when the P's thread blocks in a system call. The
-//! reassignment is unnecessary if goroutines can run on a second P. Some programs do depend on sysmon: in these
-//! programs, sysmon wakes a thread, which then writes output. Throttling stops permanently in such a program.
+//! The Go scheduler runs goroutines on logical processors, called Ps. When a thread blocks in a system call, sysmon
+//! gives that thread's P to another thread. This is unnecessary if the goroutines can run on a second P.
+//!
+//! Some programs do depend on sysmon. The supervisor detects such a program when sysmon wakes a thread and that thread
+//! then writes output. Throttling then stops permanently for the program.
 use super::clock::{MICROSECOND, SECOND};
 use super::threads::Thread;
 
-/// The duration of the first sleep of Go's monitor thread (sysmon). A process's second thread is identified as sysmon
-/// when it requests exactly this duration.
+/// The duration of the first sleep of Go's monitor thread (sysmon). If the second thread of a process asks to sleep for
+/// exactly this long, the supervisor assumes that the thread is sysmon.
 const FIRST_SLEEP: u64 = 20 * MICROSECOND;
 const LONG_SLEEP: u64 = SECOND;
-/// Go's monitor thread (sysmon) sleeps this many times before it is throttled. The program sends its first replies in
-/// that period, so the supervisor can tell whether the program needs sysmon.
+/// The number of times that Go's monitor thread (sysmon) sleeps normally before it is throttled. During this trial
+/// period, the program sends its first replies. They show the supervisor whether the program needs sysmon.
 const TRIAL_SLEEPS: u32 = 50;
 
 #[derive(Default)]

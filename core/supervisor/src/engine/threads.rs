@@ -83,7 +83,7 @@ pub struct Thread {
     /// Whether the current call is a restarted `clone` or `fork`. The kernel restarts both calls while a signal is
     /// pending.
     pub is_repeated: bool,
-    /// The `clear_on_exit` address for the new thread. It applies while this thread is in a `clone` call.
+    /// The `clear_on_exit` address for the thread that this thread is creating. Used only during a `clone` call.
     pub child_clear_on_exit: u64,
     /// The descriptor number of the new pidfd. Set only while this thread is in a `clone` call with `CLONE_PIDFD`.
     pub child_pidfd: Option<i32>,
@@ -152,8 +152,8 @@ pub struct Descriptor {
 pub struct Process {
     pub pid: i32,
     pub inner_id: i32,
-    /// An ID that combines the process's node with the process's sequence number on that node. The processes of the
-    /// harness do not affect this ID, although they shift the indexes in `Engine::processes`.
+    /// An ID that consists of the process's node and a sequence number on that node. Unlike an index in
+    /// `Engine::processes`, this ID does not depend on how many processes the harness has started.
     pub serial: u64,
     /// The simulated user and group IDs, or `None` if the process sees its real IDs.
     pub identity: Option<super::syscalls::Identity>,

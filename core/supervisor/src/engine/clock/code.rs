@@ -5,7 +5,8 @@
 //! as they call the real vDSO functions. Hiding the vDSO instead would turn every clock read into a system call.
 use std::arch::global_asm;
 
-/// The address of the clock code in every program. Linkers and kernels choose only higher addresses by default.
+/// The address of the clock code in every program. By default, linkers and kernels place everything else at higher
+/// addresses.
 pub const ADDRESS: u64 = 0x10_0000;
 
 /// The replaced vDSO functions, in the order of their 16-byte entry points.

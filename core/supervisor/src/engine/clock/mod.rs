@@ -108,7 +108,8 @@ impl Clock {
     pub fn set_free_reads(&self, reads: u64) {
         self.set(FREE_READS, reads);
     }
-    /// Charges virtual time for a clock read that bypassed the vDSO replacement, unless the read is free (see `cost`).
+    /// Advances the clock for a clock read that did not go through the vDSO replacement. A free read (see `cost`) does
+    /// not advance the clock.
     pub fn charge(&self, cost: u64) {
         match self.word(FREE_READS) {
             left @ 1.. if self.word(MAY_BE_FREE) != 0 => self.set(FREE_READS, left - 1),

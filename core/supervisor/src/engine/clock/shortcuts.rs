@@ -2,15 +2,16 @@
 //!
 //! Each process has a hint page with one byte per descriptor. A hint tells the program that the next call on a
 //! descriptor would find no data or events, so the program can skip the call. The supervisor sets a hint when a call
-//! shows that the descriptor's object is empty. The supervisor clears the hint when the object changes. Hints are never
-//! stale, because only the running thread's own calls can change an object.
+//! shows that the descriptor's object is empty. The supervisor clears the hint when the object changes. A hint is never
+//! stale: while a thread runs, an object can change only through that thread's own system calls.
 use super::{Clock, CALL_COST, NOW, OUTPUT, OUTPUT_LENGTH, PAGE, SHORTCUTS, SHORTCUTS_END};
 
 /// The hint that `read` would fail with `EAGAIN`.
 pub const NO_DATA: u8 = 1;
 /// The hint that a non-blocking `epoll_pwait` would return 0.
 pub const NO_EVENTS: u8 = 2;
-/// The hint that lets `write` buffer its data in shared memory until the thread's next system call.
+/// The hint that `write` may put its data in a buffer in shared memory. The data stays there until the thread's next
+/// system call.
 ///
 /// Only the standard output of a Maelstrom program gets this hint, because writes to that stream never block or fail.
 pub const BUFFERED: u8 = 4;

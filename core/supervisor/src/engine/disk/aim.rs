@@ -7,7 +7,7 @@ use std::path::Path;
 
 /// The maximum number of sites to track for each kind of event. See `Aiming::visits`.
 const SITES_MAX: usize = 1024;
-/// A site (see `Aiming::visits`) is rare if the visit count of another site is higher by at least this factor.
+/// A site (see `Aiming::visits`) is rare if some other site has at least `RARITY` times as many visits.
 const RARITY: u64 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,9 +18,9 @@ pub enum Moment {
     AfterSync,
     BeforeRename,
     AfterRename,
-    /// The node has sent a message to another node while the sender's disk held unsynced data.
+    /// The node had unsynced data on its disk when it sent a message to another node.
     UnsyncedSend,
-    /// The node has sent a message to a client while the node's disk held unsynced data.
+    /// The node had unsynced data on its disk when it sent a message to a client.
     UnsyncedReply,
 }
 

@@ -27,10 +27,10 @@ pub fn pin(path: impl AsRef<Path>, flags: i32) -> Result<File> {
     File::options().read(true).custom_flags(libc::O_PATH | flags).open(path)
 }
 
-/// Reopens a regular file. If the file's mode forbids that, the mode is relaxed temporarily.
+/// Reopens a regular file. If the file's permissions forbid that, relaxes them temporarily.
 ///
-/// This is needed because a program can write to a read-only file through a descriptor that was opened before the file
-/// became read-only.
+/// For example, a program may open a file for writing and then make the file read-only. The program can still write
+/// through its descriptor, so the supervisor needs access too.
 pub fn reopen(link: &Path, is_writable: bool) -> Result<File> {
     let open = || OpenOptions::new().read(true).write(is_writable).open(link);
     match open() {

@@ -1,7 +1,8 @@
 //! The journal: an ordered list of a disk's metadata changes that are not yet durable. Each entry is atomic.
 //!
-//! An entry stores the paths that its files had at the time of the change. Two rules make these paths valid again when
-//! the entry is reverted: entries are reverted newest first, and entries on related paths become durable in order.
+//! An entry stores the paths that its files had at the time of the change. These paths must still be correct when the
+//! entry is reverted, and two rules ensure that. First, entries are reverted from newest to oldest. Second, entries on
+//! related paths become durable in order.
 use super::handles::{copy_sparse, id_of, link_target, link_to, pin, reopen};
 use super::{FileId, Stamp};
 use crate::engine::kernel::root::Root;
@@ -115,7 +116,8 @@ impl Journal {
     pub fn forget(&mut self, file: FileId) {
         self.entries.retain(|entry| entry.file != file);
     }
-    /// Removes and returns the entries up to `stamp` that match `is_selected`, along with their dependencies.
+    /// Removes and returns the entries up to `stamp` that match `is_selected`. Also removes and returns the entries on
+    /// which they depend.
     pub fn take(&mut self, stamp: Stamp, is_selected: impl Fn(&Entry) -> bool) -> Vec<Entry> {
         let mut taken: Vec<Entry> = vec![];
         for place in (0..self.entries.partition_point(|entry| entry.stamp <= stamp)).rev() {

@@ -14,7 +14,7 @@ use std::path::Path;
 const PAGES_MAX: usize = 1 << 16;
 /// The maximum number of mapped files per disk that get a shadow copy. Each copy holds one descriptor open.
 ///
-/// Stores to any further mapped file are durable immediately.
+/// If a mapped file gets no copy, stores to that file are durable immediately.
 const SHADOWS_MAX: usize = 128;
 
 pub struct Shadow {

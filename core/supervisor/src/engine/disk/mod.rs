@@ -36,7 +36,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// The device and inode numbers of a file on the host. They differ between runs, so nothing may depend on their order.
+/// The device and inode numbers of a file on the host. The numbers differ between runs, so no behavior may depend on
+/// how these IDs sort.
 pub type FileId = (u64, u64);
 /// The sequence number of a change to a disk.
 type Stamp = u64;
@@ -95,10 +96,10 @@ pub struct Disk {
     files: BTreeMap<FileId, DirtyFile>,
     journal: Journal,
     shadows: BTreeMap<FileId, Shadow>,
-    /// Whether a program has a read-only file mapping that `mprotect` could later make writable.
+    /// Whether a program has mapped a file read-only. A later `mprotect` could make such a mapping writable.
     pub has_protected_mapping: bool,
-    /// Pairs of a virtual time and the stamp of the latest change at that time. A pair is added about once a second, so
-    /// that the age of a change can be estimated.
+    /// Samples that are used to estimate the age of a change. About once a second, the disk records the virtual time
+    /// and the stamp of the latest change.
     ages: VecDeque<(u64, Stamp)>,
     /// An upper bound on the memory that `files` occupies.
     memory: usize,
@@ -124,7 +125,7 @@ impl Disk {
             directory.is_ok_and(|directory| mount_of(&directory) == mount_of(file))
         })
     }
-    /// Returns `path` relative to the directory that contains it, which is one of the disk's `directories`.
+    /// Returns `path` relative to the disk directory that contains it (see `directories`).
     pub fn short_name(&self, path: &Path) -> String {
         let below = self.directories.iter().filter(|directory| directory.parent().is_some());
         let short = below.filter_map(|directory| path.strip_prefix(directory).ok()).next().unwrap_or(path);
@@ -163,7 +164,7 @@ impl Disk {
         self.add_change(id, path, pages, size);
         self.limit_memory();
     }
-    /// Saves the data in the range `bytes` before a truncation or an `fallocate` zeros or removes that data.
+    /// Saves the data in the range `bytes`. Called before a truncation or an `fallocate` discards that data.
     pub fn before_resize(&mut self, file: &File, data: &Metadata, bytes: Range<u64>) -> Resize {
         self.find_stores(id_of(data), bytes.clone());
         Resize::prepare(file, data.len(), bytes, MEMORY_MAX / 2)
@@ -204,7 +205,7 @@ impl Disk {
         }
         Sync { scope, stamp: self.next_stamp() }
     }
-    /// Returns whether `sync` applies to a file that has no unsynced data.
+    /// Returns whether `sync` targets a single file and that file has no unsynced data.
     pub fn is_clean(&self, sync: &Sync) -> bool {
         matches!(&sync.scope, Scope::File { id, .. } if !self.files.contains_key(id))
     }
@@ -252,7 +253,7 @@ impl Disk {
         }
         self.limit_memory();
     }
-    /// Records that all changes so far were made no later than the time `now`.
+    /// Records the latest stamp together with the time `now`. See `ages`.
     pub fn note_time(&mut self, now: u64) {
         self.ages.push_back((now, self.stamp));
     }
@@ -280,7 +281,8 @@ impl Disk {
             !file.is_clean()
         });
     }
-    /// Commits the journal entries up to `stamp` that match `is_selected`, along with their dependencies.
+    /// Commits the journal entries up to `stamp` that match `is_selected`. Also commits the entries on which they
+    /// depend.
     fn commit(&mut self, stamp: Stamp, is_selected: impl Fn(&Entry) -> bool) {
         for entry in self.journal.take(stamp, is_selected) {
             if let Action::Resize(bytes) = &entry.action {

@@ -12,10 +12,10 @@ pub struct OpenFile {
     pub is_on_disk: bool,
     /// The flags with which the file was opened.
     pub flags: i32,
-    /// The file's path on the node, as of the first time that the supervisor saw this descriptor.
+    /// The path that the file had on the node when the supervisor first saw this descriptor.
     pub path: PathBuf,
-    /// Two cached files: a readable descriptor for this file, and the `/proc/TID/fdinfo` entry of the program's
-    /// descriptor. Only the most recently cached pairs are kept.
+    /// A cache of two open files. The first is this file, opened for reading. The second is the `/proc/TID/fdinfo`
+    /// entry of the program's descriptor. The supervisor keeps only the most recently filled caches.
     pub handles: RefCell<Option<Rc<(File, File)>>>,
     /// The write-back error that the next sync through this descriptor reports.
     pub error: Cell<Option<i32>>,

@@ -132,7 +132,7 @@ impl DirtyFile {
     pub fn is_clean(&self) -> bool {
         self.pages.is_empty() && self.sizes.is_empty()
     }
-    /// Returns whether any change with a stamp of at most `stamp` may have allocated blocks.
+    /// Returns whether any change up to and including `stamp` may have allocated blocks.
     pub fn allocates(&self, stamp: Stamp) -> bool {
         self.sizes.first().is_some_and(|(first, _)| *first <= stamp)
             || self.pages.values().flatten().any(|change| change.stamp <= stamp && change.needs_journal)
@@ -151,7 +151,8 @@ impl DirtyFile {
             *before = bytes.end.max(*before);
         }
     }
-    /// Makes the truncation or `fallocate` at `stamp` durable, so that a power loss cannot restore the discarded data.
+    /// Makes the truncation or `fallocate` at `stamp` durable. After that, a power loss cannot bring back the data that
+    /// the call discarded.
     pub fn commit_resize(&mut self, stamp: Stamp, bytes: Range<u64>) {
         self.drop_changes(stamp, bytes, |_| true);
         self.sizes.retain(|(changed, _)| *changed > stamp);

@@ -48,8 +48,8 @@ pub struct Loss {
 enum Progress {
     /// The disk received every change up to this stamp, and no later change.
     UpTo(Stamp),
-    /// Each page reached the disk with this probability. A separate random draw decides whether the new file size also
-    /// reached the disk.
+    /// Each page reached the disk with this probability. Whether the new file size reached the disk is decided
+    /// separately, also at random.
     Scattered(f64),
 }
 
@@ -138,8 +138,8 @@ fn damage(file: &File, dirty: &DirtyFile, mut chooser: Chooser) -> Result<FileLo
 }
 
 impl Disk {
-    /// Discards a random subset of the unsynced changes, or all of them if `loses_all` is set. No process of the node
-    /// may be alive.
+    /// Discards a random subset of the unsynced changes, or all of them if `loses_all` is set. All processes of the
+    /// node must have exited.
     pub fn lose_power(&mut self, root: &Root, random: &mut Random, loses_all: bool) -> Loss {
         self.check_mapped_files(|_| false);
         let loses_all = loses_all || random.bernoulli(TOTAL_LOSS);

@@ -6,8 +6,8 @@ const ALLOW: u32 = 0x7fff_0000;
 const USER_NOTIF: u32 = 0x7fc0_0000;
 const NO_SUCH_CALL: u32 = 0x0005_0000 | libc::ENOSYS as u32;
 const NEW_LISTENER: u64 = 1 << 3;
-/// The seccomp flag that protects a system call from interruption once the supervisor has received the call. Only fatal
-/// signals can still interrupt the call. The flag requires Linux 5.19.
+/// A seccomp flag that limits interruptions. Once the supervisor has received a system call, only a fatal signal can
+/// interrupt that call. The flag requires Linux 5.19.
 const WAIT_KILLABLE_RECV: u64 = 1 << 5;
 /// The first system call number of the x32 ABI.
 const NUMBERS_MAX: u32 = 0x4000_0000;
@@ -16,7 +16,7 @@ const CALLS_MAX: i64 = 600;
 
 /// Builds the BPF program of the seccomp filter. The kernel executes a system call directly if `is_free` returns `true`
 /// for the call's number. All other calls, including unknown calls, go to the supervisor. The exceptions are `mmap`,
-/// `mprotect` and `lseek`, which the filter decides by their arguments.
+/// `mprotect` and `lseek`. For these calls, the filter's decision depends on the arguments.
 pub fn program(is_free: impl Fn(i64) -> bool) -> Vec<sock_filter> {
     let step = |code: u16, jt: u8, jf: u8, k: u32| sock_filter { code, jt, jf, k };
     let (load, equals, at_least, has_bit, answer) = (0x20, 0x15, 0x35, 0x45, 0x06);

@@ -6,8 +6,8 @@ use crate::engine::Engine;
 use std::collections::BTreeSet;
 
 const FCHMODAT2: &str = "call 452";
-/// The system calls that C libraries and language runtimes try to use but do not require. A program never fails because
-/// one of these calls was refused.
+/// Optional system calls. C libraries and language runtimes try these calls, and continue to work if the calls are
+/// refused.
 const PROBES: [&str; 5] = ["rseq", "get_mempolicy", "pkey_alloc", "openat2", FCHMODAT2];
 
 impl Engine {

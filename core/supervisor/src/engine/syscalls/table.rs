@@ -67,8 +67,8 @@ static NOT_EMULATED: &[(i64, &str, Treatment)] = calls! {
 
 /// The supervisor's private system calls.
 ///
-/// They reuse the numbers of calls that x86-64 Linux does not implement. A container's seccomp filter allows these
-/// numbers. The filter would refuse a call with an unknown number, and the supervisor would never see that call.
+/// They reuse the numbers of calls that x86-64 Linux does not implement. New numbers would not work in a container. Its
+/// seccomp filter refuses unknown numbers, so the supervisor would never see the calls.
 const OWN: [(i64, &str); 4] = [
     (zygote::NEXT_PROGRAM, "next program"),
     (zygote::ATTACH_STDIO, "attach stdio"),

@@ -12,8 +12,8 @@ const WAKE: libc::c_int = libc::SIGUSR1;
 /// The maximum time to wait for a killed process to exit. An exit normally takes milliseconds.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A notice from the tracer or the watchdog to the main loop. The loop is waiting for a system call, and a notice means
-/// that this call may never arrive.
+/// A notice that the tracer or the watchdog sends to the main loop. It tells the loop that the system call for which
+/// the loop is waiting may never arrive.
 #[derive(Debug, PartialEq)]
 pub enum Notice {
     /// A thread exited unexpectedly, with this wait status.
@@ -137,8 +137,8 @@ impl Channel {
             state.expected.insert(*tid);
         }
     }
-    /// Waits for thread `last` to exit and returns its wait status, or `None` on timeout. Then clears the expected
-    /// exits of all threads in `tids`.
+    /// Waits for thread `last` to exit and returns its wait status, or `None` on timeout. Afterwards, the exits of the
+    /// threads in `tids` are no longer marked as expected.
     pub fn await_exit(&self, tids: &[i32], last: i32) -> Option<i32> {
         let mut state = self.state();
         let start = Instant::now();
@@ -255,8 +255,8 @@ impl Drop for WakingSignal {
 mod tests {
     use super::*;
 
-    /// The tracer may notice that all programs have exited only after the signal handler was removed. A wake signal at
-    /// that point would kill the test process.
+    /// The tracer may notice the exit of the last program late, when the signal handler has already been removed. If
+    /// the tracer then sent a wake signal, the signal would kill the test process.
     #[test]
     fn no_signal_is_sent_after_the_end() {
         let channel = Arc::new(Channel::new());

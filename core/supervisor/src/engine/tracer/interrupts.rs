@@ -18,7 +18,8 @@ const SYSCALL_LENGTH: u64 = 2;
 
 #[derive(Clone, Copy)]
 pub enum Action {
-    /// Takes no further action. The interrupt itself makes the thread check for the pending signals of its process.
+    /// Does nothing beyond the interrupt. Being interrupted is enough to make the thread check whether its process has
+    /// pending signals.
     CheckSignals,
     /// Makes the thread call `rt_sigsuspend` with the signal mask at this address. That call delivers a pending signal
     /// and restores the previous mask, as `ppoll` does.
@@ -27,8 +28,8 @@ pub enum Action {
     Clear { address: u64, length: usize },
     /// Preempts the thread if it is spinning.
     ///
-    /// The field holds the value that `Channel::resumptions` had at the time of the request. The request is dropped if
-    /// that counter has changed, because the thread has then made a system call.
+    /// The field is the value of `Channel::resumptions` at the time of the request. If that counter has changed since
+    /// then, the thread has made a system call, and the request is dropped.
     Inspect(u64),
     /// Preempts the thread, whether or not it is spinning. As in `Inspect`, the field holds `Channel::resumptions`.
     Preempt(u64),
@@ -54,7 +55,7 @@ struct State {
 pub struct Interrupts {
     state: Mutex<State>,
     sent: Condvar,
-    /// The ID of the most recently preempted thread, or 0 if that thread was not spinning.
+    /// The ID of the most recently preempted thread, if that thread was spinning. Otherwise 0.
     pub spinner: AtomicI32,
 }
 

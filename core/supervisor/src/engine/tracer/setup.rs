@@ -77,8 +77,8 @@ impl Tracer {
         program.call(SYS_prctl, [PR_SET_TSC as u64, PR_TSC_SIGSEGV as u64, 0, 0, 0, 0]).map(drop)
     }
 
-    /// Replaces the kernel's vDSO. The `kernels` argument is the address of that vDSO. Returns the vDSO address that
-    /// the program must use.
+    /// Replaces the kernel's vDSO, which is at the address `kernels`. Returns the vDSO address that the program must
+    /// use.
     fn replace_vdso(&self, program: &Injector, mappings: &[Mapping], kernels: u64) -> Result<u64> {
         let (rights, flags) = ((PROT_READ | PROT_EXEC) as u64, (MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED) as u64);
         let cover = |start| program.call(SYS_mmap, [start, vdso::REGION, rights, flags, u64::MAX, 0]).ok();

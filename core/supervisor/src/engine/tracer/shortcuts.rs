@@ -13,8 +13,8 @@ use std::fs::{self, File};
 use std::io::{Read, Result};
 use std::os::unix::fs::{FileExt, MetadataExt};
 
-/// Go's machine code for a system call whose result is compared by the next instruction. `RETURNS` is the code for a
-/// system call whose result is returned directly.
+/// Go's machine code for a system call, followed by an instruction that compares the result. `RETURNS` is the variant
+/// that returns the result directly.
 const COMPARES: [u8; 8] = [0x0f, 0x05, 0x48, 0x3d, 0x01, 0xf0, 0xff, 0xff];
 const RETURNS: [u8; 7] = [0x0f, 0x05, 0x89, 0x44, 0x24, 0x20, 0xc3];
 /// The number of bytes at the start of an executable that are searched for the Go linker's ELF note.

@@ -12,8 +12,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 const CYCLE_MAX: usize = 600;
 /// A loop counts as spinning after this many identical iterations.
 ///
-/// Two are not enough, because a counter in memory may be visible only through the parity flag. That flag never has the
-/// same value three times in a row.
+/// Two iterations are not enough. A loop may increment a counter in memory, and the parity flag may be the only visible
+/// sign of that counter. The flag can then be equal in two consecutive iterations, but never in three.
 const ROUNDS: usize = 3;
 /// The number of bytes on each side of the stack pointer that are included when a thread's states are compared.
 const STACK_BYTES: u64 = 128;

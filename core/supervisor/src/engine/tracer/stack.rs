@@ -1,7 +1,7 @@
 //! The vectors at the top of a new program's stack: its arguments, its environment and the auxiliary vector.
 //!
-//! The kernel's auxiliary vector describes the host. The vector is also longer on newer kernels, which shifts the
-//! stack. The tracer therefore replaces the vector with a fixed list of entries.
+//! The kernel's auxiliary vector describes the host. Newer kernels also add entries to the vector, and the extra
+//! entries shift the stack. The tracer therefore replaces the vector with a fixed list of entries.
 use super::cpu;
 use crate::engine::kernel::memory;
 use libc::*;

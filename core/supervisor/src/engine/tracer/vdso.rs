@@ -1,8 +1,8 @@
 //! A replacement for the kernel's vDSO. The functions of the replacement jump to `clock::code`.
 //!
-//! The size of the kernel's vDSO and of its data pages varies between kernel versions, which would shift every later
-//! mapping. The vDSO's symbols vary too. The tracer therefore covers these pages with a region of a fixed size and
-//! fixed contents.
+//! Kernel versions differ in the vDSO's symbols, and in the size of the vDSO and its data pages. A different size would
+//! shift every later mapping. The tracer therefore maps its own region over these pages. The region's size and contents
+//! are fixed.
 use super::mappings::Mapping;
 use crate::engine::clock::{code, PAGE};
 

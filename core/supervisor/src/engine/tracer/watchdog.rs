@@ -11,17 +11,18 @@ use std::time::{Duration, Instant};
 /// The real time for which a thread may stay blocked in the kernel. After this time, the simulation ends as stuck.
 const STUCK: Duration = Duration::from_secs(30);
 const INTERVAL: Duration = Duration::from_millis(50);
-/// A thread is first checked for spinning after this much CPU time. That amount doubles for each later check.
+/// The CPU time after which the watchdog first checks whether a thread is spinning. This time doubles for each later
+/// check.
 const FIRST_INSPECTION: u64 = 50 * MILLISECOND;
 /// The interval between checks of a thread that was already found spinning. The interval is short, because such a
 /// thread may need many preemptions.
 const SPINNER_INTERVAL: Duration = Duration::from_millis(2);
 /// A thread that makes no system call is preempted after `PATIENCE * compute_ns` of CPU time.
 ///
-/// After the first such preemption, this factor applies only while no other thread is runnable.
+/// Once that has happened, later limits include this factor only while no other thread is runnable.
 const PATIENCE: u64 = 10;
-/// The CPU time limit is divided by this number after the first nondeterministic preemption. The limit is lowered
-/// because an undetected busy wait may need many preemptions.
+/// After the first nondeterministic preemption, the CPU time limit is divided by this number. That preemption may
+/// indicate an undetected busy wait, and such a wait may need many more preemptions.
 const LIMIT_DIVISOR: u64 = 20;
 
 /// Starts the watchdog thread, which runs until the simulation ends.

@@ -66,7 +66,8 @@ impl Records {
     pub fn add(&mut self, message: Range<usize>, ancillary: Ancillary) {
         self.waiting.push_back((self.taken + message.start..self.taken + message.end, ancillary));
     }
-    /// Returns the number of unread bytes up to the end of the first message. A single read never crosses that end.
+    /// Returns the number of unread bytes up to the end of the first message. A single read never returns more than
+    /// that.
     pub fn first_end(&self) -> Option<usize> {
         self.waiting.front().map(|(message, _)| message.end - self.taken)
     }

@@ -23,18 +23,18 @@ pub struct Datagram {
 
 pub struct Datagrams {
     pub socket: Socket,
-    /// The address that was passed to `bind`. A disconnect restores this address, which discards any automatically
-    /// assigned IP address or port.
+    /// The address that was passed to `bind`. When the socket disconnects, it returns to this address and loses any IP
+    /// address or port that was assigned automatically.
     pub bound: Address,
     /// The address that was passed to `connect`. The socket sends to this address by default, and receives only from
     /// this address.
     pub remote: Option<Address>,
     /// The socket to which a Unix socket is connected.
     pub peer: Option<usize>,
-    /// The unread messages. Each message takes up space in one socket's buffer, and is paired with that socket.
+    /// The unread messages. Each message is paired with the socket whose buffer space it uses.
     ///
-    /// For UDP, that socket is the receiver, and messages are dropped when the buffer is full. For Unix sockets, that
-    /// socket is the sender, which blocks when the buffer is full.
+    /// A UDP message uses the receiver's buffer, and is dropped if that buffer is full. A message between Unix sockets
+    /// uses the sender's buffer, and the sender blocks if that buffer is full.
     pub received: VecDeque<(usize, Delivery)>,
     /// The buffer space that is charged to this socket.
     pub charged: usize,

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, VecDeque};
 const EDGE: u32 = libc::EPOLLET as u32;
 const ONCE: u32 = libc::EPOLLONESHOT as u32;
 
-/// The identity of an epoll watch: a descriptor number, and the object that the descriptor referred to when the watch
-/// was added.
+/// The identity of an epoll watch: a descriptor number and an object. The descriptor referred to that object when the
+/// watch was added.
 pub type Key = (i32, usize);
 
 struct Item {

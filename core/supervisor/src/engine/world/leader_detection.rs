@@ -1,13 +1,14 @@
 //! A heuristic that infers the leader from traffic: a leader broadcasts, receives a reply, and soon broadcasts again.
 //!
 //! A candidate shows this pattern as soon as it wins an election, even before any other node has learned who won. A
-//! partitioned leader receives no reply, and a losing candidate takes longer to try again.
+//! partitioned leader does not show the pattern, because it receives no reply. A losing candidate does not show it
+//! either, because its next broadcast comes too late.
 use crate::engine::clock::MILLISECOND;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The time window within which a node's messages count as one broadcast round.
 const ROUND: u64 = 20 * MILLISECOND;
-/// The maximum interval between two rounds of a leader.
+/// The maximum interval between two broadcast rounds of a leader.
 const NEXT_ROUND: u64 = 600 * MILLISECOND;
 
 #[derive(Default)]

@@ -23,8 +23,8 @@ pub const PORT: u16 = 0;
 
 /// If a Maelstrom message has at least this latency, its arrival time is rounded up to a whole millisecond.
 ///
-/// If two neighbors forward the same broadcast, the two copies then wake the receiver only once. This halves the cost
-/// of a broadcast among many nodes.
+/// When two neighbors forward the same broadcast, the rounding can make both copies arrive together, so the receiver
+/// wakes only once. This halves the cost of a broadcast among many nodes.
 pub const SLOW: u64 = 10 * MILLISECOND;
 
 /// The maximum length of an output line. A longer line is not routed. The harness receives its first `SHOWN` bytes.

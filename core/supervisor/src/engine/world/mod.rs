@@ -1,7 +1,7 @@
 //! The simulated kernel objects (sockets, pipes, epoll instances and timers) and the network between nodes.
 //!
-//! Each simulated descriptor is backed by an otherwise unused kernel descriptor of the same type. The kernel therefore
-//! handles descriptor numbers, `fstat`, `fork` and close-on-exec without emulation.
+//! Behind each simulated descriptor is a real kernel descriptor of the same type, which serves only as a placeholder.
+//! The kernel therefore handles descriptor numbers, `fstat`, `fork` and close-on-exec without emulation.
 pub mod address;
 pub mod ancillary;
 mod bytes;
@@ -57,7 +57,8 @@ pub struct World {
     /// The TCP sockets that are retransmitting, including those that have been closed.
     pub stalls: BTreeMap<usize, Stall>,
     pub fifos: Fifos,
-    /// The simulated descriptors that point to a real file until their process makes its next system call.
+    /// The simulated descriptors that temporarily point to a real file. Each is restored when its process makes the
+    /// next system call.
     ///
     /// Each entry holds the process and the descriptor. If the real file is a pipe, the entry also holds the pipe's
     /// other end.
@@ -111,7 +112,8 @@ impl World {
     pub fn find_mut(&mut self, object: usize) -> Option<&mut Object> {
         self.objects.get_mut(object)?.as_mut()
     }
-    /// Returns an object that a descriptor refers to. Panics if the object has been released.
+    /// Returns the object at index `object`. Panics if the object has been released, which cannot happen while a
+    /// descriptor refers to it.
     pub fn object(&mut self, object: usize) -> &mut Object {
         self.find_mut(object).expect("an object should exist while a descriptor refers to it")
     }

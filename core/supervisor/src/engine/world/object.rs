@@ -57,8 +57,8 @@ pub struct Timer {
     /// The time of the next expiration, or 0 if the timer is disarmed.
     pub next: u64,
     pub interval: u64,
-    /// The number of times that the timer has been set. This number identifies events from an earlier setting, which
-    /// are ignored.
+    /// The number of times that the timer has been set. Each timer event carries this number, so that events from an
+    /// earlier setting can be ignored.
     pub generation: u64,
     pub is_wall_clock: bool,
     /// Whether the timer was set to an absolute time rather than a duration.

@@ -8,7 +8,7 @@ use std::fs::File;
 /// The largest atomic write to a pipe. A pipe is writable when this much space is free.
 pub const PAGE: usize = 4096;
 
-/// The open counts of one side of a pipe: either its read ends or its write ends.
+/// Counts of the ends on one side of a pipe. The read ends form one side, and the write ends form the other.
 #[derive(Clone, Copy, Default)]
 pub struct Side {
     pub open: usize,
@@ -26,8 +26,8 @@ pub struct Pipe {
     pub fifo: Option<File>,
     /// Whether a read returns at most one line, even if more data is available.
     ///
-    /// Some programs poll before each read. If such a program received several lines at once, it would wait for more
-    /// input instead of processing the lines that it has buffered.
+    /// Some programs poll before each read. Suppose that such a program reads several lines at once. It handles the
+    /// first line and then waits for more input, while the other lines stay in its buffer.
     pub is_line_limited: bool,
     /// The node whose Maelstrom output this pipe carries. The supervisor consumes such data immediately.
     pub output_of: Option<usize>,
@@ -57,8 +57,8 @@ pub struct PipeEnd {
     pub pipe: usize,
     pub reads: bool,
     pub writes: bool,
-    /// The value that the `opened` count of the FIFO's other side had when this end was opened. It is `None` if the
-    /// other side was already open.
+    /// The `opened` count of the FIFO's other side, recorded when this end was opened. `None` if the other side was
+    /// already open at that time.
     awaited: Option<u64>,
 }
 

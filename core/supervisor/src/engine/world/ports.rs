@@ -47,8 +47,8 @@ pub struct Ports {
     taken: BTreeMap<Place, Vec<Owner>>,
     /// The port of each bound socket.
     places: BTreeMap<usize, Place>,
-    /// The most recently allocated ephemeral port. The key consists of the node, the protocol, and a flag that tells
-    /// whether the port is for traffic to another node.
+    /// The most recently allocated ephemeral port, by node, protocol and a flag. The flag is `true` for ports that
+    /// carry traffic to another node.
     last: BTreeMap<(usize, Protocol, bool), u16>,
     /// The bound Unix sockets, by node and name. Each socket's file stays open, so that its inode is not reused.
     names: BTreeMap<(usize, UnixName), (usize, Option<File>)>,
@@ -77,9 +77,10 @@ impl Ports {
         owners.iter_mut().filter(|owner| owner.socket == socket).for_each(|owner| owner.is_listening = is_listening);
         true
     }
-    /// Returns the next unused ephemeral port: an even one for traffic to other nodes, and an odd one otherwise.
+    /// Returns the next unused ephemeral port. Traffic to other nodes gets even ports, and all other traffic gets odd
+    /// ports.
     ///
-    /// The split keeps a node's internal sockets from affecting the ports that other nodes see.
+    /// As a result, sockets that are used within a node do not change which ports the other nodes see.
     pub fn choose(&mut self, node: usize, protocol: Protocol, is_for_other_node: bool) -> u16 {
         let first = EPHEMERAL.start + u16::from(!is_for_other_node);
         let last = self.last.entry((node, protocol, is_for_other_node)).or_insert(first - 2);

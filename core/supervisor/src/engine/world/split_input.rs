@@ -1,7 +1,7 @@
 //! Seeded splitting and coalescing of a Maelstrom program's standard input.
 //!
-//! A pipe keeps no message boundaries, so one read can return part of a line or several lines. Programs that assume one
-//! line per read work only as long as they keep up with their input.
+//! A pipe keeps no message boundaries, so one read can return part of a line or several lines. Some programs assume
+//! that each read returns exactly one line. Such a program fails as soon as it falls behind its input.
 use crate::engine::clock::MILLISECOND;
 use crate::engine::random::Random;
 
@@ -17,9 +17,10 @@ impl Splitter {
     pub fn new(random: Random) -> Self {
         Splitter { random, held: vec![] }
     }
-    /// Accepts new input, and returns the part to deliver now. The rest is held back.
+    /// Accepts new input, returns the part to deliver now, and holds back the rest.
     ///
-    /// When input is first held back, also returns a delay. The caller must call `release` after that delay.
+    /// Also returns a delay if this call holds back input and nothing was held before. The caller must call `release`
+    /// after that delay.
     pub fn accept<'a>(&mut self, text: &'a [u8]) -> (&'a [u8], Option<u64>) {
         let was_holding = !self.held.is_empty();
         let count = match self.random.within((0, 8)) {

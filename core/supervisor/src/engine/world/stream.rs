@@ -53,7 +53,8 @@ impl Stream {
             tcp: Connection::default(),
         }
     }
-    /// Returns whether the queue of a listening socket is full. Linux admits one connection more than requested.
+    /// Returns whether the queue of a listening socket is full. As on Linux, the queue holds one more connection than
+    /// the program requested.
     pub fn is_backlog_full(&self) -> bool {
         self.backlog.len() > self.backlog_max
     }

@@ -64,8 +64,8 @@ unsafe fn make_directories(path: *const c_char) {
 
 /// Gives the program the same privileges whether or not root started the simulation.
 ///
-/// `user` is the ID that the program sees. Errors are ignored, because they occur only if the process is already
-/// unprivileged.
+/// `user` is the ID that the program sees. Errors are ignored: these calls fail only if the process has no privileges
+/// to drop.
 unsafe fn drop_privileges(user: u32) {
     let kept = match (user, geteuid()) {
         (0, _) => CAP_DAC_OVERRIDE,

@@ -2,8 +2,8 @@
 //! host.
 use libc::*;
 
-/// The name, resource, soft value and hard value of each limit. The values are below common defaults, because only root
-/// can raise a hard limit.
+/// The name, resource, soft value and hard value of each limit. Only root can raise a hard limit, so the values are
+/// chosen to be lower than the common defaults.
 const LIMITS: [(&str, c_int, u64, u64); 6] = [
     ("open files", RLIMIT_NOFILE as c_int, 16_384, 16_384),
     ("processes", RLIMIT_NPROC as c_int, 7000, 7000),

@@ -52,8 +52,10 @@ pub(super) unsafe fn main(shared: &Shared, filter: &mut [sock_filter], views: &m
     _exit(0)
 }
 
-/// Waits until the supervisor reaches `stage`. The wait has a timeout, because the supervisor may have died before the
-/// zygote set its parent-death signal.
+/// Waits until the supervisor reaches `stage`, or until a timeout.
+///
+/// The zygote normally gets a signal when the supervisor dies. The timeout is needed because the supervisor may die
+/// before the zygote has requested that signal.
 unsafe fn await_stage(shared: &Shared, stage: Stage) {
     for _ in 0..600_000 {
         if shared.stage.load(SeqCst) >= stage as i32 {

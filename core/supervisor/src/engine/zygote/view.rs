@@ -71,8 +71,8 @@ impl View {
         Ok(view)
     }
 
-    /// Adds a root that holds the host's top-level files, except for the files that the node replaces. Returns the
-    /// added paths.
+    /// Adds a root directory that holds the host's top-level files. A file is left out if the node has its own
+    /// replacement. Returns the added paths.
     fn add_host_root(&mut self, mounts: &[Mount]) -> Result<Vec<(PathBuf, bool)>> {
         self.add("/", new(c"tmpfs", READ_ONLY)?)?;
         let replaced = mounts.iter().filter(|mount| !matches!(mount.source, MountSource::Merged(_)));

@@ -17,7 +17,8 @@ const HEADER: usize = 16;
 /// The maximum size of the ancillary data of one message (`optmem_max`).
 const CONTROL_MAX: usize = 131_072;
 const DESCRIPTORS_MAX: usize = 253;
-/// The placeholder credentials of a message that was sent before the receiver enabled `SO_PASSCRED`.
+/// Placeholder credentials. A message carries them if the receiver enabled `SO_PASSCRED` only after the message was
+/// sent.
 const UNKNOWN: Credentials = [0, 65534, 65534];
 
 pub(super) fn words(words: &[u32]) -> Vec<u8> {

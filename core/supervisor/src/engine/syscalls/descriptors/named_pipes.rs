@@ -86,8 +86,9 @@ impl Engine {
         self.world.release(end);
         answer
     }
-    /// Closes each FIFO end whose `open` call was interrupted, or whose caller was killed. This cleanup can be deferred
-    /// until the next `open`, because no other call can observe these ends.
+    /// Closes the FIFO ends of `open` calls that were interrupted or killed.
+    ///
+    /// Only another `open` can observe these ends, so this cleanup can wait until the next `open`.
     fn cancel_interrupted_openings(&mut self) {
         for ((tid, id), end) in std::mem::take(&mut self.world.fifos.opening) {
             let thread = self.threads.get(&tid).filter(|thread| thread.call.id == id);

@@ -13,9 +13,9 @@ const FILE_EVENTS: u32 = IN | OUT | (POLLRDNORM | POLLWRNORM) as u32;
 /// One entry for each descriptor set of `select`: the event to request, and the events that count as ready.
 const SETS: [(u32, u32); 3] = [(IN, IN | HANG_UP | ERROR), (OUT, OUT | ERROR), (POLLPRI as u32, POLLPRI as u32)];
 const SET_BITS: usize = 64;
-/// A thread is throttled after this many consecutive non-blocking polls have found nothing ready.
+/// The number of consecutive non-blocking polls that may find nothing ready before a thread is throttled.
 ///
-/// Each further poll blocks for up to `THROTTLED_POLL`, as if other threads were using the CPU.
+/// Each poll of a throttled thread blocks for up to `THROTTLED_POLL`, as if other threads were using the CPU.
 const EMPTY_POLLS_MAX: u32 = 10;
 const THROTTLED_POLL: u64 = 10 * MILLISECOND;
 

@@ -3,7 +3,7 @@
 //! Only the kernel can move the offset of a program's file, or write through the program's descriptor. A call that
 //! needs either operation is handled in three steps. The supervisor first transfers the data to or from the simulated
 //! object. The supervisor then replaces the object's placeholder descriptor with a real pipe or `/dev/null`. Finally,
-//! the kernel executes the call on the replacement, and moves the same number of bytes.
+//! the kernel executes the call on that pipe or `/dev/null`. The kernel transfers as many bytes as the supervisor did.
 use super::node_files::{descriptor_link, reopen};
 use super::objects::placeholder;
 use crate::engine::kernel::listener::Place;
@@ -18,8 +18,8 @@ use std::io::Write;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 
-/// The maximum number of bytes that one `sendfile` call transfers when its offset argument is null. These bytes may
-/// exceed the destination's buffer size.
+/// The maximum number of bytes that one `sendfile` call transfers when its offset argument is null. Such a call may
+/// send more than fits in the destination's buffer.
 const SENDFILE_MAX: usize = 64 << 20;
 /// The number of bytes that always fit in a new pipe, even if the data starts in the middle of a page.
 const SPLICE_MAX: usize = 15 * PAGE;
@@ -129,7 +129,8 @@ impl Engine {
         Ok(delivery.bytes)
     }
 
-    /// Reads data from the source file of a transfer. Also returns the `Outcome` that advances the file's offset.
+    /// Reads data from the source file of a transfer. Also returns the `Outcome` for the call. That outcome advances
+    /// the file's offset.
     fn read_for_transfer(&mut self, c: Caller, transfer: Transfer, room: usize) -> Result<(Outcome, Vec<u8>), i32> {
         let Transfer { from, to, count, .. } = transfer;
         let (own_offset, flags) = procfs::descriptor(c.tid, from.number);
@@ -230,8 +231,8 @@ impl Engine {
         self.world.replaced.push((c.process, number, other));
         Ok(())
     }
-    /// Restores the placeholder of a simulated descriptor, if the process's previous system call replaced it with a
-    /// real file.
+    /// Restores the placeholder of a simulated descriptor. This is needed if the process's previous system call
+    /// replaced the placeholder with a real file.
     pub(in crate::engine::syscalls) fn restore_placeholder(&mut self, c: Caller) {
         let Some(entry) = self.world.replaced.iter().position(|(process, ..)| *process == c.process) else { return };
         let (_, number, _) = self.world.replaced.swap_remove(entry);

@@ -36,8 +36,8 @@ const REQUESTS_MAX: u32 = 65_536;
 const CAPACITY_MIN: u32 = 127;
 /// The range of AIO context IDs, which lies in the clock's code page.
 ///
-/// libaio treats an ID as an address, and checks that address for the magic number of a ring buffer. Each ID must
-/// therefore point to readable memory that does not hold the magic number.
+/// libaio treats an ID as an address, and reads that address to look for the magic number of a ring buffer. Each ID
+/// must therefore point to readable memory that does not hold the magic number.
 const CONTEXT_IDS: std::ops::Range<u64> = code::ADDRESS..code::ADDRESS + 4000;
 
 /// The key of an AIO context: a process index and a context ID.
@@ -156,7 +156,7 @@ impl Engine {
         }
         Ok(Return(count as i64))
     }
-    /// Submits one AIO request. `pointer` is the location of the request's address.
+    /// Submits one AIO request. The memory at `pointer` holds the address of the request.
     ///
     /// If the first request of an `io_submit` call fails, the `Err` value becomes the result of that call.
     fn submit(&mut self, c: Caller, pointer: u64) -> Result<(), Answer> {

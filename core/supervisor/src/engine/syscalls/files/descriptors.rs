@@ -87,8 +87,8 @@ impl Engine {
         Snapshot::take(handles)
     }
 
-    /// Called before `node` changes the file `id`. Makes the file durable on the disk of every other node. A power loss
-    /// therefore cannot undo the edits that the harness makes to a node's files.
+    /// Called before `node` changes the file `id`. If the file is on another node's disk, makes the file durable there.
+    /// For example, when the harness edits a node's file, a power loss on that node cannot undo the edit.
     pub(super) fn take_from_other_nodes(&mut self, node: usize, id: FileId) {
         for (_, disk) in self.disks.iter_mut().filter(|(other, _)| **other != node) {
             disk.hand_over(id);

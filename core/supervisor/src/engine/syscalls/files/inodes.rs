@@ -13,7 +13,7 @@ const NAMELESS_MAX: usize = 1 << 14;
 /// A time on a node's wall clock, as seconds and nanoseconds.
 pub type Time = (i64, u32);
 
-/// The times of a file. `None` stands for a time before the run.
+/// The times of a file. A time is `None` if it lies before the start of the run.
 #[derive(Default, Clone, Copy)]
 pub struct Times {
     pub accessed: Option<Time>,
@@ -27,7 +27,8 @@ pub struct Inode {
     /// The file's simulated inode number on each node that has accessed the file.
     numbers: Vec<(usize, u64)>,
     pub times: Times,
-    /// The number of extra hard links that the file had before the run. This number differs between installations.
+    /// The number of hard links that the file had before the run, minus one. This number differs between installations,
+    /// so it is subtracted from the link count that programs see.
     other_links: u64,
     is_deleted: bool,
     /// The serial number of the file's entry in `Inodes::nameless`.

@@ -1,8 +1,8 @@
 //! System calls on regular files and directories.
 //!
-//! The kernel executes the calls that change files. The supervisor first applies disk faults and saves any data that
-//! the call may destroy. When the supervisor regains control, it can see whether the call succeeded, because only one
-//! thread runs at a time (see `upkeep`).
+//! The kernel executes the calls that change files. Before such a call, the supervisor applies disk faults and saves
+//! any data that the call may destroy. After the call, the supervisor checks whether the call succeeded (see `upkeep`).
+//! This check is reliable because only one thread runs at a time.
 mod aio;
 mod descriptors;
 mod inodes;

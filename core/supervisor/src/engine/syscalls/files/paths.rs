@@ -13,7 +13,8 @@ use std::path::{Path, PathBuf};
 
 /// The number of symbolic links that Linux follows in one path.
 const LINKS_MAX: usize = 40;
-/// The symbolic links that point into the calling process's `/proc` directory, each with its target in that directory.
+/// The symbolic links that point into the caller's own directory in `/proc`. Each entry holds a link and its target
+/// within that directory.
 const OWN_PATHS: [(&str, &str); 6] = [
     ("/proc/self", ""),
     ("/proc/thread-self", ""),
@@ -115,8 +116,8 @@ impl Engine {
         }
         Err(ELOOP)
     }
-    /// Translates a path under `/proc/PID` to a host path. Such paths need special handling, because a lookup that is
-    /// confined to the node's root cannot follow their links.
+    /// Translates a path under `/proc/PID` to a host path. Ordinary lookups are confined to the node's root, so they
+    /// cannot follow the links in `/proc/PID`.
     fn path_in_proc(&self, c: Caller, name: &[u8], follows: bool) -> Option<Vec<u8>> {
         let own = OWN_PATHS.iter().find_map(|(link, own)| {
             let rest = name.strip_prefix(link.as_bytes())?;

@@ -15,8 +15,8 @@ use std::os::unix::fs::MetadataExt;
 
 /// The device of all files that are not on one of the `MEMORY_MOUNTS`.
 const DISK_DEVICE: (u32, u32) = (8, 1);
-/// The mounts that get their own device numbers. Programs depend on this: InnoDB does not sync a log that is on the
-/// same device as `/dev/shm`.
+/// The mounts that get their own device numbers. Some programs need distinct numbers. For example, InnoDB does not sync
+/// its log if the log has the same device number as `/dev/shm`.
 const MEMORY_MOUNTS: [&str; 5] = ["/proc", "/sys", "/dev", "/dev/shm", "/tmp"];
 const BLOCK: u64 = 4096;
 /// The age that pre-existing files appear to have when the run starts.

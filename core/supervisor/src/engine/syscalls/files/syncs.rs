@@ -92,8 +92,8 @@ impl Engine {
         file.and_then(|file| file.error.take()).map_or(Ok(Return(0)), Err)
     }
 
-    /// Fails the sync that the caller requested on descriptor `number`. As on Linux, all other open descriptors for the
-    /// affected files report the error at their next sync.
+    /// Makes the caller's sync of descriptor `number` fail. As on Linux, the error is also reported once through every
+    /// other open descriptor of the affected files, at that descriptor's next sync.
     pub(super) fn fail_sync(&mut self, c: Caller, number: i32, scope: Scope, error: i32) {
         let Some(disk) = self.disks.get_mut(&c.node) else { return };
         let sync = disk.begin_sync(scope);

@@ -10,7 +10,7 @@ pub(super) type FollowUp = Box<dyn FnOnce(&mut Engine)>;
 
 #[derive(Default)]
 pub(super) struct Timetable {
-    /// The virtual time of the previous `run_disks` call. No program has run at a later time.
+    /// The virtual time of the previous `run_disks` call. No program has run since the clock passed this time.
     previous: u64,
     next_aging: u64,
     next_mapping_check: u64,

@@ -63,7 +63,8 @@ impl Engine {
         let call = self.threads.get(&tid).map(|thread| thread.call.id);
         self.files.waits.get(&tid).is_some_and(|wait| Some(wait.caller.id) == call)
     }
-    /// Keeps a retried system call blocked while its disk I/O is in progress. Returns `None` once the I/O has finished.
+    /// Keeps the caller blocked if the disk I/O of its retried system call is still in progress. Returns `None` once
+    /// the I/O has finished.
     pub(super) fn go_on_waiting(&mut self, c: Caller) -> Option<Answer> {
         let ends = self.files.waits.get(&c.tid)?.ends;
         if self.clock.now() < ends {

@@ -1,7 +1,9 @@
 //! Simulated user and group IDs.
 //!
 //! The IDs do not depend on which host user runs the simulation. A program that starts as root can switch to any user.
-//! A process's IDs on the host never change, so every file appears to belong to the process that examines it.
+//!
+//! The real IDs on the host never change, so the real owner of a file does not reflect the simulated IDs. Instead, a
+//! process sees itself as the owner of every file.
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;

@@ -122,7 +122,8 @@ impl Engine {
         (parent + 1..self.processes.len()).filter(is_selected).collect()
     }
 
-    /// Returns the wait status of a stopped or resumed child. Requires `WSTOPPED` or `WCONTINUED` in `options`.
+    /// Returns the wait status of a child that has stopped or resumed. A stop is reported only if `options` has
+    /// `WSTOPPED`, and a resumption only if `options` has `WCONTINUED`.
     fn take_job_status(&mut self, child: usize, options: i32) -> Option<i32> {
         let child = &mut self.processes[child];
         let status =

@@ -164,7 +164,8 @@ impl Engine {
         let deadline = thread.deadline.or(limit.map(|limit| self.clock.now().saturating_add(limit)));
         Ok(Wait(WaitFor::Objects(vec![]), deadline))
     }
-    /// Completes every blocked `semop` call that can now proceed, oldest first. Forgets calls whose wait has ended.
+    /// Completes every blocked `semop` call that can now proceed, oldest first. Calls that are no longer waiting are
+    /// removed from the queue.
     fn serve_waiters(&mut self, id: SetId) {
         let now_s = self.wall_clock(id.0) / SECOND;
         while let Some(set) = self.semaphores.sets.get_mut(&id) {

@@ -115,8 +115,8 @@ impl Engine {
             _ => None,
         }
     }
-    /// Stops a process if `pending` contains a stop signal. No thread ever receives that signal, because the `SIGCONT`
-    /// that resumes the process also discards the stop signal.
+    /// Stops a process if `pending` contains a stop signal. The signal stays pending but is never delivered: `SIGCONT`
+    /// discards it when the process resumes.
     pub(crate) fn stop_by_pending(&mut self, process: usize, pending: u64) {
         let stops = |signal: &i32| pending & bit(*signal) != 0 && self.is_stopped_by(process, *signal);
         if let Some(signal) = [SIGTSTP, SIGTTIN, SIGTTOU].into_iter().find(stops) {

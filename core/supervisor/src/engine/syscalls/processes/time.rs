@@ -10,9 +10,9 @@ use libc::*;
 /// The virtual duration of `sched_yield` when no other thread is runnable. The duration exceeds the cost of an ordinary
 /// system call, so that yield loops advance the clock quickly.
 const YIELD: u64 = 10 * MICROSECOND;
-/// The longest sleep that counts as polling by a monitor thread, such as Go's sysmon.
+/// The maximum duration of a short sleep. Monitor threads, such as Go's sysmon, use short sleeps to poll.
 ///
-/// Once a thread has waited `MONITOR_WAITS` times in a row, each of its short sleeps is extended to `MONITOR_INTERVAL`.
+/// After a thread has waited `MONITOR_WAITS` times in a row, its short sleeps are extended to `MONITOR_INTERVAL`.
 const SHORT_SLEEP: u64 = 100 * MICROSECOND;
 const MONITOR_WAITS: u32 = 10;
 const MONITOR_INTERVAL: u64 = 10 * MILLISECOND;
@@ -20,7 +20,9 @@ const MONITOR_INTERVAL: u64 = 10 * MILLISECOND;
 const READS_PER_CALL: u64 = 8000;
 const TICK: u64 = 10 * MILLISECOND;
 
-/// The quantity that a clock measures. The CPU time of a thread is the virtual time that passes while it runs.
+/// The time that a clock measures: monotonic time, wall-clock time, or the CPU time of a process or a thread.
+///
+/// CPU time is simulated too. It is the virtual time that passes while a thread runs.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub enum TimeSource {
     #[default]
@@ -197,8 +199,8 @@ impl Engine {
     pub(crate) fn sched_rr_get_interval(&mut self, c: Caller) -> Answer {
         self.store(c, c.args[1], &pair(0, TIME_SLICE))
     }
-    /// Makes an occasional clock read enter the supervisor, even if stalls are disabled. Otherwise, a thread that only
-    /// reads the clock would overrun its time slice and delay the timeouts of other threads.
+    /// Makes programs call the supervisor on an occasional clock read, even if stalls are disabled. Without these
+    /// calls, a thread that only reads the clock would overrun its time slice and delay the timeouts of other threads.
     pub(in crate::engine) fn watch_clock_reads(&mut self) {
         if self.config.stall_reads == 0 {
             let nodes = (0..self.world.nodes.len()).filter(|node| !self.is_outside(*node));

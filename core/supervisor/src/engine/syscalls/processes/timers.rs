@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 
 /// The virtual time that it takes to read an armed CPU-time timer.
 ///
-/// Computation takes no virtual time. Without this cost, a loop that polls the timer would need a million iterations to
-/// advance it by one second.
+/// This cost helps a loop that polls the timer. Computation takes no virtual time, so such a loop would otherwise need
+/// a million iterations for each second on the timer.
 const CPU_TIMER_READ: u64 = 100 * MICROSECOND;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,8 +35,8 @@ struct Timer {
     next: u64,
     interval: u64,
     is_absolute: bool,
-    /// The overrun count, which is the number of extra expirations that the last signal represents. It is `None` before
-    /// the first signal.
+    /// The overrun count of the last signal: the number of extra expirations that were merged into that signal. `None`
+    /// if the timer has not sent a signal yet.
     overruns: Option<u64>,
 }
 

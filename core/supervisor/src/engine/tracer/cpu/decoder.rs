@@ -1,7 +1,8 @@
 //! A decoder for the lengths of x86-64 instructions.
 //!
-//! The decoder rejects instructions that are valid but unused in ordinary programs, such as port I/O and far jumps. The
-//! decoder rejects about a quarter of all possible first bytes, so it soon fails if its input is data rather than code.
+//! The decoder rejects some valid instructions that ordinary programs never use, such as port I/O and far jumps. In
+//! total, about a quarter of all byte values cannot start an accepted instruction. Decoding therefore soon fails if the
+//! input is data rather than code.
 
 // The operands of each opcode: `.` none, `m` ModRM, `b` one byte, `d` four bytes, `z` two or four bytes, `v` two, four
 // or eight bytes, `B` and `Z` ModRM followed by `b` and `z`, `g` depends on ModRM, `x` rejected or handled separately.

@@ -3,9 +3,9 @@
 //! The first byte of each instruction becomes `HLT`, which faults in user mode. A file's code is patched after it is
 //! mapped and before it runs. Code that a program generates is not patched.
 //!
-//! The two bytes of the instruction also occur inside other instructions, and in tables among the code. Patching those
-//! occurrences would corrupt the program, whereas a missed instruction only reveals the real CPU. The search is
-//! therefore strict.
+//! The two bytes that encode `CPUID` also occur inside other instructions, and in data tables within the code. Patching
+//! such bytes would corrupt the program. Missing a real `CPUID` does less harm: the program merely sees the real CPU.
+//! The search therefore skips doubtful matches.
 use super::decoder::{length, LENGTH_MAX};
 use crate::engine::kernel::memory;
 use crate::engine::tracer::mappings::{self, Mapping};
@@ -18,8 +18,8 @@ pub const PATCHED: [u8; 2] = [0xf4, 0xa2];
 /// The number of bytes to check before a possible `CPUID` instruction. The instruction is accepted only if these bytes
 /// decode as valid instructions. Data almost never passes this test.
 const WINDOW: usize = 128;
-/// The window that is used instead of `WINDOW` if the code loads a constant leaf number just before the possible
-/// `CPUID` instruction. That load is strong evidence, so fewer bytes need to be checked.
+/// A shorter `WINDOW`. It applies if the code loads a constant leaf number just before the possible `CPUID`
+/// instruction. Such a load is strong evidence that the instruction is real, so fewer bytes need to be checked.
 const SHORT_WINDOW: usize = 24;
 /// The number of bytes that are searched at a time.
 const CHUNK: usize = 1 << 18;
@@ -77,8 +77,9 @@ fn is_instruction(code: &[u8], site: usize) -> bool {
 
 /// Tries to decode the `window` bytes before `site`, starting from several offsets.
 ///
-/// One offset is a true instruction boundary, and the other attempts soon converge on the true boundaries. Each
-/// successful attempt yields its instructions, and a flag that is true if they end exactly at `site`.
+/// One of the offsets is the true start of an instruction. An attempt that starts at a wrong offset soon reaches a true
+/// start too. Each successful attempt yields its instructions and a flag. The flag is true if the last instruction ends
+/// exactly at `site`.
 fn attempts(code: &[u8], site: usize, window: usize) -> impl Iterator<Item = (Vec<&[u8]>, bool)> {
     let first = site.saturating_sub(window);
     (first..site.min(first + LENGTH_MAX)).filter_map(move |mut at| {
@@ -94,7 +95,8 @@ fn attempts(code: &[u8], site: usize, window: usize) -> impl Iterator<Item = (Ve
     })
 }
 
-/// Decodes the instructions before `site`. Returns `None` unless all valid decodings end exactly at `site`.
+/// Decodes the instructions before `site`. The bytes may have several valid decodings. Returns `None` if there is no
+/// valid decoding, or if any of them does not end exactly at `site`.
 fn preceding(code: &[u8], site: usize, window: usize) -> Option<Vec<&[u8]>> {
     let valid: Vec<_> = attempts(code, site, window).collect();
     valid.iter().all(|(_, is_aligned)| *is_aligned).then(|| valid.into_iter().next()).flatten().map(|(found, _)| found)
@@ -104,8 +106,10 @@ fn is_inside(code: &[u8], site: usize) -> bool {
     attempts(code, site, WINDOW).any(|(_, is_aligned)| !is_aligned)
 }
 
-/// Returns whether an instruction sets or tests EAX. A test qualifies because it can show the compiler that EAX already
-/// holds the `CPUID` leaf number. The compiler then does not load the number.
+/// Returns whether an instruction sets or tests EAX.
+///
+/// A test counts because it can replace a load. After a test, the compiler may know that EAX already holds the `CPUID`
+/// leaf number.
 fn prepares_eax(instruction: &[u8]) -> bool {
     match instruction[usize::from(instruction[0] & 0xf0 == 0x40)..] {
         [0xb8 | 0x58, ..] => true,                                            // MOV of a constant, POP

@@ -1,8 +1,8 @@
 //! The links between nodes, and the packets in flight.
 //!
-//! Each direction is a separate link. A TCP segment that is lost at random is only delayed by retransmission timeouts.
-//! A segment that is sent over a cut link, or to a node without power, is queued at its sender for retransmission; see
-//! `tcp::timers`.
+//! Each direction is a separate link. Random packet loss does not drop a TCP segment. It only delays the segment by the
+//! retransmission timeouts. If the link is cut or the receiver has no power, the sender queues the segment for
+//! retransmission; see `tcp::timers`.
 mod faults;
 
 use super::address::Address;
@@ -18,7 +18,8 @@ use faults::{Fate, Transit};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// The latency, in nanoseconds, of a firewall's reply or of a Maelstrom message that stays within one node.
+/// The latency of local traffic, in nanoseconds. It applies to a firewall's replies, and to Maelstrom messages that
+/// stay within one node.
 const LOCAL_DELAY: u64 = 20_000;
 
 pub type Link = (usize, usize);

@@ -1,7 +1,7 @@
 //! TCP connections: the handshake, data transfer, closing and resets.
 //!
-//! Acknowledgements are not packets. A segment counts as acknowledged when it arrives, unless the link back to its
-//! sender is cut. `timers` handles everything that is not acknowledged.
+//! Acknowledgements are not simulated as packets. Instead, a segment counts as acknowledged when it arrives, unless the
+//! link back to its sender is cut. The `timers` module handles unacknowledged segments.
 pub mod timers;
 
 use super::address::{is_loopback, is_wildcard, source, target, Address};
@@ -21,7 +21,7 @@ const NO_SUCH_HOST: u64 = 3 * SECOND;
 #[derive(Default)]
 pub struct Connection {
     pub remote_node: usize,
-    /// Whether the success of this connection attempt has not been reported yet. A repeated `connect` reports the
+    /// True until the program has been told that this connection attempt succeeded. A repeated `connect` reports the
     /// success by returning 0.
     pub connect_is_open: bool,
     /// Whether the connection was reset or has timed out.
