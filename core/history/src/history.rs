@@ -263,7 +263,7 @@ impl History {
 
     /// Returns at most `limit` problems, such as unpaired events and decreasing timestamps. See [`Problem`].
     ///
-    /// A sorted copy of a history reports no problems, because only well-paired histories are sorted.
+    /// A sorted copy never has problems, because a history is sorted only if all its events can be paired.
     pub fn problems(&self, limit: usize) -> Vec<Problem> {
         if self.is_in_order {
             return Vec::new();

@@ -5,9 +5,11 @@
 //! `[5 [1 2]]` may be a compare-and-set on key 5, or a compare-and-set from 5 to `[1 2]`.
 //!
 //! Values are therefore treated as tuples only if two conditions hold. First, every invocation has a two-element list.
-//! Second, at least one list holds a key without a value, such as `[5 nil]`. A compare-and-set with `[2 nil]` does not
-//! meet the second condition, because that list can mean "from 2 to nil". A compare-and-set with `[5 1 2]` meets both
-//! conditions, because that list can only be an operation on key 5.
+//! Second, at least one list holds a key without a value, such as `[5 nil]`.
+//!
+//! Compare-and-set operations are a special case. `[2 nil]` does not meet the second condition, because it can mean
+//! "from 2 to nil". The three-element form `[5 1 2]` meets both conditions, because it can only mean "on key 5, from 1
+//! to 2".
 use std::borrow::Cow;
 
 use crate::error::{Error, Result};
@@ -17,7 +19,8 @@ use crate::read::unquoted;
 use crate::History;
 
 impl History {
-    /// Returns whether every client invocation unambiguously has a `[key value]` tuple as its value.
+    /// Returns whether the values of all client invocations are `[key value]` tuples. Returns false if the values are
+    /// ambiguous.
     pub fn has_tuples(&self) -> bool {
         let mut is_unambiguous = false;
         for row in (0..self.len()).filter(|&row| self.is_call(row)) {

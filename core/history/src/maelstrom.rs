@@ -1,8 +1,8 @@
 //! Translation of Maelstrom's operations into the operations that the checkers expect.
 //!
 //! A `broadcast` becomes an `add` to a set, and duplicate messages are removed from each read. If a read of a set
-//! returned null, its value becomes the empty list. The value of a completed `echo` is the whole response, of which
-//! only the `echo` member is kept.
+//! returned null, its value becomes the empty list. For a completed `echo`, Maelstrom records the whole response. The
+//! translation keeps only the `echo` member of that response.
 
 use std::borrow::Cow;
 
@@ -43,8 +43,8 @@ impl History {
 
     /// Returns the `echo` member of the `echo_ok` response at `row`.
     ///
-    /// Returns `None` if the completion has the same value as its invocation. Such a value is the echoed payload
-    /// itself, even though it looks like a response.
+    /// Returns `None` if the completion has the same value as its invocation. In that case, the value is already the
+    /// echoed payload, and the payload merely looks like a response.
     fn echoed(&self, row: usize) -> Option<&str> {
         let reply = self.value(row).filter(|_| self.kind(row) == Kind::Ok)?;
         let is_reply = member(reply, "type") == Some("\"echo_ok\"");

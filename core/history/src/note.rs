@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// A message that describes one kind of correction that a reader made to its input.
+/// A message that describes how a reader corrected its input. Each message covers one kind of correction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
     /// The 1-based number of the first corrected line, for text files.

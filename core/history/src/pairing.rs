@@ -13,10 +13,10 @@ use std::collections::HashMap;
 use crate::history::History;
 use crate::kind::Kind;
 
-/// The placeholder for the partner row of an unpaired event. An event's partner is the other event of its operation.
+/// The partner row of an unpaired event. Normally, an invocation and its completion are each other's partners.
 pub const NONE: u32 = u32::MAX;
 
-/// A defect in a history: an event that cannot be paired, or whose timestamp is lower than the previous event's.
+/// A defect in a history. Either an event cannot be paired, or its timestamp is lower than the previous timestamp.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// The index of the offending event.
@@ -24,7 +24,8 @@ pub struct Problem {
     /// The 1-based line number of the event, if the history was read from a text file.
     pub line: Option<u64>,
     pub message: String,
-    /// True if the events cannot be paired. Decreasing timestamps are not fatal; see [`crate::timeline`].
+    /// True if the problem is an event that cannot be paired. False if the problem is a decreasing timestamp; see
+    /// [`crate::timeline`].
     pub fatal: bool,
 }
 
@@ -108,7 +109,8 @@ pub fn pair(history: &History) -> Vec<u32> {
     partner
 }
 
-/// Returns at most `limit` problems. If there are more, unpaired events take priority over decreasing timestamps.
+/// Returns at most `limit` problems. If the history has more problems than that, decreasing timestamps are omitted
+/// first.
 pub fn problems(history: &History, limit: usize) -> Vec<Problem> {
     let mut problems = Vec::new();
     let problem = |row, message, fatal| Problem { event: history.index(row), line: history.line(row), message, fatal };

@@ -225,8 +225,8 @@ impl Recorder {
         Ok(())
     }
 
-    /// Returns whether the caller should flush, because a full batch of rows has not been written yet. After a failed
-    /// flush, returns false until another full batch of rows has been recorded.
+    /// Returns whether a full batch of rows is waiting to be written, in which case the caller should flush. After a
+    /// flush fails, the result stays false until another full batch has been recorded.
     pub fn wants_flush(&self) -> bool {
         self.sink.is_some() && self.len() >= self.next_flush_rows
     }

@@ -5,8 +5,9 @@
 //!
 //! If a process invokes a second operation before the first completes, the later completions of that process are
 //! ambiguous. The first operation and all later operations of that process therefore become indeterminate. Each gets a
-//! new process number. This change can only permit more behavior than was observed. The alternative, pairing each
-//! completion with the latest invocation, would invent responses when a client has two requests in flight.
+//! new process number. This repair only makes the history more permissive. The alternative would be to pair each
+//! completion with the latest invocation. If a client has two requests in flight, that could give a request the wrong
+//! response.
 
 use std::collections::{HashMap, HashSet};
 

@@ -1,9 +1,9 @@
 //! The order of events in time, computed once for all checkers.
 //!
-//! Operation A precedes operation B if A completed before B was invoked. Timestamps determine this order, and the order
-//! of events breaks ties. Operations of one process never overlap, regardless of their timestamps. A history is
-//! therefore already in order if its timestamps ascend or are all equal. (Tools without timestamps write 0 or -1 for
-//! every event.) The events are reordered in two cases:
+//! Operation A precedes operation B if A completed before B was invoked. Timestamps determine this order. If two
+//! timestamps are equal, the event that was logged first comes first. Operations of one process never overlap,
+//! regardless of their timestamps. A history is therefore already in order if its timestamps ascend or are all equal.
+//! (Tools without timestamps write 0 or -1 for every event.) The events are reordered in two cases:
 //!
 //! - *Jitter.* A client reads the clock some time before it logs the event, so events of different processes can be out
 //!   of order by microseconds, or by milliseconds after a pause. Operation A then precedes operation B only if the
@@ -140,8 +140,8 @@ fn are_pairs(history: &History) -> bool {
 
 /// Returns a `(time, flag)` sort key for each event. Events with equal keys keep their row order.
 ///
-/// If each invocation was logged together with its completion, row order cannot break ties. The flag then sorts an
-/// invocation before a completion with the same time.
+/// Some tools log each invocation together with its completion, so their row order cannot break ties. For such a
+/// history, the flag breaks ties: at equal times, invocations sort before completions.
 fn places(history: &History, are_pairs: bool) -> Vec<(i64, bool)> {
     let mut places = vec![(i64::MAX, false); history.len()];
     let mut earliest = i64::MAX;

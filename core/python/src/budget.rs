@@ -1,7 +1,8 @@
 //! The time and memory budget of a check, capped by the available memory.
 //!
-//! A 4 GB budget on a machine with 1 GB available would cause swapping or trigger the kernel's OOM killer. The memory
-//! budget is therefore capped by the memory available to the machine and to each cgroup that contains this process.
+//! A 4 GB budget on a machine with 1 GB available would cause swapping or trigger the kernel's OOM killer. The budget
+//! is therefore reduced to fit the available memory. Both the machine and the cgroups of this process limit that
+//! memory.
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
@@ -39,8 +40,8 @@ impl Budget {
         Bounds { deadline: self.deadline, memory_bytes: self.memory_bytes }
     }
 
-    /// Returns a note for an out-of-memory message, saying that less memory was available than the budget requested.
-    /// Returns an empty string if the whole budget was available.
+    /// Returns a note to append to an out-of-memory message. The note says how much of the requested budget was
+    /// available. It is empty if the whole budget was available.
     pub fn cap_text(&self) -> String {
         if self.memory_bytes == self.asked_bytes {
             return String::new();

@@ -22,8 +22,8 @@ pub struct PythonModel {
 }
 
 /// The memory overhead of each state, in bytes. The figure covers the Python integer that identifies the state, a list
-/// entry and a dictionary entry. It includes a margin because a growing container briefly holds both its old and its
-/// new table.
+/// entry and a dictionary entry. The figure also includes a margin for resizing. While a container grows, it briefly
+/// holds both its old table and its new table.
 const STATE_BYTES: usize = 150;
 
 /// An operation as text: its function, its argument, and its result if known.

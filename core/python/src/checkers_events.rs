@@ -13,8 +13,8 @@ impl<'a> Timeline<'a> {
         Self(history.in_order().map_or(history, |ordered| ordered))
     }
 
-    /// Creates a timeline for a checker that uses only the order within each process. If the history records no order
-    /// between processes, no sorted copy is made.
+    /// Creates a timeline for a checker that needs only the order of events within each process. A history that has no
+    /// order between processes is used as it is, without sorting.
     pub fn of_processes(history: &'a History) -> Self {
         if history.lacks_order() {
             Self(history)

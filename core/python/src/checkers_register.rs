@@ -73,7 +73,7 @@ fn decide_registers(
     Ok(verdict.map(fast_verdict_text))
 }
 
-/// The reason to report when a key is left undecided because another key has a violation.
+/// The reason to report for an undecided key when the check stopped because another key has a violation.
 pub const SKIPPED: &str = "the search of this key was stopped, because another key is not linearizable";
 
 /// Converts a `FastVerdict` to the verdict string that Python receives.

@@ -20,8 +20,8 @@ pub fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
 /// Returns the isolation level to check. `family` names the level, and `order` names the order that transactions must
 /// respect.
 ///
-/// If the history is ordered only within sessions, session order replaces `order`. The tools that write such histories
-/// assume session order.
+/// Some histories are ordered only within sessions. Such a history is checked with session order instead of `order`,
+/// because the tools that write these histories assume session order.
 fn level(family: Option<&str>, order: &str, rows: &Timeline<'_>) -> PyResult<Option<Level>> {
     let Some(family) = family else { return Ok(None) };
     let order = match order {

@@ -27,7 +27,8 @@ pub enum Value {
 }
 
 impl Builder {
-    /// Adds padding so that the message's length is a multiple of `alignment` after the next `bytes` bytes are written.
+    /// Adds padding before the next `bytes` bytes. Once those bytes are written, the message's length is a multiple of
+    /// `alignment`.
     fn align(&mut self, bytes: usize, alignment: usize) {
         self.alignment = self.alignment.max(alignment);
         let padded = (self.reversed.len() + bytes).next_multiple_of(alignment) - bytes;

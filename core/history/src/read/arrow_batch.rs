@@ -13,8 +13,8 @@ use crate::limits::{exceeded, CELL_BYTES_MAX};
 
 /// The columns of a stream, in schema order.
 pub struct Layout {
-    /// One entry for each column of the stream: the event field that the column stores, and the column's number of
-    /// buffers. An ignored column has no field.
+    /// One entry for each column of the stream. An entry holds the column's event field (`None` if the column is
+    /// ignored) and the column's number of buffers.
     columns: Vec<(Option<Field>, usize)>,
     /// True if the stream has no real timestamps. See `History::has_times`.
     pub timeless: bool,

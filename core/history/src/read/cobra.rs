@@ -20,7 +20,7 @@ use crate::kind::Kind;
 /// The write ids that Cobra reserves for the initial state.
 const NO_WRITES: [i64; 2] = [0xbebe_ebee, 0xdead_beef];
 
-/// The ids of writes made by Cobra's garbage collection rather than by a client.
+/// The ids that mark a write as Cobra's garbage collection. Such a write does not come from a client.
 const COLLECTIONS: [i64; 2] = [0x2333_2333, 0x6666_6666];
 
 /// Returns whether a file begins like a Cobra log, with an `S` entry followed by a `W`, `R` or `C` entry.

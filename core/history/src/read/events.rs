@@ -104,7 +104,8 @@ pub struct Events {
     untimed: usize,
     /// The process names, numbered in order of appearance.
     names: HashMap<String, usize>,
-    /// The rows that still need a process number. Each comes with the index of its process name, if it has one.
+    /// The rows that still need a process number. If a row names its process, the entry also holds the index of that
+    /// name.
     unnumbered: Vec<(u32, Option<usize>)>,
     /// The rows that have a phase flag, with the name of the phase.
     pub flagged: Vec<(usize, &'static str)>,
@@ -251,7 +252,7 @@ impl Events {
         }
     }
 
-    /// Calls `push` to parse an event's value or error directly into the column for `field`.
+    /// Calls `push`, which parses an event's value or error and writes it directly to the column for `field`.
     pub fn push_json(&mut self, at: usize, field: Field, push: impl FnOnce(&mut Vec<u8>) -> Step<()>) -> Step<()> {
         let column = match field {
             Field::Value => &mut self.columns.value,

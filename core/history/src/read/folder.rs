@@ -8,8 +8,8 @@ use super::{cobra, etcd, jepsen, read, sniff, Format};
 use crate::error::{Error, Result};
 use crate::history::History;
 
-/// The names of history files, in order of preference. An unfinished run may lack some of these files. In an unfinished
-/// run, `jepsen.log` has more events than `test.jepsen`.
+/// The names of history files, in order of preference. An unfinished run may lack some of these files. `jepsen.log` is
+/// preferred to `test.jepsen`, because the log holds more of the events of an unfinished run.
 const NAMES: [&str; 6] =
     ["history.edn", "history.jsonl", "history.txt", "jepsen.log", "test.jepsen", "history.bincode"];
 

@@ -51,7 +51,7 @@ impl Frame {
 }
 
 /// Skips a Markdown code fence or a comment line, and returns whether a line was skipped. `marks` lists the prefixes
-/// that start a comment. `ended` is true if the cursor's text reaches the end of the file.
+/// that start a comment. `ended` is true if the file has no more text after the text in `cursor`.
 pub fn skip_line(cursor: &mut Cursor<'_>, marks: &[&str], ended: bool) -> Step<bool> {
     const FENCE: &str = "```";
     let rest = &cursor.text[cursor.at..];

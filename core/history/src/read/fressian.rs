@@ -28,8 +28,8 @@ pub struct Reader<'a> {
     repeated: Vec<Box<[u8]>>,
     /// The cached tags with their field counts, indexed by reference number.
     tags: Vec<(Rc<str>, i64)>,
-    /// The remaining number of bytes that the decoder may copy from its cache. Cached values can nest, so a small block
-    /// could otherwise expand without bound.
+    /// The number of bytes that the decoder may still copy from its cache. Cached values can nest, so without this
+    /// limit a small block could expand to any size.
     copies_left: usize,
 }
 

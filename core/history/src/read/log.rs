@@ -142,8 +142,8 @@ fn push_text(events: &mut Events, cursor: &mut Cursor<'_>, start: usize, text: &
 
 /// Returns whether an event is certainly complete, even though its line has no final newline.
 ///
-/// The event must be `:invoke` or `:ok`, because an event of another type may have lost a trailing error field. The
-/// event's value must be `nil` or end with a closing bracket or quote.
+/// Two conditions must hold. First, the type must be `:invoke` or `:ok`. Other types can end with an error field, which
+/// may have been cut off. Second, the value must be `nil`, or must end with a closing bracket or quote.
 fn is_whole(event: &[u8]) -> bool {
     let event = event.trim_ascii_end();
     let mut words = event.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());

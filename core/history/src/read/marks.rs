@@ -21,9 +21,9 @@ pub fn phase_of(flag: &[u8]) -> Option<&'static str> {
 
 /// Inserts a marker event at the start of each phase, such as the final reads.
 ///
-/// The marker normally goes before the first invocation that has the phase's flag. If later operations have the same
-/// function but no flag, the marker goes after those operations instead. Otherwise ordinary reads would count as final
-/// reads.
+/// The marker normally goes before the first invocation that has the phase's flag. However, unflagged operations with
+/// the same function may follow, such as an ordinary read after a final read. The marker then goes after those
+/// operations, so that they do not count as part of the phase.
 pub fn insert(events: &mut Events) -> Result<()> {
     let flagged = std::mem::take(&mut events.flagged);
     let mut phases: Vec<&str> = flagged.iter().map(|&(_, phase)| phase).collect();
@@ -48,7 +48,7 @@ fn is_call(columns: &Columns, row: usize) -> bool {
     columns.kind[row] == Kind::Invoke as u8 && columns.process[row] >= 0
 }
 
-/// Returns the row of the invocation for each event in `rows`. An event that is an invocation yields its own row.
+/// Returns the row of the invocation for each event in `rows`. For an invocation, that is the event's own row.
 fn invocations(columns: &Columns, rows: &HashSet<usize>) -> HashSet<usize> {
     let (mut open, mut calls) = (HashMap::new(), HashSet::new());
     for row in 0..columns.len() {

@@ -81,8 +81,9 @@ impl<R: Read> Source<R> {
         Ok(self.unread())
     }
 
-    /// Reads more input into the buffer. Each call doubles the amount of unread input, up to `enough` bytes. Parsers
-    /// restart an incomplete event after each call, and the doubling keeps the number of restarts logarithmic.
+    /// Reads more input into the buffer. Each call doubles the amount of unread input, up to `enough` bytes. After each
+    /// call, a parser starts again at the beginning of the incomplete event. Because of the doubling, the number of
+    /// restarts is logarithmic in the size of the event.
     pub fn more(&mut self, enough: usize) -> Result<()> {
         self.buffer.drain(..self.start);
         self.start = 0;

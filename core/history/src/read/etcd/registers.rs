@@ -18,8 +18,10 @@ use crate::read::events::Events;
 /// The register that holds the store's revision.
 const REVISION: &str = "(revision)";
 
-/// A limit on the number of generated operations. A range request normally generates a read of null for each key that
-/// is missing from its response. Beyond this limit, those reads are omitted.
+/// A limit on the number of generated operations.
+///
+/// If a key is missing from the response to a range request, the reader generates a read of null for that key. The
+/// reader stops generating such reads once this limit is reached.
 const OPERATIONS_MAX: usize = 2_000_000;
 
 enum Action {
@@ -127,8 +129,8 @@ impl<'a> Converter<'a> {
 
     /// Returns the value that `request` deleted from `key`, or `None` if the value is unknown.
     ///
-    /// If the key was already absent, returns a placeholder that no request writes. The checker then rejects the
-    /// deletion.
+    /// If the key was already absent, the deletion is invalid. The result is then a placeholder that differs from every
+    /// written value, so the checker rejects the deletion.
     fn deleted(&mut self, request: &Request, key: &str) -> Option<String> {
         match self.versions.last_modified(key, request.revision() - 1) {
             Some(0) => Some("{\"exists\":true}".to_owned()),
@@ -140,8 +142,8 @@ impl<'a> Converter<'a> {
         }
     }
 
-    /// Converts an etcd transaction whose conditions failed. If it has exactly one condition, it becomes a read of the
-    /// tested key. Otherwise it is only counted in a note.
+    /// Converts an etcd transaction whose conditions failed. A transaction with exactly one condition becomes a read of
+    /// the tested key. Any other transaction is omitted, and is counted in a note.
     fn refusal(&mut self, request: &'a Request) {
         let before = request.revision() - i64::from(request.has_written());
         if let [condition] = &request.conditions[..] {
@@ -201,8 +203,8 @@ impl<'a> Converter<'a> {
     /// Generates the operations on the register that holds the store's revision. A write request increments the
     /// revision, and any other request reads the revision.
     ///
-    /// A request may observe a revision that was not created by any acknowledged write. An extra increment is then
-    /// generated. The increment completes as soon as any request has returned that revision.
+    /// A request may observe a revision that no acknowledged write created. The reader then adds an extra increment for
+    /// that revision. This increment completes when the first response with that revision arrives.
     fn revisions(&mut self, requests: &[Request]) {
         let mut by_revision: BTreeMap<i64, Vec<&Request>> = BTreeMap::new();
         for request in requests.iter().filter(|request| request.revision() > 0) {

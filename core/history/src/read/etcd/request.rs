@@ -161,7 +161,7 @@ impl Request {
 }
 
 impl Range {
-    /// Returns whether the range includes `key`. The caller must not pass a key that sorts before the range's start.
+    /// Returns whether the range includes `key`. `key` must be greater than or equal to the start of the range.
     pub fn reaches(&self, key: &str) -> bool {
         match &self.extent {
             Extent::Key => key == self.start,
@@ -205,8 +205,8 @@ fn outcome(json: &str) -> Parsed<Outcome> {
 }
 
 /// Returns the `Value` member of an object as JSON. A value of 20 bytes or more is replaced by its 32-bit FNV-1a hash.
-/// An etcd report replaces long values with the same hash, except in the puts of a transaction. Hashing the remaining
-/// long values makes all values comparable.
+/// An etcd report already stores most long values as this hash, but the puts of a transaction hold the full value. This
+/// function hashes those values too, so that all values can be compared.
 fn value(json: &str) -> Parsed<String> {
     const HASHED_BYTES_MIN: usize = 20;
     let stored = field(json, "Value").unwrap_or("{}");

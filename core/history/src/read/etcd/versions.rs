@@ -14,8 +14,8 @@ pub const ABSENT: &str = "null";
 pub struct Key<'a> {
     /// The value written at each revision.
     written: BTreeMap<i64, &'a str>,
-    /// Maps each value to the number of puts that wrote it. The flag is true if one of those puts has an unknown
-    /// revision.
+    /// Maps each value to the number of puts that wrote the value, and to a flag. The flag is true if the revision of
+    /// any of those puts is unknown.
     puts: HashMap<&'a str, (usize, bool)>,
     /// The invocation time of the first put.
     pub first_put: Option<i64>,
@@ -89,8 +89,8 @@ impl<'a> Versions<'a> {
     }
 
     /// Returns the register value for a put of `value` to `key` at `revision`. This is normally `value` itself. If
-    /// several puts wrote the same value and all have known revisions, returns `[value, revision]` to tell the puts
-    /// apart.
+    /// several puts wrote the same value, the result is `[value, revision]`, which tells the puts apart. That form is
+    /// used only if the revisions of all those puts are known.
     pub fn label(&self, key: &str, value: &str, revision: i64) -> String {
         match self.keys.get(key).and_then(|key| key.puts.get(value)) {
             Some((2.., false)) => format!("[{value},{revision}]"),
@@ -100,8 +100,10 @@ impl<'a> Versions<'a> {
 
     /// Returns the value that was written to `key` at `revision`.
     ///
-    /// Returns `None` if the revision may belong to an indeterminate put that no client read. If the revision cannot
-    /// belong to any put, returns a placeholder value that no request writes.
+    /// Returns `None` if the value is unknown. This happens when an indeterminate put may have created the revision,
+    /// and no client read the value.
+    ///
+    /// If no put can have created the revision, returns a placeholder that differs from every written value.
     pub fn modified_at(&self, key: &str, revision: i64) -> Option<String> {
         let known = self.keys.get(key);
         match known.and_then(|key| key.written.get(&revision)) {
@@ -112,9 +114,10 @@ impl<'a> Versions<'a> {
         }
     }
 
-    /// Returns the latest revision up to `at` that modified the key. Returns 0 if the key was absent at revision `at`.
+    /// Returns the revision that last modified the key, as of revision `at`. Returns 0 if the key was absent at `at`.
     ///
-    /// Returns `None` if an unacknowledged write may have modified the key since its last known write.
+    /// Returns `None` if the answer is unknown, because an unacknowledged write may have followed the key's last known
+    /// write.
     pub fn last_modified(&self, key: &str, at: i64) -> Option<i64> {
         let last = self.keys.get(key).and_then(|key| key.written.range(1..=at.max(1)).next_back());
         let (since, value) = last.map_or((1, ABSENT), |(&revision, &value)| (revision, value));
