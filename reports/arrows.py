@@ -24,7 +24,7 @@ FATES = {
 }
 TAKEN = (Fate.ARRIVED, Fate.HELD)
 _SHORT = 1.8
-"""Gap between the arrow of an undelivered message and the receiver's line, in percent of the diagram's width."""
+"""The arrow of an undelivered message stops this far from the receiver's line, in percent of the diagram's width."""
 _INKS = {"about": "#1d2026", "other": "#9aa0aa"}
 _GONE = "#D55E00"
 _TIP_CHARS, _TIP_LINES = 64, 2

@@ -89,7 +89,7 @@ class Scale:
         return self.start + ratio * (self.end - self.start)
 
     def percent(self, value: float) -> str:
-        """Formats the position of `value` as a percentage. Use only on a scale whose output range is 0 to 100."""
+        """Formats the position of `value` as a percentage. The output range of this scale must be 0 to 100."""
         return figure(self(value)) + "%"
 
 

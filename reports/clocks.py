@@ -39,7 +39,7 @@ class Wrong:
 
     @property
     def worst_ms(self) -> float:
-        """The absolute clock offset at the start or at the end of the fault, whichever is larger."""
+        """The larger of two absolute clock offsets: the offset at the start of the fault, and the offset at its end."""
         return max(abs(self.from_ms), abs(self.to_ms))
 
 

@@ -25,13 +25,13 @@ from splitbrain.reports.series import Series, series
 from splitbrain.reports.text import count, neutral, percent, show
 
 AVAILABLE_MIN = 0.9
-"""A target counts as available if it answers at least this fraction of operations on each side of a partition."""
+"""The fraction of operations that a target must answer on each side of a partition to count as available."""
 
 DIFFERENCE_MIN = 0.1
-"""The page shows read and write availability separately if they differ by at least this much."""
+"""If read availability and write availability differ by at least this much, the page shows them separately."""
 
 CONSISTENT = ("strict serializable", "linearizable", "serializable")
-"""Consistency models that a store cannot provide while it serves both sides of a partition.
+"""The consistency models that are impossible for a store that serves both sides of a partition.
 
 Consistency in the CAP theorem is linearizability (Gilbert and Lynch, SIGACT News 2002). Serializability is also
 incompatible with high availability (Bailis et al., "Highly Available Transactions", VLDB 2014).

@@ -118,7 +118,7 @@ def counterexample(history: History, anomaly: Anomaly, faults: Sequence[FaultRec
 
 
 def failed_writes(history: History, key: str | None, proof: Collection[int]) -> set[int]:
-    """Returns the failed writes whose values appear in the reads of a counterexample (`proof`).
+    """Returns the writes that failed, but whose values were read in the counterexample `proof`.
 
     Some checkers list only the reads, but the counterexample needs the writes too.
     """

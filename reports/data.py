@@ -85,7 +85,10 @@ class FaultRecord:
 
     @property
     def hit(self) -> list[str]:
-        """The nodes that the fault affected. If `resolved` names no nodes, returns the nodes that have evidence."""
+        """The nodes that the fault affected.
+
+        These are the nodes named in `resolved`. If there are none, they are the nodes for which evidence was recorded.
+        """
         named = self.resolved.get("drops") or self.resolved.get("nodes") or self.nodes
         return sorted(str(name) for name in named)
 

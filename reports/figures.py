@@ -92,7 +92,10 @@ def throughput(
 
 
 def peak_rate(series: Series) -> float:
-    """Returns the highest rate of operations per second during the load, excluding the unthrottled final reads."""
+    """Returns the highest rate during the load, in operations per second.
+
+    The final reads are excluded, because their rate is not limited.
+    """
     load = series.phases.get("heal", series.span_ns) // series.width_ns or None
     return max(map(sum, islice(zip(*series.outcomes.values(), strict=True), load)), default=0) / (series.width_ns / 1e9)
 

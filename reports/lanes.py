@@ -118,7 +118,7 @@ def _of(part: int, whole: int) -> str:
 
 
 def _asked(served: Sequence[int], total: Sequence[int]) -> list[tuple[int, list[int], list[int]]]:
-    """Returns the ranges of consecutive time steps (cells) in which at least one operation was invoked.
+    """Returns the ranges of consecutive active cells. A cell is a time step, and is active if it has an invocation.
 
     Each range is a tuple of (index of the first cell, served operations per cell, total operations per cell).
     """

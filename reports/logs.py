@@ -69,7 +69,7 @@ class Logs:
         self._read: list[tuple[str, str, list[LogLine]]] | None = None
 
     def around(self, start_ns: int, end_ns: int) -> list[Excerpt]:
-        """Returns an excerpt of each file that has lines within one second of the given period."""
+        """Returns the log lines of the given period, with a margin of one second. Each excerpt is from one file."""
         if self._read is None:
             self._read = list(self._files())
         excerpts = [_excerpt(node, file, lines, start_ns, end_ns) for node, file, lines in self._read]

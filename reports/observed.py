@@ -32,7 +32,7 @@ class _Mark:
 
 
 def observed(history: History, back: Backdrop, id: str = "observed") -> Figure | None:
-    """Draws one lane per node, with a mark for each exit and for the first hit of each assertion.
+    """Draws one lane per node. A mark shows each program exit, and the first time that each assertion was hit.
 
     Returns None if the run recorded no exits and no assertion hits.
     """

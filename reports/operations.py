@@ -174,7 +174,7 @@ def _rows(history: History, answers: Answers, violation: Violation) -> list[int]
 
 
 def _near(answers: Answers, moments: Iterable[int], ops_max: int) -> tuple[list[tuple[int, int]], bytearray]:
-    """Selects the operations invoked within `NEAR_NS` of any time in `moments`. Selects at most `ops_max`.
+    """Selects up to `ops_max` operations that were invoked within `NEAR_NS` of one of the `moments`.
 
     If the limit is reached, moments listed earlier take priority.
 

@@ -97,7 +97,7 @@ _PRINTED = '@page{{@bottom-left{{content:"{footer}"}}@bottom-right{{content:coun
 
 
 def script_policy() -> str:
-    """Returns the Content Security Policy sources that allow only the scripts of standalone pages."""
+    """Returns Content Security Policy sources. They allow the scripts of standalone pages, and no other scripts."""
     return f"{hashed(_script(FILE))} {hashed(_script(REPORT))}"
 
 

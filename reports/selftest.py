@@ -87,7 +87,10 @@ def seeds(row: Mapping[str, Any]) -> str:
 
 
 def whys(document: Mapping[str, Any]) -> list[tuple[str, str]]:
-    """Returns a (name, reason) pair for each bug that the selftest missed and each run with an unexpected result."""
+    """Returns the problems of a selftest as (name, reason) pairs.
+
+    A problem is a bug that was missed, or a run that had an unexpected result.
+    """
     missed = [
         (
             f"{row['target']} {row['bug']}",

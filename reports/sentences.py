@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from splitbrain.reports.cycles import Edge
 
 STEPS_MAX = 3
-"""The number of edges in the longest cycle that a sentence describes edge by edge."""
+"""A sentence describes each edge of a cycle only if the cycle has at most this many edges."""
 
 MESSAGE_CHARS_MAX = 4000
 """Maximum length of a message that `plain` rewrites."""

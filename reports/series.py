@@ -188,7 +188,10 @@ def _counts(counts: Sequence[int]) -> Counts:
 
 
 def _width(end_ns: int, ops: int) -> int:
-    """Chooses a round width for time buckets that gives meaningful percentiles and at most `BUCKETS_MAX` buckets."""
+    """Chooses a round width for the time buckets.
+
+    Each bucket should hold enough operations for meaningful percentiles. There are at most `BUCKETS_MAX` buckets.
+    """
     buckets = min(max(ops // OPS_PER_BUCKET, 20), BUCKETS_MAX - 1)
     return max(int(nice(end_ns / buckets)), 1)
 

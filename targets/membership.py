@@ -84,5 +84,5 @@ class MovedReplicas:
         await change(self.system, self.move(cluster, node))
 
     async def join(self, cluster: Cluster, node: str) -> None:
-        """Marks the node as a member again, so that a replica can later move to it. Sends no request to the cluster."""
+        """Marks the node as a member again, so that it can receive a replica later. Sends no request to the cluster."""
         self._leaving.discard(node)

@@ -30,7 +30,11 @@ from splitbrain.reports.text import count
 
 REPORT_BYTES_MAX = 64 << 20
 LIVE_S, FIRST_LOOK_S, JUDGED_S = 2, 1, 2
-"""Reload intervals in seconds: for a live run, for the run list during indexing, and for a run being checked again."""
+"""How often a page reloads, in seconds.
+
+`LIVE_S` applies to a live run, and `FIRST_LOOK_S` to the run list during indexing. `JUDGED_S` applies while a run is
+being checked again.
+"""
 
 _KNOWN_WORDS = {"running": "running", "unfinished": "without a verdict", "unreadable": "unreadable"}
 

@@ -69,7 +69,7 @@ class CampaignFacts:
 
     @property
     def verdict(self) -> str:
-        """The verdict from the last time that `splitbrain campaign` ran this campaign."""
+        """The verdict of the campaign's most recent invocation."""
         return str(self.document["verdict"]) if self.document else "unreadable"
 
     @property

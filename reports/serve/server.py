@@ -24,7 +24,7 @@ BACKLOG = 128
 GOODBYE_S = 2
 """Seconds that a shutdown waits for responses in progress to finish."""
 _ONCE_S = 365 * 86_400
-"""The interval of uvicorn's notify callback, set so high that the callback runs only once, at startup."""
+"""The interval of uvicorn's notify callback. It is very long, so that the callback runs only once, at startup."""
 
 
 @renamed_arguments(told="warned")

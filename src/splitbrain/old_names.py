@@ -290,7 +290,7 @@ def today(name: str) -> str:
 
 
 def resolve(name: str) -> str:
-    """Returns the real name of the module that `import name` would load. Returns `name` if the module is not found."""
+    """Returns the real name of the module that `import name` would load, or `name` if there is no such module."""
     from importlib.util import find_spec
 
     try:
@@ -343,9 +343,10 @@ def _is_our_own(spec: ModuleSpec, name: str) -> bool:
 
 
 class Shared:
-    """The loader for a user's namespace package, such as `workloads`, that shares its name with a splitbrain package.
+    """The loader for a user's namespace package that has the same name as a splitbrain package.
 
-    Attributes that the user's package lacks are looked up in splitbrain's package.
+    An example is `workloads`. If the user's package lacks an attribute, the attribute is looked up in splitbrain's
+    package.
     """
 
     def __init__(self, loader: Any) -> None:
@@ -408,7 +409,7 @@ class Alias:
         return import_module(self.spec.name)
 
     def exec_module(self, module: ModuleType) -> None:
-        """Restores the module's real `__spec__`. The import system overwrites it when an old name is imported."""
+        """Restores the module's real `__spec__`, which Python overwrites when the module is imported by an old name."""
         module.__spec__ = self.spec
 
     def get_code(self, name: str) -> CodeType | None:

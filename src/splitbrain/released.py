@@ -59,7 +59,7 @@ def compiled_dataclasses(file: Path = FILE) -> AbstractContextManager[None]:
 
 
 class PlainBudget(CheckBudget):
-    """A `CheckBudget` that keeps the method `plain` from earlier releases."""
+    """A `CheckBudget` with the method `plain`, which earlier releases provided."""
 
     def plain(self) -> Any:
         """Returns the budget as it is written in a plan file."""
@@ -112,4 +112,7 @@ class CompiledTemplates(FileSystemBytecodeCache):
 
 
 def list_folders() -> None:
-    """Does nothing. Exists only for compatibility with earlier releases, in which imports consumed virtual time."""
+    """Does nothing, and exists only for compatibility.
+
+    Earlier releases needed this function because imports consumed virtual time.
+    """

@@ -40,7 +40,7 @@ AGREED_ON = (
     *("catalog", "dns", "set", "broadcast", "counter"),
     *("bank", "checkout", "chat", "timeline", "orders", "cart"),
 )
-"""The workloads that end by reading from every server. `register` ends in the same way, but is not listed."""
+"""The workloads that end by reading from every server. The list omits `register`, although it also ends this way."""
 
 CLAIMS: tuple[Claim, ...] = (
     promise("multi-leader-converges", {"converges": {"within": 5}}, *FAULTS),

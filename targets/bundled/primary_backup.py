@@ -70,7 +70,7 @@ Writes to an isolated primary block their workers. With these settings, enough w
 """
 
 SNAPSHOTS = {"snapshot_records": 40}
-"""Store options that make snapshots frequent. A server that is down for one second needs a snapshot to catch up."""
+"""Store options for frequent snapshots. After one second of downtime, a server needs a snapshot to catch up."""
 
 TRIALS = (
     trial(

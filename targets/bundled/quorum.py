@@ -69,7 +69,7 @@ SAFE: tuple[Claim, ...] = strict("quorum", WORKLOADS)
 """The claims that apply if read and write quorums overlap (R + W > N) and the option `write_back` is on."""
 
 STALE: tuple[Claim, ...] = (promise("quorum-stale", {"not": "linearizable"}, *FAULTS, workload="read-write"),)
-"""The claims that apply if R + W <= N, or if the option `write_back` is off. In both cases, reads can be stale."""
+"""The claims for settings that allow stale reads: either R + W <= N, or the option `write_back` is off."""
 
 LIVE: tuple[Claim, ...] = (
     promise(
@@ -80,12 +80,18 @@ LIVE: tuple[Claim, ...] = (
         workload="read-write",
     ),
 )
-"""The availability claims. They apply only if every node stores every key, so that any majority holds a quorum."""
+"""The availability claims.
+
+They apply only if every node stores every key. In that case, any majority of the nodes contains a quorum.
+"""
 
 LOAD = {"keys": 2, "rate": 250, "mix": {"read": 2, "write": 1}}
 OFTEN = {"interval": "2s"}
 UNEVEN = {"interval": "1s", "jitter": "40ms", "loss": 0.4}
-"""Options for heavy jitter and packet loss. These faults let reads see a write before all replicas have it."""
+"""Options for heavy jitter and packet loss.
+
+Under these faults, a read can see a write that has reached only some of the replicas.
+"""
 POWER = {**OFTEN, "targets": ["primaries", "minority", "all"]}
 
 TRIALS = (

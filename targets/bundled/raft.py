@@ -65,7 +65,7 @@ KILLS = {"interval": "1500ms", "targets": ["minority", "majority", "all", "prima
 UNRULY = {"duplicate": 0.5, "reorder": 0.5, "behaviours": ["duplicate", "reorder"], "targets": "all"}
 
 CONTENDED = {"election_ms": 150, "heartbeat_ms": 50}
-"""Store options with an election timeout close to the message delay, so that several candidates compete."""
+"""Store options that make several candidates compete. The election timeout is close to the message delay."""
 
 UNSETTLED = {
     "pause": {"interval": "500ms", "targets": ["primaries", "one"]},
@@ -80,7 +80,7 @@ right after they have voted.
 """
 
 SNAPSHOTS = {"snapshot_records": 40}
-"""Store options that make snapshots frequent. A server that is down for one second needs a snapshot to catch up."""
+"""Store options for frequent snapshots. After one second of downtime, a server needs a snapshot to catch up."""
 
 TRIALS = (
     trial(

@@ -27,7 +27,10 @@ class RaftMembership:
     """The Raft store's implementation of `harness.contracts.target.Membership`."""
 
     async def members(self, cluster: Cluster) -> Sequence[str]:
-        """Asks the leader for the current members. The leader first confirms with a majority that it still leads."""
+        """Asks the leader for the current members.
+
+        Before the leader responds, a majority must confirm its leadership.
+        """
         try:
             answer = await _call_leader(cluster, {"type": "members"})
         except (Failed, Indeterminate) as problem:

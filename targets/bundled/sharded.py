@@ -43,9 +43,10 @@ def sharded(
 
 
 SHARDS = 20
-"""The minimum number of shards for an even load. No node then owns more than 1.5 times the average number of shards.
+"""The minimum number of shards that spreads the load evenly.
 
-The bound holds for up to ten nodes, even while shards move.
+With this many shards, no node owns more than 1.5 times the average number of shards. The bound holds for up to ten
+nodes, even while shards move.
 """
 
 CONTAINED = promise("sharded-contained", {"contained": {"times": 1.5, "after": 1}}, "kill", "pause", "power")

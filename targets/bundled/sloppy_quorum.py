@@ -56,14 +56,17 @@ CLAIMS: tuple[Claim, ...] = (
         )
     ),
 )
-"""The store's guarantees. In the `dns` workload, each name has only one writer, so no update may be lost."""
+"""The store's guarantees.
+
+The `dns` workload must not lose any update, because each name has only one writer.
+"""
 
 OFTEN = {"interval": "2s"}
 ALONE = {"interval": "3s", "grudges": ["one", "halves", "random"]}
-"""Partition options that often isolate one server. The isolated server must stand in for the other replicas."""
+"""Partition options that often isolate one server. That server must then store writes for the other replicas."""
 
 CRASHES = {"interval": "1s", "targets": ["one", "majority", "all"]}
-"""Options for frequent crashes. The aim is to crash servers that hold writes for unreachable replicas."""
+"""Options for frequent crashes. The aim is to crash a server while it holds writes for an unreachable replica."""
 
 NAMES = {"names": 100, "rate": 60, "mix": {"read": 2, "write": 1}}
 """Workload options with many DNS names.

@@ -49,7 +49,10 @@ SNAPSHOTS = {"snapshot_records": 40}
 """Store options for frequent snapshots, so that restarting servers often recover from a snapshot."""
 
 MANY = {"keys": 60, "rate": 100}
-"""Workload options with many keys. While a server is down, keys without a pending write can still be read."""
+"""Workload options with many keys.
+
+While a server is down, a key can still be read as long as no write to that key is pending.
+"""
 
 TRIALS = (
     trial(

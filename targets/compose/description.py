@@ -113,7 +113,10 @@ def _check_names(chosen: Settings, project: Project, document: Document) -> None
 
 
 def _serving(chosen: Settings, services: Mapping[str, PlannedService], document: Document) -> list[str]:
-    """Returns the default for the setting `clients`. Raises `PlanError` if the candidates have different roles."""
+    """Returns the services that serve clients, as the default for the setting `clients`.
+
+    Raises `PlanError` if those services have different roles.
+    """
     lasting = {name: one for name, one in services.items() if not one.one_shot and not one.tests} or services
     port = chosen.port if "port" in chosen.model_fields_set else None
     found = [name for name, one in lasting.items() if (one.has_port(port) if port else one.ports)] or list(lasting)

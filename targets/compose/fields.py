@@ -27,7 +27,7 @@ NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 """The pattern of a service's name."""
 
 REMOTE = re.compile(r"[a-z][a-z+]*://|git@|github\.com/")
-"""Matches a build context that is not a directory."""
+"""Matches a remote build context, such as a URL or a Git repository."""
 
 _HOST_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,252}")
 _PORTS = re.compile(r"(?:.*:)?(\d{1,5})(?:-(\d{1,5}))?(?:/(?:tcp|udp|sctp))?", re.IGNORECASE | re.ASCII)
@@ -51,7 +51,7 @@ class Section(BaseModel):
 
 
 def _short(kind: type, long_form: Callable[[Any], object]) -> BeforeValidator:
-    """Returns a validator that calls `long_form` to convert any value of the type `kind`."""
+    """Returns a validator that expands a short form. If a value has the type `kind`, it is passed to `long_form`."""
     return BeforeValidator(lambda raw: long_form(raw) if isinstance(raw, kind) else raw)
 
 
@@ -178,7 +178,7 @@ class Healthcheck(Section):
 
 
 class BindOptions(Section):
-    """The options of a bind mount. They have no effect, because the run mounts a copy."""
+    """The options of a bind mount. They have no effect, because a run mounts a copy of the host's files."""
 
     create_host_path: bool = True
     selinux: str | None = None
@@ -220,7 +220,7 @@ class Deploy(Section):
 
 
 class Service(Section):
-    """A service. `logging` and the fields listed after it have no effect on a test."""
+    """A service. The fields from `logging` onward have no effect on a test."""
 
     image: Text | None = None
     build: Annotated[Build | None, _short(str, lambda context: {"context": context})] = None

@@ -43,7 +43,10 @@ def substitute(text: str, lookup: Lookup, depth: int = 0) -> str:
 
 
 def _closing(text: str, start: int) -> int:
-    """Returns the position of the brace that closes an expression. With unbalanced braces, uses the last `}`."""
+    """Returns the position of the brace that closes an expression.
+
+    If the braces are unbalanced, returns the position of the last `}`.
+    """
     depth = 1
     for brace in _BRACE.finditer(text, start):
         depth += 1 if brace[0] == "{" else -1

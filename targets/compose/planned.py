@@ -44,7 +44,7 @@ class PlannedHealth(_Strict):
 
     @property
     def longest_s(self) -> float:
-        """The maximum total duration of the start period and all retries."""
+        """The longest time that the check can take, including the start period and all retries."""
         return self.start_period + self.retries * (self.interval + self.timeout)
 
 

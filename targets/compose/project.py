@@ -114,7 +114,7 @@ def _without_fields(service: Any, ignored: Collection[str]) -> Any:
 
 
 def interpolated(document: Document, value: Any, location: Location, lookup: Lookup) -> Any:
-    """Returns the value at `location` with the variables in all of its strings replaced. Raises `PlanError`."""
+    """Replaces the variables in every string of `value`, which was read at `location`. Raises `PlanError`."""
     if isinstance(value, dict):
         return {name: interpolated(document, inner, (*location, name), lookup) for name, inner in value.items()}
     if isinstance(value, list):
@@ -145,7 +145,7 @@ def _active(document: Document, profiles: Collection[str]) -> dict[str, Any]:
 
 
 def _validated(document: Document, value: dict[str, Any], ignored: Collection[str]) -> ComposeFile:
-    """Validates the file. Reports each unsupported field by name, except for the fields in `ignored`."""
+    """Validates the file. An unsupported field is reported by name, unless it is listed in `ignored`."""
     try:
         return ComposeFile.model_validate(value)
     except ValidationError as problem:

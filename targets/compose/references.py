@@ -42,7 +42,7 @@ def check(document: Document, content: ComposeFile, *, join_networks: bool = Fal
 
 
 def pool(content: ComposeFile) -> Pool | None:
-    """Returns the address pool of the network on which services have static addresses, if there is one."""
+    """Returns the address pool that the services' static addresses belong to, or None if there is no such pool."""
     network = content.networks.get(next((name for one in content.services.values() for name in one.addresses), ""))
     return network.ipam.config[0] if network and network.ipam.config else None
 

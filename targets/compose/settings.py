@@ -40,7 +40,10 @@ class Reading(Strict):
 
 
 class Settings(Reading, TestFields):
-    """All settings. `one_shot` lists services that must complete before the load, even if no service waits for them."""
+    """All settings.
+
+    The services in `one_shot` must complete before the load starts, even if no other service waits for them.
+    """
 
     name: str | None = None
     one_shot: Names = Field([])

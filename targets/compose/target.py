@@ -77,7 +77,7 @@ class Compose(Described):
             sources.ensure(image, source)
 
     def port_of(self, node: str) -> int | None:
-        """Returns a service's first port. For the services that serve clients, the setting `port` takes precedence."""
+        """Returns a service's first port. If the service serves clients, the setting `port` takes precedence."""
         own = next((first for first, _ in self._services[node].ports), None)
         is_chosen = "port" in self._fields.model_fields_set and node in self._clients
         return self._fields.port if is_chosen or own is None else own
@@ -95,7 +95,10 @@ class Compose(Described):
 
 
 def _node(name: str, planned: Planned) -> SystemNode:
-    """Converts a service to a node. By default, a service is exempt from faults if it only runs the test templates."""
+    """Converts a service to a node.
+
+    If the service only runs test templates, the node is exempt from faults by default.
+    """
     service = planned.services[name]
     node = service.node(name)
     has_servers = any(not other.tests and not other.one_shot for other in planned.services.values())

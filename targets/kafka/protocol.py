@@ -99,7 +99,10 @@ def _partition(answer: Reader) -> Partition:
 
 
 def _of_partition(answer: Reader) -> Reader:
-    """Raises an error if a response has an error code for the partition. Otherwise returns a reader for the rest."""
+    """Checks the partition's error code in a response, and returns a reader for the rest of the response.
+
+    Raises an exception if the code reports an error.
+    """
     _topics, _name, _partitions, _index = answer.number(), answer.string(), answer.number(), answer.number()
     check(answer.number(">h"))
     return answer

@@ -41,7 +41,10 @@ class Kafka:
     bugs: Sequence[Bug] = ()
     recovery_s: float = 5
     expected_exits: Sequence[str] = ("while waiting for the (controller to acknowledge|broker to be unfenced)",)
-    """Log patterns that mark an exit as expected. A starting broker exits if the controllers respond too late."""
+    """Log patterns that mark an exit as expected.
+
+    During startup, a broker exits if the controllers respond too late.
+    """
 
     @property
     def claims(self) -> Sequence[Claim]:

@@ -249,7 +249,7 @@ def finding(collection: str, condition: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def found(reply: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """Returns the documents in a reply to `find` or `getMore`. Raises `Malformed`."""
+    """Returns the documents that a `find` or `getMore` command returned. Raises `Malformed`."""
     cursor = reply.get("cursor")
     documents = cursor.get("firstBatch", cursor.get("nextBatch")) if isinstance(cursor, dict) else None
     if not isinstance(documents, list) or not all(isinstance(document, dict) for document in documents):

@@ -19,7 +19,7 @@ from splitbrain.targets.nats.protocol import Connection
 from splitbrain.targets.request_errors import Refusal, Unanswered
 
 LOOK_S_MAX = 1.0
-"""The timeout in seconds for finding or creating a missing stream. On timeout, the client's operation fails."""
+"""The time in seconds that a client may take to find or create a missing stream. After that, its operation fails."""
 
 CONSUMER_S_MAX = 60
 """The time after which the server deletes an idle consumer."""

@@ -133,7 +133,7 @@ class LocalReads:
         self._reader = reader
 
     async def open(self) -> None:
-        """Does nothing. The client connects to each of its two nodes on demand, because either node may be down."""
+        """Does nothing, because the client connects on demand. It uses two nodes, and either of them may be down."""
 
     async def invoke(self, op: Operation) -> Operation:
         reads = op.f == "read" or (op.f == "txn" and all(f == "r" for f, _, _ in op.value))

@@ -61,7 +61,7 @@ def split(line: str, folder: Path | None) -> list[str]:
 
 
 def with_scripts_escaped(words: Sequence[str]) -> tuple[str, ...]:
-    """Returns `words` with each `${NAME}` in a `sh -c` script escaped, so that splitbrain leaves it for the shell.
+    """Escapes each `${NAME}` in the `sh -c` scripts among `words`. splitbrain then leaves the variable to the shell.
 
     Raises ValueError if a word outside a script refers to a node variable such as `${PORT}`.
     """
@@ -108,7 +108,10 @@ def _matches(pattern: str, folder: Path) -> list[Path]:
 
 
 def is_script(before: Sequence[str]) -> bool:
-    """Returns whether the words `before` end in an option that takes source code, such as `sh -c` or `perl -e`."""
+    """Returns whether the next word of a command is source code. `before` holds the preceding words.
+
+    For example, source code follows `sh -c` and `perl -e`.
+    """
     names = [PurePath(word).name for word in before if word != "--"]
     if len(names) < 2 or not _SCRIPT_OPTION.fullmatch(names[-1]):
         return False

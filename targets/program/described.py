@@ -42,7 +42,7 @@ ANSWER_S_MAX = 1.0
 POLL_S = 0.1
 
 NOT_CLAIMED = ("corruption",)
-"""The faults that a claim does not cover by default, because few programs are designed to survive them.
+"""The faults that claims exclude by default, because few programs are designed to survive these faults.
 
 A claim can cover these faults by listing them under `nemeses`.
 """
@@ -257,13 +257,17 @@ class Described:
             )
 
     def _probe(self, f: str) -> tuple[str, Operation]:
-        """Returns the workload and the operation for the `ready` check. The operation cannot affect the run's
-        results."""
+        """Returns the workload and the operation for the `ready` check.
+
+        The operation cannot affect the run's results.
+        """
         if registers := [name for name in self.workloads if name in DELETING]:
             return registers[0], Operation(f, key=readiness.KEY, value=1 if f == "write" else None)
         if f == "read" and f in OPERATIONS.get(self._workload, ()):
             return self._workload, Operation(f)
-        raise UsageError(f"ready: a {f} needs a client for read-write or register: use a command or a path instead")
+        raise UsageError(
+            f"ready: a {f} needs a client for the workload read-write or register; use a command or a path"
+        )
 
     async def _get(self, cluster: Cluster, node: str, path: str) -> str | None:
         if (answer := await self._ask(cluster, node, path)) is None:

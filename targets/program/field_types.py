@@ -30,8 +30,10 @@ FOLDER = "folder"
 
 
 def invalid(location: Location, message: str) -> ValidationError:
-    """Returns the error for a field that conflicts with other fields. `location` determines the line number in the
-    message."""
+    """Returns the error for a field that conflicts with other fields.
+
+    `location` determines the line number in the message.
+    """
     error: Any = {"type": "value_error", "loc": location, "input": None, "ctx": {"error": message}}
     return ValidationError.from_exception_data("target file", [error])
 
@@ -54,7 +56,10 @@ def beside(folder: Path, name: str) -> Path:
 
 
 def _words(raw: object, info: ValidationInfo) -> object:
-    """Splits a command into words. If a word names a file beside the target file, the word becomes an absolute path."""
+    """Splits a command into words.
+
+    If a word names a file in the directory of the target file, the word is replaced by an absolute path.
+    """
     folder = folder_of(info)
     if isinstance(raw, str):
         raw = command_line.split(raw, folder)

@@ -197,7 +197,7 @@ class Client(Strict):
     def _one_kind(self) -> Client:
         kinds = [name for name in ("http", "command", "python") if getattr(self, name) is not None]
         if len(kinds) != 1:
-            raise ValueError(f"write one of http, command and python, not {' and '.join(kinds) or 'none'}")
+            raise ValueError(f"set exactly one of http, command and python; found {' and '.join(kinds) or 'none'}")
         if self.http is not None and self.workloads:
             raise ValueError("workloads: not allowed with http, because http already lists the workloads")
         if self.shared and self.command is None:
@@ -237,10 +237,11 @@ class Promise(Strict):
 
 
 class Leader(Strict):
-    """The HTTP request that asks a node for the leader. The request is sent to `port`, or else to the clients' port.
+    """The HTTP request that asks a node which node is the leader.
 
-    The response holds the leader's name or address, or a value that indicates whether the responding node is the
-    leader. With `equals`, a node is the leader if its response holds that text.
+    The request is sent to `port`, which defaults to the clients' port. The response holds the leader's name or address.
+    Alternatively, the response says whether the responding node is the leader. If `equals` is set, a node is the leader
+    if its response holds that text.
     """
 
     request: str
@@ -273,7 +274,7 @@ class Ready(Strict):
     def _one_kind(self) -> Ready:
         kinds = [name for name in ("path", "command", "operation") if getattr(self, name) is not None]
         if len(kinds) != 1:
-            raise ValueError(f"write one of path, command and operation, not {' and '.join(kinds) or 'none'}")
+            raise ValueError(f"set exactly one of path, command and operation; found {' and '.join(kinds) or 'none'}")
         return self
 
 
@@ -293,7 +294,7 @@ class Step(Strict):
 
 
 def _spared(raw: object) -> object:
-    """Expands a role, or a list of roles and nodes, to a mapping. The mapping exempts each name from all faults."""
+    """Expands one role, or a list of roles and nodes, to a mapping that exempts each name from all faults."""
     names = [raw] if isinstance(raw, str) else raw
     return dict.fromkeys(map(str, names), ALL_FAULTS) if isinstance(names, list) else raw
 
@@ -338,7 +339,7 @@ class TestFields(Strict):
         return self
 
     def names(self) -> Iterator[tuple[Location, str]]:
-        """Yields the location and the text of each reference to a role or a node."""
+        """Yields each mention of a role or a node in these fields, as `(location, name)`."""
         yield from ((("clients",), name) for name in self.clients)
         yield from ((("spare", name), name) for name in self.spare)
         yield from ((("setup", place, "node"), step.node) for place, step in enumerate(self.setup) if step.node)

@@ -24,7 +24,7 @@ from splitbrain.targets.program.result_paths import Absent, result
 from splitbrain.targets.request_errors import Broken, Malformed, plain
 
 UNUSABLE_MAX = 5
-"""The number of unusable responses after which a run ends with an error.
+"""A run ends with an error after this many unusable responses.
 
 Each kind of operation, such as `read`, is counted separately. Counting stops once an operation of that kind has
 returned a value.
@@ -70,7 +70,7 @@ class HttpResults:
             raise
 
     def read(self, op: Operation, answer: Answer, path: Any) -> Any:
-        """Returns the result at `path` like `extract`, but does not count unusable responses towards `UNUSABLE_MAX`."""
+        """Returns the result at `path`. Unlike `extract`, this method does not count unusable responses."""
         if not isinstance(path, str):
             return path
         if not answer.complete and (answer.body is None or answer.unreadable):
@@ -95,9 +95,10 @@ class HttpResults:
         return found
 
     def _encoding(self, op: Operation, found: Any) -> str | None:
-        """Returns `base64` or `hex` if `found` is a previously written value in that encoding, and otherwise None.
+        """Detects whether `found` is the encoded form of a value that was written earlier.
 
-        Also returns None if `found` already equals a written value without decoding.
+        Returns the encoding, `base64` or `hex`. Returns None if neither encoding matches, or if `found` already equals
+        a written value without decoding.
         """
         first = found[0] if isinstance(found, list) and found else found
         if self._workload == "counter" or self._is_known(op.key, first):  # a sum need not have been written

@@ -37,7 +37,10 @@ if TYPE_CHECKING:
 
 _NAMING = ("name", "number", "role")
 _MERGED = ("environment", "files", "programs", "after")
-"""The fields in which a role or an override adds entries to the defaults. In other fields, the default is replaced."""
+"""The fields that are merged: a role or an override adds its entries to the default entries.
+
+In all other fields, the new value replaces the default.
+"""
 
 
 def _each(each: str) -> str:
@@ -95,8 +98,11 @@ class ProgramFields(Strict):
 
 
 class NodeFields(Strict):
-    """The fields that describe one node. In `after`, the default condition is `completed` for one-shot nodes and
-    `healthy` for others."""
+    """The fields that describe one node.
+
+    `after` lists the nodes to wait for. The default condition is `completed` for a one-shot node, and `healthy` for any
+    other node.
+    """
 
     command: NodeWords | None = None
     programs: dict[RoleName, Annotated[ProgramFields, BeforeValidator(_program)]] = {}
@@ -121,8 +127,10 @@ class Override(NodeFields):
 
 
 class Role(Override):
-    """An entry of `roles`. The role `db` has the nodes `db1`, `db2` and so on. Without `count`, the role has one node,
-    which has the role's name."""
+    """An entry of `roles`.
+
+    With `count`, the role `db` has the nodes `db1`, `db2` and so on. Without `count`, it has a single node named `db`.
+    """
 
     count: Count | None = None
     overrides: dict[str, Override] = {}
@@ -185,7 +193,7 @@ def check_nodes(fields: Fields) -> None:
     """Raises `ValidationError` if the nodes of a target file are incomplete or contradict each other."""
     for name in ("count", "overrides") if fields.roles else ():
         if getattr(fields, name):
-            raise invalid((name,), "not allowed beside roles: move this field into a role")
+            raise invalid((name,), "not allowed at the top level of a file with roles: move this field into a role")
     nodes = nodes_of(fields)
     if len(nodes) > NODES_MAX:
         raise invalid(("roles",), f"a system has at most {NODES_MAX} nodes, but the roles have {len(nodes)}")

@@ -49,7 +49,10 @@ DELETING = ("register", "read-write")
 """The workloads that can delete a key. A deletion is a `write` of null."""
 
 UNORDERED = ("set", "broadcast", "cart", "orders")
-"""The workloads whose reads return a set as a list. These lists are sorted, so that equal sets compare equal."""
+"""The workloads whose reads return a set in the form of a list.
+
+Each list is sorted, so that the order of its elements does not affect comparisons.
+"""
 
 _LIST_READS = (*UNORDERED, "chat", "timeline")
 _VALUE = StrictInt | None

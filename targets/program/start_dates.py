@@ -16,7 +16,7 @@ from splitbrain.targets.program import templates
 YEARS = range(1971, 2200)
 
 MARGIN = timedelta(hours=1)
-"""The time from the moment when a certificate becomes valid to the start of the simulation.
+"""The simulation starts this long after a certificate becomes valid.
 
 This margin keeps the certificate valid when a fault sets a clock back.
 """

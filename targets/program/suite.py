@@ -22,7 +22,10 @@ TEMPLATES = "/opt/antithesis/test/v1"
 """The directory of the test templates in an image."""
 
 Listings = Mapping[str, Mapping[str, bool]]
-"""For each node, a map of the files below `TEMPLATES`. A key is `TEMPLATE/NAME`, and True marks an executable file."""
+"""Maps each node to its files below `TEMPLATES`.
+
+Each file is named `TEMPLATE/NAME`, and maps to True if it is executable.
+"""
 
 _PREFIXES: Mapping[str, Kind] = {
     "first_": "first",
@@ -126,7 +129,10 @@ def _of_templates(directory: str, files: Mapping[str, bool], nodes: tuple[str, .
 
 
 def _merged(commands: Sequence[SuiteCommand]) -> list[SuiteCommand]:
-    """Merges commands of the same name from different nodes. Checks that each template has something to run."""
+    """Merges the commands that have the same name on different nodes.
+
+    Raises `UsageError` if a template has neither a driver nor an `anytime_` command.
+    """
     merged: dict[str, SuiteCommand] = {}
     for one in commands:
         merged[one.name] = replace(one, nodes=(*merged[one.name].nodes, *one.nodes)) if one.name in merged else one

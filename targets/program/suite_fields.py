@@ -48,7 +48,7 @@ class SuiteEntry(Strict):
             raise ValueError("set exactly one of command and templates")
         if self.templates is not None:
             if extra := sorted(self.model_fields_set & {"when", "name"}):
-                raise ValueError(f"{extra[0]}: not allowed with templates, whose file names determine when they run")
+                raise ValueError(f"{extra[0]}: not allowed with templates; the file names determine when commands run")
             if not self.files:
                 raise ValueError(
                     "templates: remove this entry; splitbrain finds the templates in an image automatically"

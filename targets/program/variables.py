@@ -17,7 +17,9 @@ _REFERENCE = re.compile(r"\$\{([A-Za-z_]\w*)(?::-([^{}]*))?\}", re.ASCII)
 
 
 def substituted(text: str, *, defaults: bool = True) -> str:
-    """Replaces each `${NAME}` whose value is short or comes from a default. Other references stay in `text`.
+    """Replaces `${NAME}` references with their values, but only with short values and defaults.
+
+    All other references stay in `text`.
 
     If `defaults` is false, a reference with a default is left for the program that reads the text.
     """

@@ -41,7 +41,10 @@ class RabbitMQ:
     recovery_s: float = 10
     partitions: str = "ignore"
     expected_exits: Sequence[str] = ("timeout_waiting_for_",)
-    """Log patterns that mark an exit as expected. A starting node exits if it cannot reach its peers in time."""
+    """Log patterns that mark an exit as expected.
+
+    During startup, a node exits if it cannot reach its peers in time.
+    """
 
     @property
     def claims(self) -> Sequence[Claim]:

@@ -214,7 +214,7 @@ class SetClient(SqlClient):
 
 
 class BankClient(SqlClient):
-    """A client that stores each bank account in a row. The row holds the current balance minus the opening balance.
+    """A client that stores each bank account in a row. The row holds the net change since the account was opened.
 
     Like an application, a transfer reads both accounts and then writes the new balances. Only transaction isolation
     protects concurrent transfers from each other.
@@ -237,7 +237,7 @@ class BankClient(SqlClient):
 
 
 class ExclusiveInsertsClient(SqlClient):
-    """A client whose transactions first search two tables for a key. If the key is absent, they insert it."""
+    """A client that inserts a key only if the key is absent from two tables. Each transaction first searches both."""
 
     async def insert(self, op: Operation) -> Any:
         for table in ("firsts", "seconds"):

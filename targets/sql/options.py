@@ -58,10 +58,10 @@ def promises(isolation: str, *, money: bool, snapshots: bool = False) -> dict[st
 
 
 def despite_lost_commits(expected: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns the weaker properties that still hold if a crash can undo a commit that clients have already read.
+    """Returns the weaker properties that hold if a crash can undo a commit.
 
-    `expected` holds the properties of each workload without crashes. A client that read an undone commit has in effect
-    made a dirty read. Each snapshot is still internally consistent.
+    `expected` holds the properties of each workload without crashes. A client may have read a commit before the crash
+    undid it, which is in effect a dirty read. Each snapshot is still internally consistent.
     """
     remaining = {**expected, **_ACKNOWLEDGED}
     return {workload: remaining[workload] for workload in expected if workload != "long-fork"}

@@ -21,7 +21,10 @@ from splitbrain.targets.sql.tables import Tables
 
 ALONE = ("kill", "pause", "clock", "power")
 FAULTS = (*ALONE, "partition", "packet")
-"""The faults under which a multi-node database must keep its guarantees: single-node and network faults."""
+"""The faults under which a multi-node database must keep its guarantees.
+
+These are the faults in `ALONE`, and the network faults.
+"""
 
 CRASHES = frozenset(("kill", "power"))
 

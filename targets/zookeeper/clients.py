@@ -140,7 +140,7 @@ class RegisterClient(ZooKeeperClient):
         return op.value
 
     async def _set_below(self, root: int, path: str, value: Any, version: int) -> bool:
-        """Sets a znode's data if the znode is at `version` and the root znode is at version `root`."""
+        """Sets a znode's data if two versions match. The znode must be at `version`, and the root znode at `root`."""
         steps = [
             (records.CHECK, records.of_version("/", root)),
             (records.SET_DATA, records.set_data(path, _data(value), version)),

@@ -13,7 +13,7 @@ CREATE, DELETE, GET_DATA, SET_DATA, SYNC, GET_CHILDREN, CHECK, MULTI, RECONFIG =
 ANY_VERSION = -1
 
 _OPEN_TO_ALL = struct.pack(">ii", 1, 31)
-"""The start of an encoded access control list that has one entry, which grants all permissions."""
+"""The start of an encoded access control list. The list has a single entry, which grants all permissions."""
 
 
 def text(value: str | bytes) -> bytes:

@@ -24,7 +24,10 @@ from splitbrain.workloads.register import Register
 FAULTS = ("partition", "kill", "pause", "clock", "packet", "power", "membership")
 
 CRASHES = ("kill", "power")
-"""The faults that end a node's process. A leader that has crashed cannot serve stale reads."""
+"""The faults that end a node's process.
+
+These faults cannot cause stale reads, because a crashed leader serves no requests.
+"""
 
 READY_S_MAX = 60.0
 POLL_S = 0.1

@@ -11,7 +11,7 @@ from splitbrain.targets.bundled.servers.raft_log import Entry
 
 
 class KeepsItsTail(AsyncReplica):
-    """A deposed primary that keeps its unreplicated writes when it follows the new primary, instead of undoing them.
+    """A deposed primary that follows the new primary, but fails to undo its own unreplicated writes.
 
     Such writes are called errant transactions, and occurred in GitHub's failover of October 2018.
     """

@@ -10,9 +10,10 @@ GRACE_S = 1.0
 
 
 class ForgetsRemovals(Crdt):
-    """A server that merges sets incorrectly: it keeps an element unless both copies mark the element as removed.
+    """A server that merges sets incorrectly. It removes an element only if both copies mark the element as removed.
 
-    A server that missed a removal therefore restores the element, as deleted items resurface in Amazon Dynamo's carts.
+    If one server missed a removal, the element therefore returns. Deleted items reappear in Amazon Dynamo's carts in
+    the same way.
     """
 
     def _join(self, kind: str, mine: Entry, theirs: Entry) -> Entry:

@@ -68,7 +68,9 @@ class Dynamo(Node):
         return {"type": "read_ok", "values": held.in_order(), "context": held.clock}
 
     async def on_write(self, source: str, body: Body) -> Body:
-        """Writes a value. The value replaces the previously read values, which the request's `context` identifies.
+        """Writes a value, which replaces the values that the client has read.
+
+        The request's `context` identifies those values.
 
         Without a context, all existing values remain.
         """
@@ -94,7 +96,10 @@ class Dynamo(Node):
             self.send(peer, {"type": "gossip", "items": [_item(key, held)]})
 
     def _overwritten(self, held: Siblings, context: Clock) -> Siblings:
-        """Returns a key's state without the values that `context` covers. The result's clock includes `context`."""
+        """Removes the values that `context` covers from a key's state, and returns the new state.
+
+        The vector clock of the new state includes `context`.
+        """
         return without(held, context)
 
     # Between servers --------------------------------------------------------------------------------------------------

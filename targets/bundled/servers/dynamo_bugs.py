@@ -20,7 +20,10 @@ class LastSiblingWins(Dynamo):
 
 
 class ClockNotMerged(Dynamo):
-    """A server that merges another replica's values but ignores its vector clock. Overwritten values then look new."""
+    """A server that merges the values from another replica, but ignores that replica's vector clock.
+
+    Values that were already overwritten then appear to be new.
+    """
 
     def _merged(self, ours: Siblings, theirs: Siblings) -> Siblings:
         return Siblings(ours.clock, merge(ours, theirs).values)

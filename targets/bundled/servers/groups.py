@@ -46,7 +46,7 @@ class Groups:
         return (record for group in groups for _, record in self._groups[group].values())
 
     def differing(self, sums: Sequence[int], random: Random) -> list[int]:
-        """Returns the groups whose checksums differ from a peer's. Returns only as many groups as fit in one message.
+        """Returns the groups whose checksums differ from a peer's. The result is limited to fit in one message.
 
         The groups are chosen at random, so that every group is eventually repaired.
         """

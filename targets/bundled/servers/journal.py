@@ -136,7 +136,7 @@ class Journal:
 
 
 class _ExitOnFailure:
-    """A context manager for disk writes that turns an `OSError` into `SystemExit` and rejects all later writes."""
+    """A context manager for disk writes. It converts an `OSError` to `SystemExit`, and then rejects later writes."""
 
     def __init__(self, name: str) -> None:
         self._name = name

@@ -119,7 +119,7 @@ class Leased(Ordered):
     # Claiming the lease -----------------------------------------------------------------------------------------------
 
     def _watch(self) -> None:
-        """Tries to acquire the lease if the lease that this server last granted has expired.
+        """Tries to acquire the lease, but only after this server's most recent grant has expired.
 
         Runs at random intervals, so that candidates rarely collide.
         """

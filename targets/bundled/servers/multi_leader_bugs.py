@@ -12,7 +12,7 @@ ASK_S = 0.1
 
 
 class StampsByClock(MultiLeader):
-    """A server that uses raw wall-clock timestamps. If the clock is set back, older writes beat newer ones.
+    """A server that uses raw wall-clock timestamps. If its clock is set back, an older write can win over a newer one.
 
     Real-world example: Cassandra with clocks that NTP corrects.
     """
@@ -22,7 +22,9 @@ class StampsByClock(MultiLeader):
 
 
 class ReadsAnywhere(MultiLeader):
-    """A server that forwards each read to a random replica. A client can then miss a write that it has already seen.
+    """A server that forwards each read to a random replica.
+
+    A client can then see a write in one read, but not in a later read.
 
     Real-world example: replicas behind a load balancer without sticky sessions.
     """

@@ -85,7 +85,10 @@ class Outbox(Node):
                 self._number = record[0]
 
     def _to_keep(self) -> list[list[Any]]:
-        """Returns the records for a compacted journal: the last delivered number, then the undelivered entries."""
+        """Returns the records for a compacted journal.
+
+        The first record holds the number of the last delivered entry. The other records are the undelivered entries.
+        """
         delivered = self._waiting[0][0] - 1 if self._waiting else self._number
         return [["delivered", delivered], *self._waiting]
 

@@ -80,7 +80,7 @@ class Acceptor(Polling):
         self.answer(source, body, answer)
 
     async def on_query(self, source: str, body: Body) -> None:
-        """Responds with the ballot and state that this acceptor last accepted for a key. Makes no promise."""
+        """Responds with the last accepted ballot and state of a key. The acceptor promises nothing in this response."""
         slot = self.slots.get(key_of(body)) or Slot()
         answer = {"accepted": slot.accepted, "state": slot.state}
         await self._make_durable()

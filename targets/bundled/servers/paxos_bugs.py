@@ -13,7 +13,7 @@ FLUSH_S = 1.0
 
 
 class AcceptsLowerBallots(Paxos):
-    """An acceptor that accepts a lower ballot than it has promised. Two competing proposers can then both succeed.
+    """An acceptor that breaks its promise by accepting a lower ballot. Two competing proposers can then both succeed.
 
     Real-world example: implementations that check the ballot only in the prepare handler.
     """
@@ -70,9 +70,9 @@ class FlushesLater(Paxos):
 
 
 class ReadsUnfinished(Paxos):
-    """A server that polls a majority for a read, and returns the newest state even if that state is undecided.
+    """A server that serves a read by polling a majority, and returns the newest state even if it is undecided.
 
-    The next read may therefore miss the state, as with quorum reads that have no second round.
+    The next read may therefore return an older state. Quorum reads without a second round have the same problem.
     """
 
     async def _decided(self, key: str | int) -> State | None:
@@ -81,9 +81,9 @@ class ReadsUnfinished(Paxos):
 
 
 class TriesAgainBlindly(Paxos):
-    """A proposer that retries an interrupted change without checking whether another proposer has completed it.
+    """A proposer that always retries an interrupted change, even if another proposer has already completed the change.
 
-    This restores an overwritten value, as any retry of a non-idempotent operation can.
+    The retry can restore an overwritten value. Any retry of a non-idempotent operation has this risk.
     """
 
     def _done(self, state: State, request: list[int]) -> Body | None:

@@ -46,7 +46,7 @@ class Polling(Node):
         return answers
 
     def answer(self, source: str, question: Body, body: Body) -> None:
-        """Sends `body` to the server `source`, as the reply to its quorum request `question`."""
+        """Replies to the quorum request `question`, by sending `body` to the server `source`."""
         self._deliver(source, {**body, "type": "answer", "poll": question["poll"]})
 
     def on_answer(self, source: str, body: Body) -> None:

@@ -20,7 +20,7 @@ from splitbrain.targets.bundled.servers.leased import Leased
 from splitbrain.targets.bundled.servers.ordered import unavailable
 
 LEASES_MISSED_MAX = 3
-"""The number of lease durations that a primary waits for its lease to be renewed. After that time, it resigns.
+"""A primary resigns if its lease has not been renewed after this many lease durations.
 
 During the wait, the primary rejects requests. It resumes service if a majority responds again.
 """

@@ -30,7 +30,7 @@ from splitbrain.targets.bundled.servers.requests import field, key_of
 from splitbrain.targets.bundled.servers.values import steps_of
 
 HOPS_MAX = 2
-"""Maximum number of times that a request is forwarded. The longest route is to a follower and then to the leader."""
+"""Maximum number of times that a request is forwarded: first to a follower, and from there to the leader."""
 
 PATIENCE_S = 1.5
 """Timeout for a forwarded request."""
@@ -119,7 +119,7 @@ class Raft(Reconfigurable):
         return answer
 
     def confirmed(self, round: int) -> None:
-        """Serves the reads that were waiting for a majority to acknowledge the broadcast numbered `round`."""
+        """Called when a majority has acknowledged the broadcast `round`. Serves the reads that waited for this."""
         served = 0
         for needed, read, answer in self._reads:
             if needed > round:

@@ -44,7 +44,7 @@ class _UnsyncedLog(RaftLog):
 
 
 class CommitsOldTerms(Raft):
-    """A follower that commits entries without knowing that they match the leader's log.
+    """A follower that commits entries without checking that they match the leader's log.
 
     The follower adopts the leader's commit index, and so can apply a deposed leader's entries. Figure 2 of the Raft
     paper limits the commit index to the "index of last new entry", which implementations often overlook.
@@ -72,7 +72,10 @@ class _EagerlyTruncated(RaftLog):
 
 
 class AppliesRepeats(Raft):
-    """A server that applies duplicate commands. A write that is delivered twice can restore an overwritten value."""
+    """A server that applies duplicate commands.
+
+    If a write is delivered twice, the duplicate can restore a value that was overwritten in the meantime.
+    """
 
     def __init__(self, host: Host, **options: Any) -> None:
         super().__init__(host, **options)
@@ -125,9 +128,9 @@ class SnapshotsWithoutMemory(Raft):
 
 
 class SnapshotsWithoutTail(Raft):
-    """A server whose journal compaction also discards the log entries after the snapshot.
+    """A server that discards too much when it compacts its journal: it also drops the entries after the snapshot.
 
-    A restart then loses the acknowledged entries that follow the snapshot.
+    A restart then loses those entries, even if they were acknowledged.
     """
 
     def __init__(self, host: Host, **options: Any) -> None:

@@ -40,7 +40,7 @@ class Voter(Node):
         self.role = FOLLOWER
         self.leader: str | None = None
         self.guide: str | None = None
-        """The follower to which this server forwards client requests while the leader is unknown."""
+        """The follower that receives this server's client requests as long as this server does not know the leader."""
         self.election_ns = election_ms * 1_000_000
         self._leader_seen_ns = -(1 << 62)
         self._deadline_ns = 0
@@ -76,7 +76,7 @@ class Voter(Node):
             self.resigned()
 
     async def promise(self, dest: str, body: Body) -> None:
-        """Syncs the log and then sends `body` to `dest`, unless the term has changed in the meantime."""
+        """Syncs the log, and then sends `body` to `dest`. Sends nothing if the term changed during the sync."""
         await self.state.sync()
         if self.state.term == body["term"]:
             self.send(dest, body)

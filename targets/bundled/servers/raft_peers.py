@@ -25,7 +25,7 @@ class Progress:
     probing: bool = False
     """True while the leader searches for the point where both logs match. No entries are sent meanwhile."""
     beaten: int = -1
-    """The value of `match` at the last heartbeat, or -1 if the follower had no unacknowledged entries at that time."""
+    """The value of `match` at the last heartbeat. It is -1 if the follower had acknowledged every entry sent to it."""
 
     def skip_to(self, next: int) -> None:
         """Moves the follower's next index past the compacted entries. Probing restarts from that index."""

@@ -125,7 +125,10 @@ class RaftServer(Voter):
         return self._acknowledge(source, body, ok=True, next=snapshot.index + 1)
 
     def _follows(self, source: str, body: Body) -> bool:
-        """Returns False if a message is from an earlier term. Otherwise follows the sender and returns True."""
+        """Returns whether to accept a message. A message from an earlier term is rejected.
+
+        If the message is accepted, this server becomes a follower of the sender.
+        """
         term = body["term"]
         if term < self.state.term:
             return False
@@ -150,9 +153,9 @@ class RaftServer(Voter):
             self.restored(snapshot.state)
 
     def _learn_commit(self, commit: int, agreed: int) -> None:
-        """Advances the commit index to the lower of `commit` (the leader's commit index) and `agreed`.
+        """Advances the commit index to `commit`, but not beyond `agreed`.
 
-        `agreed` is the last index at which this log is known to match the leader's log.
+        `commit` is the leader's commit index. This log is known to match the leader's log up to the index `agreed`.
         """
         self._commit(min(commit, agreed))
 
@@ -187,7 +190,7 @@ class RaftServer(Voter):
         self._beat(self.state.term)
 
     def _beat(self, term: int) -> None:
-        """Sends a heartbeat and probes stalled followers. Resigns instead if the leader has lost its majority."""
+        """Sends a heartbeat and probes stalled followers. If the leader has lost its majority, it resigns instead."""
         if self.role != LEADER or self.state.term != term:
             return
         if not self._peers.quorum_since(self.clock.monotonic() - 2 * self.election_ns):

@@ -147,9 +147,10 @@ class Sharded(Owner):
                 work.tickets[node] = answer["ticket"]
 
     async def _finish(self, work: Work, written: dict[Key, Any]) -> None:
-        """Commits the transaction, after checking that it still holds its locks on the servers where it writes nothing.
+        """Commits the transaction.
 
-        Writes on a single owner are committed directly. Writes on several owners use two-phase commit.
+        On the servers where the transaction only reads, it must still hold its locks. This is checked first. Writes on
+        a single owner are then committed directly, and writes on several owners use two-phase commit.
         """
         writes = {node: [[key, written[key]] for key in keys if key in written] for node, keys in work.places.items()}
         writers = [node for node in work.tickets if writes[node]]

@@ -57,7 +57,10 @@ class GoesOnServing(Sharded):
 
 
 class HandsOverTooSoon(Sharded):
-    """A server that hands over a shard while transactions hold locks on it. The new owner never gets their writes."""
+    """A server that hands over a shard while transactions hold locks on the shard.
+
+    The writes of those transactions never reach the new owner.
+    """
 
     def _in_use(self, number: int) -> bool:
         return False
@@ -105,9 +108,10 @@ class LocksTooLate(Sharded):
 
 
 class ValidatesWritesAlone(Sharded):
-    """A coordinator that provides only snapshot isolation. It checks for conflicts only on keys that it writes.
+    """A coordinator that provides only snapshot isolation, which allows write skew.
 
-    The first committer wins. Other transactions may change the keys that it only read (snapshot isolation: write skew).
+    A transaction is checked for conflicts only on the keys that it writes, and the first committer wins. If it only
+    reads a key, another transaction may change that key.
     """
 
     async def _lock(self, work: Work, *, hold: bool) -> None:

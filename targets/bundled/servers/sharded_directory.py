@@ -25,10 +25,10 @@ from splitbrain.targets.bundled.servers.raft_election import LEADER
 from splitbrain.targets.bundled.servers.raft_server import RaftServer
 
 HOPS_MAX = 2
-"""Maximum number of times that a proposal is forwarded. The longest route is to a follower and then to the leader."""
+"""Maximum number of times that a proposal is forwarded: first to a follower, and from there to the leader."""
 
 AGAIN_S = 0.15
-"""Time to wait for a proposal to appear in the log before proposing again."""
+"""A proposal is repeated if it has not appeared in the log after this time."""
 
 PROPOSALS_MAX = 8
 """Maximum number of attempts to get a commit decision into the Raft log."""
@@ -61,10 +61,10 @@ class Directory(RaftServer):
         """Called when the owner of `shard` may have changed. Several moves may result in a single call."""
 
     def decided(self, transaction: str) -> None:
-        """Called when the decision to commit or abort `transaction` is committed in the Raft log."""
+        """Called when the Raft log has recorded the final outcome of `transaction`, which is commit or abort."""
 
     def epoch_at(self, node: str, shard: int, after: int) -> int | None:
-        """Returns the next epoch in which `node` owns `shard`. Only epochs greater than `after` are considered.
+        """Returns the first epoch after the epoch `after` in which `node` owns `shard`.
 
         Returns None if there is no such epoch.
         """

@@ -31,7 +31,7 @@ from splitbrain.targets.bundled.servers.ring import shard_of
 from splitbrain.targets.bundled.servers.sharded_directory import Directory
 
 HOLD_S = 0.5
-"""The time in seconds within which a transaction must prepare after requesting locks. Otherwise it loses the locks."""
+"""After a transaction requests locks, it has this many seconds to prepare. Otherwise it loses the locks."""
 
 DOUBT_S = 0.25
 """The interval between proposals to abort a prepared transaction whose outcome is still unknown."""
@@ -90,7 +90,10 @@ class Owner(Directory):
         self._journal = Journal(host.disk, "shards.log")
 
     async def start(self) -> None:
-        """Recovers the shards and starts Raft. The Raft log supplies the outcome of prepared transactions."""
+        """Recovers the shards and starts Raft.
+
+        A recovered transaction may be prepared but unfinished. Its outcome is read from the Raft log.
+        """
         prepared: dict[str, Pairs] = {}
         for kind, *rest in self._journal.recover():
             self._grown += 1
@@ -119,7 +122,7 @@ class Owner(Directory):
     # Locks and votes --------------------------------------------------------------------------------------------------
 
     async def on_lock(self, source: str, body: Body) -> Body | None:
-        """Locks and reads the keys in a request. The locks are kept afterwards only if the request sets `hold`.
+        """Locks and reads the keys in a request. Releases the locks immediately, unless the request sets `hold`.
 
         The request's `keys` field is a list of `[key, exclusive]` pairs.
         """
@@ -207,7 +210,7 @@ class Owner(Directory):
         self.after(DOUBT_S, lambda: self._in_doubt(transaction))
 
     def _in_doubt(self, transaction: str) -> None:
-        """Proposes to abort a prepared transaction. This ensures that the Raft log records some outcome for it."""
+        """Proposes to abort a prepared transaction, so that the transaction cannot stay undecided forever."""
         if transaction in self.holds:
             self.suggest(["abort", transaction])
             self._in_doubt_later(transaction)
@@ -280,9 +283,10 @@ class Owner(Directory):
             self.spawn(self._fetch(shard))
 
     async def _fetch(self, number: int) -> None:
-        """Fetches a shard from its previous owner. Repeats if the shard has moved to this server several times.
+        """Fetches a shard from its previous owner.
 
-        This server starts serving the shard only after the data is durable locally.
+        If the shard has moved to this server several times, it is fetched once for each move. This server starts
+        serving the shard only after the data is durable locally.
         """
         while (epoch := self.epoch_at(self.name, number, self._epoch_here(number))) is not None:
             source = self.owners[number][epoch - 2]

@@ -24,7 +24,7 @@ ENTRIES_MAX = 256
 """Maximum number of entries in one message."""
 
 HEARD_NS_MAX = 1_000_000_000
-"""The time without a response after which a follower is considered down. Such a follower is sent no snapshots."""
+"""A follower is considered down if it has not responded for this long. The leader then sends it no snapshots."""
 
 
 class Shipping(Node):
@@ -84,13 +84,16 @@ class Shipping(Node):
         """Called on a follower when the leader reports that entries up to `index` are safe from rollback."""
 
     def outcome_of_settled(self) -> Any:
-        """Returns the state of the state machine at the log index `settled`, as a JSON value that is never modified."""
+        """Returns a JSON snapshot of the state machine at the log index `settled`. The snapshot is never modified."""
         raise NotImplementedError
 
     # Compaction -------------------------------------------------------------------------------------------------------
 
     def cut_if_long(self) -> None:
-        """Schedules a compaction if the journal has grown enough. Entries that could still be rolled back are kept."""
+        """Schedules a compaction if the journal has grown enough.
+
+        The compaction keeps all entries that could still be rolled back.
+        """
         if self._is_long():
             self.spawn(self._cut())
 
@@ -202,7 +205,10 @@ class Shipping(Node):
         return self._reply_to_log(source, body, snapshot.index, ok=True, next=snapshot.index + 1)
 
     def _refuses(self, source: str, body: Body) -> bool:
-        """Returns True if a message is from an earlier term and must be rejected. Otherwise follows the sender."""
+        """Returns whether to reject a message because it is from an earlier term.
+
+        If the message is accepted, this server becomes a follower of the sender.
+        """
         if body["term"] < self.state.term:
             return True
         self.led_by(source, body["term"])
@@ -222,7 +228,7 @@ class Shipping(Node):
             self.follow(term, leader)
 
     async def promise(self, dest: str, body: Body) -> None:
-        """Syncs the log and then sends `body` to `dest`, unless the term has changed in the meantime."""
+        """Syncs the log, and then sends `body` to `dest`. Sends nothing if the term changed during the sync."""
         await self.state.sync()
         if self.state.term == body["term"]:
             self.send(dest, body)

@@ -12,7 +12,7 @@ from splitbrain.targets.bundled.servers.values import Step, steps_of
 
 
 class SellsFromPages(Shop):
-    """A shop that checks the stock on the product page instead of in the checkout.
+    """A shop that trusts the stock count on the product page, instead of checking the stock during checkout.
 
     The shop oversells when the page is stale. This resembles a stock count that is served from a cache or a read
     replica.
@@ -70,7 +70,9 @@ def _only_reads(steps: list[Step]) -> bool:
 
 
 class NeverRefreshed(Shop):
-    """A server that refreshes a cached page only after a local change. Changes on other servers never appear.
+    """A server that refreshes a cached page only after a local change.
+
+    The page never shows changes that were made on other servers.
 
     Real-world example: a cache that is never invalidated.
     """

@@ -17,7 +17,7 @@ class HintsInMemory(SloppyQuorum):
 
 
 class HintsSentOnce(SloppyQuorum):
-    """A stand-in replica that deletes a hinted write as soon as it is sent, without waiting for confirmation.
+    """A stand-in replica that sends a hinted write and deletes it at once, without waiting for confirmation.
 
     Real-world example: handoff over a transport that is assumed to be reliable.
     """

@@ -6,7 +6,7 @@ from splitbrain.targets.bundled.servers.sync_replicas import SyncReplicas
 
 
 class WaitsForMost(SyncReplicas):
-    """A primary that acknowledges a write once a majority has stored it, although every replica serves reads.
+    """A primary that acknowledges a write once a majority has stored it. However, every replica serves reads.
 
     A lagging replica therefore returns stale values. This is semi-synchronous replication, as with MySQL's
     `rpl_semi_sync_source_wait_for_replica_count`.
@@ -17,7 +17,9 @@ class WaitsForMost(SyncReplicas):
 
 
 class ReadsUnacknowledged(SyncReplicas):
-    """A replica that lets reads see uncommitted writes. A later read on another replica can return an older value.
+    """A replica that lets reads see uncommitted writes.
+
+    A client can then read a new value here, and later read an older value on another replica.
 
     Real-world example: dirty reads on synchronous standbys, as with PostgreSQL's `remote_apply`.
     """
