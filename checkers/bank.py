@@ -86,7 +86,7 @@ class Bank(CollectionChecker):
         return f"{count(stats['reads'], 'read')} found the same total, during {count(stats['transfers'], 'transfer')}"
 
     def _ending(self, history: History) -> dict[str, int | None]:
-        """Compares each final read's total with the expected total. Returns the largest surplus and shortfall.
+        """Returns the largest surplus and the largest shortfall of money among the final reads.
 
         Both values are None if there is no final read or the expected total is not given.
         """

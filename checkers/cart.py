@@ -121,7 +121,10 @@ class _Carts:
         return seen
 
     def judge(self, item: int, add: Request, final: list[tuple[Request, set[Any]]], findings: Findings) -> None:
-        """Records an anomaly for the first final read in which `item` is wrongly missing or wrongly present."""
+        """Records an anomaly if a final read contains `item` after its removal, or if a final read has lost `item`.
+
+        Only the first such read is reported.
+        """
         taken = self.taken.get(item)
         for read, seen in final:
             where = f"(read on {read.node} at {at(read.end_ns)})"

@@ -114,7 +114,7 @@ class _Backlog:
 
     @property
     def seconds(self) -> float:
-        """The time from the heal to the last read that missed an update, or 0 if there is no such read."""
+        """The catch-up time, measured from the heal to the last stale read. It is 0 if no read missed an update."""
         return 0.0 if self.latest is None else round((self.latest.read.start_ns - self.stretch.healed_ns) / 1e9, 6)
 
     def spans(self, time_ns: int) -> bool:
@@ -122,7 +122,7 @@ class _Backlog:
         return self.stretch.healed_ns <= time_ns and (self.stretch.last or time_ns < self.stretch.end_ns)
 
     def take(self, miss: Miss) -> None:
-        """Keeps `miss` if it is the latest so far. Ignores it if the missed update became known after the heal."""
+        """Updates `latest` if `miss` is more recent. Only updates that were known by the time of the heal count."""
         healed_ns, read = self.stretch.healed_ns, miss.read
         if miss.update.known_ns > healed_ns or not self.spans(read.start_ns):
             return

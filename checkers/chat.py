@@ -43,7 +43,7 @@ class NoLostMessage(NothingLost):
 
 
 class CausalOrder:
-    """Chats: if a user saw message A before sending message B, every read that shows B shows A before B."""
+    """Chats: if a user saw message A and then sent message B, any read that contains B must list A first."""
 
     figures: ClassVar[Mapping[str, str]] = {
         "answers shown without their question": "answer_without_question",
@@ -51,7 +51,7 @@ class CausalOrder:
     }
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Checks that reads list each message after the messages that its sender had seen.
+        """Checks the causal order of messages. If a sender had seen earlier messages, reads must list those first.
 
         The later message is called the answer, and the earlier message the question. Each such pair is reported at most
         once.

@@ -41,14 +41,15 @@ class _Key:
     """The highest offset committed so far, and the history row of that commit."""
     is_acknowledged: bool = False
     current: dict[int, tuple[int, float]] = field(default_factory=dict)
-    """The candidates for the most recent commit. Each is stored as (offset, row of its acknowledgement).
+    """The commits that may be the most recent one.
 
-    The row is infinity for a commit that has not been acknowledged.
+    Each commit is stored as a pair of its offset and the history row of its acknowledgement. The row is infinity if the
+    commit has not been acknowledged.
     """
     floors: dict[int, int] = field(default_factory=dict)
-    """For each pending read of the committed offset, the lowest offset that the read can return without being stale.
+    """Maps each pending read of the committed offset to a lower bound. The read is stale if it returns a lower offset.
 
-    Operations that began before any commit was acknowledged have no entry.
+    A read has no entry if it began before the first commit was acknowledged.
     """
 
     def invoke(self, row: int, offset: int) -> None:
@@ -76,7 +77,9 @@ def split(history: History) -> tuple[History, History | None]:
 
 
 def check(history: History) -> tuple[list[Anomaly], int]:
-    """Checks reads of committed offsets. Returns the anomalies (offsets too high) and the number of stale reads.
+    """Checks the reads of committed offsets, and returns the anomalies and the number of stale reads.
+
+    A read is an anomaly if it returns an offset that is too high.
 
     Raises `HistoryError` for a malformed operation.
     """
@@ -106,7 +109,10 @@ def check(history: History) -> tuple[list[Anomaly], int]:
 
 
 def _ahead(history: History, row: int, key: str, offset: int, state: _Key) -> Anomaly | None:
-    """Returns an anomaly if the offset in the response at `row` exceeds the highest committed offset by more than 1."""
+    """Returns an anomaly if the response at `row` reports an offset that is too high.
+
+    The offset may exceed the highest committed offset by at most 1.
+    """
     highest, commit = state.highest
     if offset <= highest + 1:
         return None

@@ -1,4 +1,4 @@
-"""Containment: nodes that are down or cut off make only their own part of the data unavailable.
+"""Containment: if some nodes are down or cut off, the data on the other nodes stays available.
 
 In a sharded store, a failed node should affect only the keys that it owns. The checker does not know which node owns a
 key, so only the number of affected keys is limited. The timeline is split wherever a fault begins or ends. In each
@@ -38,14 +38,17 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 DEVIATIONS = 3
-"""A node may hold more keys than expected by chance alone. The checker tolerates this many standard deviations."""
+"""The number of standard deviations by which a node's key count may exceed the expected count.
+
+Keys are distributed by a hash, so a node can own more than its share by chance.
+"""
 
 WITNESSES_MAX = 8
 """Maximum number of unanswered operations included in an anomaly."""
 
 
 class Containment:
-    """Containment: nodes that are down or cut off make only their own part of the data unavailable.
+    """Containment: if some nodes are down or cut off, the data on the other nodes stays available.
 
     With n nodes, each node's fair share is 1/n of the keys. In a run without faults, no key may be unavailable.
 
@@ -117,7 +120,7 @@ class Containment:
 
 @dataclass(slots=True)
 class _Piece:
-    """An interval of the run, with the client operations that were sent to the majority side during that interval.
+    """An interval of the run, and the client operations that the majority side received in that interval.
 
     The interval is `[start_ns, end_ns)`. `away` lists the unreachable nodes.
     """
@@ -130,7 +133,7 @@ class _Piece:
     unanswered: dict[str, list[int]] = field(default_factory=dict)
 
     def take(self, answers: Answers, majority: Collection[str]) -> None:
-        """Counts, for each key, the operations that were sent to the `majority` nodes during this interval."""
+        """Counts this interval's operations by key. Only operations sent to the `majority` nodes are counted."""
         for row in answers.between(self.start_ns, self.end_ns):
             node = answers.node[row]
             if answers.key[row] >= 0 and node >= 0 and answers.nodes[node] in majority:

@@ -115,7 +115,7 @@ class _Read:
 
 @dataclass(slots=True)
 class _Key:
-    """The reads of one key after the faults were healed. `asked` lists the nodes that were sent a final read."""
+    """The reads of one key after all faults were healed. `asked` lists the nodes to which a final read was sent."""
 
     key: str | int | None
     reads: list[_Read] = field(default_factory=list)

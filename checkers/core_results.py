@@ -79,7 +79,7 @@ def key_result(keys: Sequence[_core.KeyVerdict], model: str, *, seconds: float) 
 
 
 def proven(result: Result, history: History) -> Result:
-    """Returns `result`, changed from a pass to inconclusive if no operation in the history completed."""
+    """Changes a passing result to inconclusive if no operation completed. Returns any other result unchanged."""
     if result.verdict is not Verdict.PASS or history.is_answered:
         return result
     return replace(result, verdict=Verdict.INCONCLUSIVE, why="no operation was completed, which proves nothing")

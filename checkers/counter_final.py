@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 SUMS_SPAN_MAX = 1 << 18
-"""The `exact` check runs only if the lowest and highest possible counter values differ by at most this much.
+"""The widest range of possible counter values for which the `exact` check runs.
 
 If the range is wider, a read only has to lie within the range.
 """

@@ -24,7 +24,7 @@ The numbers added to a counter are limited to 28 digits, so that their sums also
 PERMITS_MAX = 1 << 31
 
 HELD_MAX = 1_000_000
-"""Maximum number of a semaphore's permits that may already be held when a history starts."""
+"""Maximum number of permits that may already be taken from a semaphore at the start of a history."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,7 +138,7 @@ def _semaphore(
 ) -> Start:
     held = 0 if initial is None else permits - initial
     if not 0 <= held <= min(permits, HELD_MAX):
-        few = f", of which at most {HELD_MAX:,} may be held" if permits > HELD_MAX else ""
+        few = f" (at most {HELD_MAX:,} permits may be held at the start)" if permits > HELD_MAX else ""
         raise UsageError(
             f"semaphore: initial must be a number of free permits, from 0 to {permits:,}{few}, not {initial!r}"
         )

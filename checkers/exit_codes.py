@@ -69,7 +69,7 @@ def _outcome(completed: Operation | None) -> str:
 
 
 def _unproven(planned: Mapping[str, Any], succeeded: set[str], started: set[str]) -> str:
-    """Returns the reason if too few test commands succeeded for the check to pass, or else an empty string."""
+    """Checks that enough test commands succeeded for a pass. Returns the problem, or an empty string."""
     if not started:
         return "no test command was executed"
     if planned.get("load") and succeeded.isdisjoint(planned["load"]):

@@ -1,4 +1,4 @@
-"""Finds node exits and failed restarts in a history, and the faults that may have caused them."""
+"""Finds node exits and failed restarts in a history. Also finds the faults that may have caused these failures."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 NOTICE_NS = 1_000_000_000
-"""A node that exits within this time after a restart is considered to have failed to restart."""
+"""A restart counts as failed if the node exits again within this time."""
 
 STARTUP_NS = 2_000_000_000
 """The startup time allowed for a node that has no readiness check."""
 
 AFTERMATH_NS = 5_000_000_000
-"""If a node exits within this time after the end of a fault, the fault may have caused the exit."""
+"""For this long after a fault ends, the fault still counts as a possible cause of a node's exit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,14 +73,14 @@ def failures(history: History, faults: Sequence[FaultSpan]) -> list[Failure]:
 
 
 def hits(fault: FaultSpan, node: str | None) -> bool:
-    """Returns whether a fault may have affected a node. If the injection failed, any node may be affected."""
+    """Returns whether a fault may have affected `node`. A fault whose injection failed may have affected any node."""
     if fault.status is Status.SKIPPED or (node in fault.nodes and fault.nodes[node or ""].status is Status.SKIPPED):
         return False
     return not fault.resolved or node in fault.resolved.get("nodes", fault.nodes)
 
 
 def stopping_fault(node: str | None, at_ns: int, faults: Sequence[FaultSpan]) -> FaultSpan | None:
-    """Returns a fault that justifies a program's exit on `node` at time `at_ns`, or None.
+    """Returns a fault that allows the program on `node` to exit at `at_ns`, or None if there is no such fault.
 
     An exit is justified during a disk failure, under a memory limit, while the node is removed from the cluster, and
     after file corruption.
@@ -104,7 +104,7 @@ def stopping_fault(node: str | None, at_ns: int, faults: Sequence[FaultSpan]) ->
 
 
 def never_started(one: Failure, history: History, faults: Sequence[FaultSpan]) -> bool:
-    """Returns whether a node exited during the system's startup, before any sign that the system was working."""
+    """Returns whether a node exited during startup, when the system had not yet shown any sign of working."""
     if one.start != "assumed" or one.at_ns > STARTUP_NS or any(fault.injected_at_ns <= one.at_ns for fault in faults):
         return one.start == "incomplete"
     answers = client_answers(history)

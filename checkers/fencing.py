@@ -109,7 +109,7 @@ def _judge_resource(key: str | None, accepted: list[Shown], findings: Findings) 
 
 
 def _after_the_highest(shown: list[Shown]) -> Iterator[tuple[Shown | None, Shown]]:
-    """Pairs each observed fencing token with the highest token that came before it. Yields (highest, observed).
+    """Yields a pair (highest, observed) for each observed fencing token. `highest` is the highest earlier token.
 
     A token is earlier if its operation completed before the operation of `observed` was invoked. `highest` is None if
     there is no earlier token.

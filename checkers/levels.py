@@ -133,7 +133,7 @@ UNSEEN: Mapping[str, str] = {
     "cursor-stability": "lost updates in which only one transaction read the key",
     "update-atomic": "write conflicts in which at most one transaction read the key",
 }
-"""Maps each partially checked isolation level to a description of the violations that go undetected.
+"""The isolation levels that are only partially checked. Each value describes the violations that go undetected.
 
 For these levels, the checkers find only the anomalies that other levels also forbid. A `fail` is therefore certain, but
 a pass does not prove that the level holds.
@@ -145,7 +145,7 @@ UNSEEN_OF_REGISTERS: Mapping[str, str] = {
     "cursor-stability": "lost updates that depend on the order of blind writes",
     "update-atomic": "lost updates that depend on the order of blind writes",
 }
-"""Maps isolation levels to a description of the violations that go undetected in a register history.
+"""The counterpart of `UNSEEN` for register histories, in which further violations go undetected.
 
 Reads of registers do not reveal the order of writes.
 """
@@ -239,7 +239,7 @@ def forbidden(level: str) -> frozenset[str]:
 
 
 def deciding(level: str) -> tuple[str, str] | None:
-    """Looks up an isolation level in `DECIDED`. Returns the property to check and the order of transactions.
+    """Returns the entry of `level` in `DECIDED`. An entry names the property to check and the order of transactions.
 
     If `level` has no entry, the weaker levels are tried, strongest first. Returns None if no weaker level has an entry.
     """

@@ -1,4 +1,4 @@
-"""Long fork: no two reads see two independent writes in opposite orders, as snapshot isolation requires.
+"""Long fork: all reads see two independent writes in the same order. Snapshot isolation requires this.
 
 Operations follow Jepsen's long-fork workload. `write`, `read` and `txn` each take a list of `["w", key, value]` and
 `["r", key, value]` steps, where null means not yet written. Every key is written at most once.
@@ -22,7 +22,7 @@ KINDS = ("long-fork", "thin-air", "aborted-read")
 
 
 class LongFork(CollectionChecker):
-    """Long fork: no two reads see two independent writes in opposite orders, as snapshot isolation requires.
+    """Long fork: all reads see two independent writes in the same order. Snapshot isolation requires this.
 
     A fork is reported once per pair of keys. Reading a value that was never written, or whose write failed, is also a
     violation.

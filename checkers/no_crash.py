@@ -90,7 +90,7 @@ class NoCrash:
         return Result(Verdict.PASS, NO_CRASH, (), stats, "no node crashed" + (allowed if reasons else ""))
 
     def _explanation(self, one: Failure, faults: Sequence[FaultSpan]) -> str:
-        """Returns the reason why a node failure is acceptable, or an empty string if the failure is a violation."""
+        """Returns why a node failure is acceptable. Returns an empty string if the failure is a violation."""
         if one.expected:
             return f"the restart policy of {one.node} expects it"
         if any(pattern.search("\n".join(one.log)) for pattern in self._expected):
@@ -112,7 +112,10 @@ class NoCrash:
 
 
 def _may_isolate(fault: FaultSpan, since_ns: int) -> bool:
-    """Returns whether a fault may have prevented a starting node from reaching its peers after `since_ns`."""
+    """Returns whether `fault` may have cut a node off from its peers while the node was starting.
+
+    Only the time after `since_ns` is considered.
+    """
     if fault.family == "corruption":
         return True
     until_ns = fault.end_ns if fault.family in RESTARTS else fault.healed_at_ns

@@ -19,7 +19,10 @@ from splitbrain.harness.contracts.history import History
 
 
 class _RegisterChecker(Protocol):
-    """The whole-history checker behind a `RegisterStream`. It supplies the options and confirms each violation."""
+    """The checker that a `RegisterStream` uses for whole histories.
+
+    This checker supplies the stream's options, and confirms each violation that the stream finds.
+    """
 
     @property
     def model(self) -> object: ...
@@ -51,7 +54,10 @@ class RegisterStream:
 
     @property
     def ops(self) -> int:
-        """The number of operations checked so far. Excludes the keys whose check is deferred to the end of the run."""
+        """The number of operations checked so far. A key's operations are not counted if its check was deferred.
+
+        Deferred keys are checked at the end of the run.
+        """
         keys = self._core.keys()
         return sum(ops for _, ops, standing in keys if standing != "unknown")
 
@@ -68,7 +74,7 @@ class RegisterStream:
         return None if broken is None or self._found else self._proved(broken[0])
 
     def finish(self, *, budget: Budget | None = None) -> Result:
-        """Returns the final result. If any key is not yet known to be linearizable, checks the whole history again."""
+        """Returns the final result. Checks the whole history again unless every key has been proved linearizable."""
         history = None
         if not self._refused:
             began = time.monotonic()

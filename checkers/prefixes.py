@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 
 GROWTH = 8
-"""The history is rechecked each time its length has grown by the fraction `1 / GROWTH`."""
+"""Sets how often the history is rechecked. For example, 8 means each time the history has grown by one eighth."""
 
 EVENTS_MIN = 1_000
 """Minimum number of new events between two checks."""

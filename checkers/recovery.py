@@ -105,7 +105,10 @@ class Stretch:
 
 
 def stretches(faults: Sequence[FaultSpan], load_end_ns: int) -> list[Stretch]:
-    """Returns the fault-free interval after each heal, in order. Stops at the first fault that was never healed."""
+    """Returns the intervals without faults that follow the heals, in order.
+
+    If a fault was never healed, the list ends before that fault.
+    """
     found: list[Stretch] = []
     together: list[str] = []
     healed_ns = 0

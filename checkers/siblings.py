@@ -1,4 +1,4 @@
-"""Siblings: an acknowledged value may disappear only if a client read that value and then replaced it.
+"""Siblings: once a write is acknowledged, its value stays until a client reads the value and replaces it.
 
 A store that keeps concurrent writes as siblings guarantees no order and no single value. Such a store does guarantee
 that no write is silently lost and that replaced values do not return. Both guarantees can be checked from the history,
@@ -52,7 +52,10 @@ class _Change:
 
 @dataclass(slots=True)
 class _Key:
-    """The operations on one key. `last` maps each node to its last final read, as (event index, values)."""
+    """The operations on one key.
+
+    `last` holds the most recent read on each node in the "final" phase, as (event index, values).
+    """
 
     changes: list[_Change] = field(default_factory=list)
     reads: list[tuple[int, list[Value]]] = field(default_factory=list)
@@ -60,7 +63,7 @@ class _Key:
 
 
 class Siblings:
-    """Siblings: an acknowledged value may disappear only if a client read that value and then replaced it."""
+    """Siblings: once a write is acknowledged, its value stays until a client reads the value and replaces it."""
 
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost",)}
 
@@ -133,7 +136,7 @@ def _change(op: Operation, outcome: Type) -> _Change:
 def _values(op: Operation, name: str) -> list[Value]:
     values = op.value.get(name) if isinstance(op.value, Mapping) else None
     if not isinstance(values, list) or not all(map(_is_value, values)):
-        raise HistoryError(f"siblings: {op.f} must have a list {name!r} of numbers or strings", event=op.index)
+        raise HistoryError(f"siblings: {name!r} in a {op.f} must be a list of numbers or strings", event=op.index)
     return values
 
 

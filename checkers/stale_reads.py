@@ -83,7 +83,7 @@ class _Register:
         self._latest: list[Request] = []
 
     def take(self, request: Request) -> bool:
-        """Records `request` if it is a write that may have taken effect. Returns True only for a successful read."""
+        """Returns whether `request` is a successful read. If it is a write that may have taken effect, records it."""
         if request.f == "read":
             return request.ok
         if request.failed:
@@ -106,7 +106,7 @@ class _Register:
         self._latest = [*accumulate(self._acknowledged, _later)]
 
     def overwritten(self, read: Request) -> tuple[Request | None, Request] | None:
-        """Returns two writes as proof that a read was stale. Returns None if the read cannot be proved stale.
+        """Tries to prove that `read` was stale. Returns the two writes that form the proof, or None.
 
         The first write stored the value that was read, and is None for the initial value. The second overwrote that
         value.

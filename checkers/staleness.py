@@ -154,7 +154,10 @@ class Staleness:
 
 
 def _unsure(keys: Sequence[_core.RegisterStaleness]) -> str:
-    """Names the first key whose staleness could not be measured, and the reason. Returns "" if there is none."""
+    """Explains why staleness could not be measured, and names the first affected key.
+
+    Returns an empty string if every key was measured.
+    """
     undecided = [key for key in keys if key["answer"] == "undecided"]
     if not undecided:
         return ""

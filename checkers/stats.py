@@ -151,7 +151,10 @@ def _errors(history: History) -> list[dict[str, Any]]:
 
 
 def _distinct(history: History) -> Iterator[tuple[tuple[str, int, Any], _Kind]]:
-    """Yields each distinct (f, outcome, error) among the unsuccessful client operations. Each error is parsed once."""
+    """Groups the unsuccessful client operations by (f, outcome, error), and yields each group with its count.
+
+    Each distinct error is parsed only once.
+    """
     (f_codes, fs), (error_codes, texts) = history.core.codes("f"), history.core.codes("error")
     seen: dict[tuple[int, int, int], _Kind] = {}
     index = history.column("index")

@@ -28,7 +28,9 @@ def level_of(checker: str, level: str) -> str:
 
 
 def final(level: str) -> frozenset[str]:
-    """Returns the kinds of anomaly that can be reported during a run, because they violate `level` whatever follows.
+    """Returns the kinds of anomaly that can be reported during a run.
+
+    These anomalies violate `level` regardless of any later events.
 
     A pending transaction whose writes were read is treated as committed. If that transaction later fails, the anomaly
     is an aborted read instead of a dependency cycle. Nothing is therefore reported early at levels that allow aborted

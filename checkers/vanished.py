@@ -9,12 +9,12 @@ from splitbrain.checkers.requests import Request
 
 
 def vanished(id: Any, final: Sequence[tuple[Request, Container[Any]]]) -> Request | None:
-    """Returns a final read that proves the loss of the entry `id`, or None if the entry was not lost.
+    """Checks whether the entry `id` was lost. Returns the final read that proves the loss, or None.
 
-    The proof is the last final read that lacks `id`, provided that no concurrent or later read contains `id`.
+    The proof is the last final read that does not contain `id`. However, if a concurrent or later read contains `id`,
+    the entry only reached a node late, and is not lost. `converges` checks whether the nodes finally agree.
 
-    `final` pairs each final read with its contents. An entry that reaches a node late is not lost. `converges` checks
-    whether the nodes finally agree.
+    `final` pairs each final read with its contents.
     """
     lacking = max((read for read, found in final if id not in found), key=lambda read: read.start, default=None)
     if lacking and any(id in found and read.end > lacking.start for read, found in final):

@@ -1,4 +1,4 @@
-"""Detection of reads that missed an update. The staleness and catch-up measurements are based on these reads.
+"""Finds the reads that missed an update. Such reads are used to measure staleness and catch-up time.
 
 There are three kinds of object, distinguished by the values that their reads return. A *collection* (a list) holds
 every value added, a *register* holds the last write, and *siblings* (`{"values": [...]}`) hold all values not yet
@@ -87,7 +87,7 @@ class Miss:
 
 
 class Unfit(Exception):
-    """The error raised if the values that reads returned cannot be matched to the updates in the history."""
+    """The error raised if the values in the reads cannot be matched to the updates in the history."""
 
 
 def things(history: History, read: str) -> list[Thing]:
@@ -116,7 +116,7 @@ def things(history: History, read: str) -> list[Thing]:
 
 
 def misses(thing: Thing) -> Iterator[Miss]:
-    """Yields a `Miss` for each known update that a read of `thing` failed to see. The latest read comes first."""
+    """Yields a `Miss` whenever a read of `thing` failed to see a known update. Starts with the latest read."""
     reflected = [_reflected(thing, read) for read in thing.reads]
     by_end = sorted(zip(thing.reads, reflected, strict=True), key=lambda each: each[0].end_ns)
     later: set[Value] = set()
@@ -167,9 +167,9 @@ def _is_value(value: Any) -> bool:
 
 
 def _learn(thing: Thing) -> None:
-    """Lowers an update's `known_ns` to the time at which a read first returned its value, if that time is earlier.
+    """Marks each update as known from the moment when a read first returned its value.
 
-    This also applies to updates that were never acknowledged.
+    This includes updates that were never acknowledged. If an update was known earlier, its `known_ns` does not change.
     """
     for read in thing.reads:
         for value in read.values:

@@ -191,7 +191,10 @@ def _gaps(watching: Watching, agreed: list[Change], findings: Findings) -> None:
 
 
 def _sources(reported: Iterable[Change], writes: Mapping[int, Request], findings: Findings) -> None:
-    """Records an anomaly for each reported change whose write had failed or had not been invoked."""
+    """Checks that each reported change comes from a write.
+
+    Records an anomaly if the write failed, or if the change was reported before the write was invoked.
+    """
     judged: set[int] = set()
     for change in sorted(reported, key=lambda change: change.source.end):
         if change.number in judged:

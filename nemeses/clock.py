@@ -29,7 +29,7 @@ KINDS = ("bump", "strobe", "reset", "drift")
 TARGETS = ("one", "minority", "majority", "primaries", "all")
 HALVINGS_MAX = 10
 PERIODS_MS = (10, 20, 50, 100, 200, 500)
-"""The possible intervals of a strobe fault. After each interval, a clock switches between true and wrong time."""
+"""The possible intervals of a strobe fault. After each interval, the clock switches from true to wrong time or back."""
 
 
 @dataclass(slots=True)
@@ -79,7 +79,7 @@ class Clock(Targeted):
         return {"kind": kind} | most | self.victims.draw(random)
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        """Counts no node as down, because a node with a wrong clock still serves requests."""
+        """Returns an empty impact, because a node with a wrong clock still serves requests."""
         return FaultImpact()
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:

@@ -63,9 +63,9 @@ class Disk(Targeted):
         return {"kind": kind} | amounts.get(kind, {}) | self.victims.draw(random)
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        """Counts the affected nodes as down until the fault is healed, unless the disks are only slow.
+        """Counts the affected nodes as down until the fault is healed, because a store may exit when its disk fails.
 
-        The nodes count as down because a store may exit when its disk fails.
+        A slow disk does not take a node down.
         """
         return FaultImpact() if draw["kind"] == "slow" else FaultImpact.holding(resolve(draw, nodes))
 

@@ -33,7 +33,7 @@ def want(cluster: Cluster, fault: str, nodes: Sequence[str]) -> None:
 
 
 def settle(cluster: Cluster, fault: str, evidence: Mapping[str, Evidence]) -> None:
-    """Updates the list of nodes that `fault` keeps down, by removing the nodes on which the fault was skipped."""
+    """Updates the list of nodes that `fault` keeps down. A node is removed if the fault was skipped on that node."""
     wanted = _record(cluster)
     nodes = wanted.get(fault, [])
     wanted[fault] = [node for node in nodes if node not in evidence or evidence[node].status is not Status.SKIPPED]
@@ -66,7 +66,7 @@ async def release_all(cluster: Cluster, family: str) -> None:
 
 
 async def start_unheld(cluster: Cluster, nodes: Collection[str]) -> Mapping[str, Evidence]:
-    """Starts the given nodes, except those that an active fault keeps down."""
+    """Starts the given nodes. Skips any node that must stay down because of an active fault."""
     others = held(cluster)
     return await processes(cluster).start([node for node in nodes if node not in others])
 

@@ -80,7 +80,7 @@ class Packet(Targeted):
         return {"shape": {name: value for name, value in shape.items() if value}} | self.victims.draw(random)
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
-        """Counts no node as down, because the affected links still deliver messages."""
+        """Returns an empty impact, because the affected links still deliver messages."""
         return FaultImpact()
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:

@@ -26,13 +26,14 @@ PATIENCE_S_MAX = 5.0
 """The maximum time that a fault waits for its trigger event. The option `interval` also limits the wait."""
 
 GRACES_S = (0.0, 0.01, 0.05)
-"""The possible grace periods. Once one node has triggered a fault, the other affected nodes keep running this long.
+"""The possible grace periods.
 
-A grace period lets the other nodes process the first node's last messages.
+When one node triggers a fault, the other affected nodes keep running for the grace period. This lets them process the
+first node's last messages.
 """
 
 SYNC_DELAYS_S = (0.0, 0.005, 0.03)
-"""The possible delays that are added to each sync while a fault is waiting for its trigger.
+"""The possible extra delays for a sync. They apply while a fault is waiting for its trigger event.
 
 Slower syncs keep data unsynced for longer.
 """

@@ -18,7 +18,7 @@ from splitbrain.workloads.connected import Connected
 FUNCTIONS = ("add", "remove", "read")
 
 RECENT = 100
-"""A `remove` picks its item from this many of the most recent operations."""
+"""The number of recent operations from which a `remove` picks its item."""
 
 
 class Cart(BaseWorkload):

@@ -36,7 +36,7 @@ ON_SALE = 5
 """Number of items on sale at a time."""
 
 PER_ITEM = 20
-"""The number of operations before the next item goes on sale. With this value, the demand is 1.5 times the stock."""
+"""A new item goes on sale after this many operations. The value is chosen so that demand is 1.5 times the stock."""
 
 
 class Checkout(BaseWorkload):

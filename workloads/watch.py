@@ -36,10 +36,10 @@ from splitbrain.workloads.final_reads import FINAL_PAUSE_S, FINAL_TRIES, tried
 from splitbrain.workloads.stateless import Drawn
 
 ANEW = 0.01
-"""The probability that a watcher restarts its watch instead of polling. At this rate, a watch lasts about 10 s."""
+"""The probability that a watcher restarts its watch instead of polling. With this value, a watch lasts about 10 s."""
 
 QUIET_POLLS = 3
-"""Number of consecutive empty polls after which a worker assumes that no more changes will arrive."""
+"""After this many empty polls in a row, a worker assumes that no more changes will arrive."""
 
 
 class Watch(BaseWorkload):
@@ -69,7 +69,7 @@ class Watch(BaseWorkload):
         return Operation("write", random.randrange(self.keys), fresh)
 
     def final(self) -> Generator:
-        """Returns the final operations. Each watcher polls once more, and then every worker watches from revision 1."""
+        """Returns the final operations. Each watcher polls once more. Then every worker watches from revision 1."""
         rest = reserve((self.writers, None), default=each_thread(limit(1, repeat(Operation("poll")))))
         everything = concat(tried(Operation("watch", None, 1)), Rest(QUIET_POLLS, FINAL_TRIES, 0))
         return concat(rest, each_thread(everything))
