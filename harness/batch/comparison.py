@@ -83,7 +83,10 @@ def judged_on_something(plan: Plan) -> Plan:
 
 
 def rank(column: Mapping[str, Any]) -> tuple[int, float]:
-    """Returns a sort key that orders the compared targets from the most consistent to the most available."""
+    """Returns the sort key of a compared target. Targets with stronger consistency come first.
+
+    Targets with the same consistency model are sorted by their availability on the minority side, lowest first.
+    """
     names = [rung.name for rung in LADDER]
     model = column["strongest_model"]
     return names.index(model) if model in names else len(names), column["availability"]["minority"] or 0.0

@@ -77,7 +77,7 @@ class Measure:
         return judged
 
     def by_f(self, side: str) -> dict[str, float]:
-        """Returns the availability of each operation type on one side of a partition, as the fraction served."""
+        """Returns the fraction of operations served on one `side` of a partition, for each operation type."""
         shares = {f: self.side(side, of=f).get("share") for f in self._check("stats").stats["by_f"]}
         return {f: share for f, share in shares.items() if share is not None}
 

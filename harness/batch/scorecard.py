@@ -16,7 +16,7 @@ INCONCLUSIVE_SHARE_MAX = 0.02
 """A selftest cannot pass if more than this fraction of its runs is inconclusive."""
 
 WHYS_MAX = 5
-"""The maximum number of non-passing runs that the scorecard explains for each predefined test of a target."""
+"""The scorecard explains why runs did not pass. It explains at most this many runs per predefined test."""
 
 
 @dataclass(frozen=True, slots=True)

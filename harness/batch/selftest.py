@@ -31,7 +31,7 @@ from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 
 APART = 1000
-"""The size of the seed range reserved for each search. Repeated searches start this many seeds apart."""
+"""The number of seeds reserved for each search. With 1000, repeated searches start at the seeds 0, 1000, 2000, etc."""
 
 OBJECTS: Mapping[str, Any] = {}
 PROGRAMS: Mapping[str, Any] = {"cluster": {"name": "sim", "programs": True}}
@@ -147,9 +147,10 @@ def tasks(
 
 
 def unreachable(only: Sequence[str], nodes: Mapping[str, Any]) -> list[str]:
-    """Returns the planted bugs that cannot be triggered with the plan fields `nodes`, which set how the nodes run.
+    """Returns the planted bugs that cannot be triggered when the nodes run as `nodes` specifies.
 
-    Each item is a target name and a bug name, such as `raft applies-repeats`.
+    `nodes` holds plan fields, such as `OBJECTS`. Each returned item is a target name and a bug name, such as
+    `raft applies-repeats`.
     """
     return [
         f"{name} {bug.name}"
@@ -164,7 +165,7 @@ def _unreachable(bug: Bug, nodes: Mapping[str, Any]) -> bool:
 
 
 def hunt(target: str, bug: Bug, first_seed: int, seeds_max: int, nodes: Mapping[str, Any] = OBJECTS) -> BugSearch:
-    """Searches for one planted bug. The target's behaviour never causes an exception."""
+    """Searches for one planted bug. Does not raise an exception if the target misbehaves."""
     began = time.monotonic()
     virtual_s = 0.0
     problem = ""
@@ -186,7 +187,7 @@ def hunt(target: str, bug: Bug, first_seed: int, seeds_max: int, nodes: Mapping[
 
 
 def clean(target: str, place: int, seed: int, nodes: Mapping[str, Any] = OBJECTS) -> CleanRun:
-    """Runs the target's predefined test with the index `place`. No planted bug is enabled."""
+    """Runs one predefined test of the target without any planted bug. `place` is the index of the test."""
     began = time.monotonic()
     trial = plugins.load("targets", target)().trials[place]
     outcome = _attempt(resolve(Plan.build({**trial.plan(target, seed), **nodes})))

@@ -1,4 +1,4 @@
-"""Measures the trade-off between refusing requests and serving requests incorrectly.
+"""Measures a store's trade-off between two costs: refused requests and incorrect responses.
 
 A partitioned store can refuse orders, or accept orders at the risk of overselling. The business decides which is worse,
 so both are counted. Refusals are counted in the same way for every workload that describes its operations in business
@@ -34,7 +34,7 @@ class AsksFor(Protocol):
 
 
 def refusals(workload: Any, history: History) -> Refusals:
-    """Counts the requests during the load that were not served.
+    """Counts the requests that were sent during the load phase and were not served.
 
     A rejection that reports the store's state, such as "sold out", counts as served. A request without a response is
     indeterminate and is counted as `unanswered`.
@@ -51,11 +51,9 @@ def refusals(workload: Any, history: History) -> Refusals:
 
 
 def sentence(target: str, column: Mapping[str, Any]) -> str:
-    """Returns one sentence that summarizes a target's refused requests and its damage, such as lost writes.
+    """Summarizes in one sentence how many requests a target refused and what damage it did, such as lost writes.
 
-    The worst damage is listed first.
-
-    The summary is empty if there were no refusals and no damage.
+    The worst damage is listed first. The summary is empty if there were no refusals and no damage.
     """
     refused = [f"{turned_away(counts)} {noun}" for noun, counts in column["refusals"].items()]
     figures: Mapping[str, int | None] = column["figures"]

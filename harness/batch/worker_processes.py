@@ -44,7 +44,7 @@ CLEANUP_S = 60.0
 """An interrupted worker has this long to destroy its cluster. After that, the worker exits anyway."""
 
 GRACE_S = 2.0
-"""After the cleanup timeout, the controller waits this much longer for a worker to exit, and then kills the worker."""
+"""The extra time that a worker gets to exit after the cleanup timeout. The controller then kills the worker."""
 
 
 class WorkerDied(HarnessError):
@@ -165,7 +165,9 @@ class WorkerPool(Pool):
         return [worker.tag for worker in self._workers if worker.busy]
 
     def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
-        """Starts a task on a `free` worker. `function` must be module-level, with picklable arguments and result.
+        """Starts a task on a worker. `free` must be above 0.
+
+        `function` must be defined at module level, and its arguments and result must be picklable.
 
         If the pool has a progress callback, `function` receives a function for reporting progress as its last argument.
         """

@@ -70,7 +70,10 @@ def across(columns: Mapping[str, Column]) -> list[list[str]]:
 
 
 def unmeasured(columns: Mapping[str, Column]) -> list[tuple[str, str, str]]:
-    """Lists the metrics that could not be measured, as one (metric names, target names, reason) tuple per reason."""
+    """Lists the metrics that could not be measured, grouped by reason.
+
+    Each item is a tuple of (metric names, target names, reason).
+    """
     grouped: dict[tuple[str, str], list[str]] = {}
     for target, column in columns.items():
         cells: dict[str, list[str]] = {}

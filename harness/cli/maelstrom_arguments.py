@@ -48,7 +48,7 @@ class PassesArguments(click.Command):
         return ""
 
     def _option(self, word: str) -> str | None:
-        """Returns the long option whose name equals the argument without its leading punctuation, or None."""
+        """Returns the long option that `word` was meant to be, or None. Leading punctuation in `word` is ignored."""
         match = _WORD.match(word)
         assert match is not None, "the pattern matches the empty string"
         option = "--" + re.sub(r"[\W_]", "-", match["name"]).lower()

@@ -28,7 +28,7 @@ _PLAIN = {"✓": "+", "✗": "x", "·": "-", "–": "-", "…": "..."}
 """ASCII replacements for the symbols that splitbrain prints. Other unencodable characters are escaped."""
 
 _READER_CLOSED = {errno.EPIPE, errno.ECONNRESET}
-"""The errno values of a write to a stream whose reader has closed it. These errors do not count as failures."""
+"""The errno values that a write gets when the reader has closed the stream. These errors do not count as failures."""
 
 
 class _Sink(FileIO):
@@ -143,7 +143,7 @@ def saving() -> Iterator[None]:
 
 
 def settled(code: int) -> int:
-    """Returns the final exit code. If output was lost, the code for "pass" or "inconclusive" becomes "error"."""
+    """Returns the final exit code. If output was lost, a "pass" or an "inconclusive" result becomes an "error"."""
     with suppress(ValueError):
         sys.stdout.flush()
     if _sinks and _sinks[0].lacks:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.running.run import Outcome
 
 REPEATS, REPEATS_MAX = 3, 100
-"""The default and the upper limit for `--repeat`, the number of times that each plan is run on a real cluster."""
+"""The default and the maximum for `--repeat`. That option sets how many times each plan runs on a real cluster."""
 
 
 @click.command("shrink")

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 EXCUSED = "maybe_taken"
-"""The name of the statistic that counts the missing values that a checker has excused.
+"""The name of the statistic that counts excused values.
 
 A checker excuses a missing value, and still passes, if an indeterminate operation may have removed the value.
 """
@@ -78,7 +78,7 @@ class Checker(Protocol):
 
 @runtime_checkable
 class HasFigures(Protocol):
-    """A checker that counts the damage done by violations, such as units oversold.
+    """A checker that measures the damage from violations, such as the number of units oversold.
 
     The counts are used to compare targets. Lower is better.
     """

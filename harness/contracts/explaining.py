@@ -10,8 +10,10 @@ from splitbrain.harness.contracts.errors import SplitbrainError
 
 @contextmanager
 def explaining(step: str, failed: Callable[[str], object]) -> Iterator[None]:
-    """Catches any exception in the block except KeyboardInterrupt. Calls `failed` with an error message that starts
-    with `step`."""
+    """Catches any exception in the block except KeyboardInterrupt, and passes an error message to `failed`.
+
+    The message starts with `step`.
+    """
     try:
         yield
     except KeyboardInterrupt:

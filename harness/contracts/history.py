@@ -114,8 +114,10 @@ class History:
 
     @property
     def notes(self) -> list[str]:
-        """Returns one message for each kind of correction that was made while the file was read. A message names the
-        first affected line, if known."""
+        """Returns messages about the corrections made while the file was read, one for each kind of correction.
+
+        A message names the first affected line, if that line is known.
+        """
         return [message if line is None else f"line {line}: {message}" for line, message in self.core.notes]
 
     @property
@@ -153,11 +155,11 @@ class History:
                 yield self[row], None if completion < 0 else self[completion]
 
     def completion(self, row: int) -> int | None:
-        """Given the row of an invocation, returns the row of its completion, or None."""
+        """Returns the row that completes the invocation in `row`, or None."""
         return self.core.completion(row)
 
     def invocation(self, row: int) -> int | None:
-        """Given the row of a completion, returns the row of its invocation, or None."""
+        """Returns the row of the invocation that the event in `row` completes, or None."""
         return self.core.invocation(row)
 
     def types(self) -> memoryview[int]:

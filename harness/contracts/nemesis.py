@@ -45,7 +45,7 @@ class FaultImpact:
 
     @property
     def nodes(self) -> frozenset[str]:
-        """Returns the nodes that go down or stop receiving some messages."""
+        """Returns the nodes that go down, and the nodes that lose some incoming messages."""
         return self.down | frozenset(self.drops)
 
 

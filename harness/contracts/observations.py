@@ -43,7 +43,7 @@ CRASH, FAILED_RESTART = "crash", "failed-restart"
 """The anomaly types that the `no-crash` checker reports."""
 
 MUST_BE_HIT = ("always", "sometimes", "reachable", COMMAND)
-"""The kinds of property that must be satisfied in at least one run of a campaign or gate."""
+"""The kinds of property that must be hit. One hit in any run of a campaign or gate is enough."""
 
 
 def markers(history: History, f: str) -> Iterator[Operation]:
@@ -86,7 +86,7 @@ class Property:
 
     @property
     def is_missed(self) -> bool:
-        """Whether the property was required to hold at least once, but never held."""
+        """Whether the property must hold at least once but has never held."""
         return self.kind in MUST_BE_HIT and not self.hit
 
     def merged(self, other: Property) -> Property:

@@ -25,16 +25,16 @@ class Streams:
         self.seed = seed
 
     def stream(self, name: str) -> random.Random:
-        """Returns an independent generator. Its seed is a SHA-256 hash that covers both the run's seed and `name`."""
+        """Returns an independent random number generator. Its seed is the SHA-256 hash of the run's seed and `name`."""
         digest = hashlib.sha256(f"{self.seed}/{name}".encode()).digest()
         return random.Random(int.from_bytes(digest, "big"))
 
 
 def dealt(name: str, cards: Sequence[T], turn: int) -> T:
-    """Deals one card from a deck that is reshuffled whenever it runs out. `turn` counts from 1.
+    """Returns one of `cards`, as if dealt from a shuffled deck. The deck is reshuffled whenever it runs out.
 
-    Consecutive turns thus get every card equally often, which independent random choices do not guarantee. Each `name`
-    has its own deck.
+    Consecutive turns thus get every card equally often, which independent random choices do not guarantee. `turn`
+    counts from 1. Each `name` has its own deck.
     """
     deck, place = divmod(turn - 1, len(cards))
     return Streams(deck).stream(f"deck/{name}").sample(cards, len(cards))[place]

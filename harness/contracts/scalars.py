@@ -144,7 +144,7 @@ def _is_sequence(expected: Any) -> bool:
 
 
 def _unlisted(types: list[Any]) -> Any:
-    """Returns the item type to assume for a container whose type does not specify one."""
+    """Returns the default type for the items of a container. Used if the container's type has no item type."""
     return JsonText if JsonText in types else str if types == [str] else Any
 
 

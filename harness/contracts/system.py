@@ -216,7 +216,7 @@ class SystemNode:
         return status == 0 and (self.one_shot or self.may_finish)
 
     def expects(self, status: int | None) -> bool:
-        """Returns whether an exit with `status` is expected, which means that it is normal or causes a restart."""
+        """Returns whether an exit with `status` is expected. Expected exits are normal or lead to a restart."""
         return self.finishes(status) or self.restart.follows(status)
 
 

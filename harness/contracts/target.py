@@ -21,7 +21,10 @@ if TYPE_CHECKING:
 
 
 class Membership(Protocol):
-    """The interface for changing a target's membership during a run. No machines are added or removed."""
+    """The interface for changing which nodes are members of a target's cluster during a run.
+
+    The set of machines stays the same.
+    """
 
     async def members(self, cluster: Cluster) -> Sequence[str]:
         """Returns the cluster's members, as reported by a majority of the nodes. Raises `NodeError` if no node

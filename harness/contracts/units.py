@@ -51,8 +51,10 @@ def duration_s(text: object) -> float:
 
 
 def _sum_of_terms(text: str) -> float | None:
-    """Parses a duration such as `1m30s` as seconds. Returns None unless every number has a unit and the units are in
-    descending order."""
+    """Parses a duration such as `1m30s` as seconds.
+
+    Every number must have a unit, and larger units must come first. Otherwise, returns None.
+    """
     total, position, larger = Decimal(0), 0, Decimal("inf")
     while (term := _TERM.match(text, position)) and _SECONDS.get(term[2], larger) < larger:
         position, larger = term.end(), _SECONDS[term[2]]

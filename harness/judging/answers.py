@@ -64,7 +64,7 @@ class Answers:
         return self.keeping(mine)
 
     def keeping(self, mine: bytes | bytearray) -> Answers:
-        """Returns the operations whose byte in the mask `mine` is nonzero."""
+        """Returns the operations that the mask `mine` selects. A nonzero byte selects the operation in the same row."""
 
         def kept(column: array[int]) -> array[int]:
             return array("q", compress(column, mine))

@@ -22,7 +22,7 @@ from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging.answers import Answers
 
 TRIED = 20
-"""A run is inconclusive if some type of operation is attempted this many times and never succeeds."""
+"""If this many operations of one type are attempted and none succeeds, the run is inconclusive."""
 
 
 @dataclass(frozen=True, slots=True)

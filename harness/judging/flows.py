@@ -27,7 +27,7 @@ OPTION = "flow"
 """The name of the option that restricts a check to one flow (a group of keys with a common prefix)."""
 
 _NAMES, _NAME_CHARS = 10, 40
-"""Limits on the number and length of the flow names in an error message. The names come from an untrusted file."""
+"""How many flow names an error message may show, and how long each may be. The names come from an untrusted file."""
 
 
 @runtime_checkable

@@ -124,7 +124,7 @@ def check(checker: Checker, history: History, *, budget: Budget) -> tuple[Result
 
 
 def _refused(history: History, refusal: HistoryError) -> set[int]:
-    """Returns the history rows that must be dropped after the checker has rejected an operation as invalid.
+    """Returns the history rows to drop when the checker rejects an operation as invalid.
 
     These are the rows of that operation. If the model does not support the operation's function, they are the rows of
     all operations with that function.

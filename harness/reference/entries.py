@@ -24,7 +24,7 @@ KINDS = tuple(kind for kind in plugins.KINDS if kind not in ("reports", "outputs
 """The kinds of plugin that can be selected in a plan."""
 
 _GIVEN = {"clusters": ("nodes", "streams", "run_id"), "workloads": ("concurrency",)}
-"""The plugin arguments that the harness fills in from the plan, by kind of plugin."""
+"""For each kind of plugin, the arguments that the harness takes from the plan."""
 
 _COMMON = {
     ("targets", "bug"): "Plants one of the target's bugs, by name.",

@@ -12,13 +12,13 @@ INTERVALS_S = (0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300)
 """The fault intervals that a hint may suggest."""
 
 FAULTS = 4
-"""The minimum number of fault intervals per run, used when suggesting a shorter interval."""
+"""When a hint suggests a shorter fault interval, at least this many intervals must fit into the run."""
 
 FAMILIES_MAX = 3
 
 
 def before_run(experiment: Experiment) -> str:
-    """Returns a warning if the run is too short for some nemesis to inject a fault.
+    """Returns a warning if a nemesis would inject no fault because the run is too short.
 
     Returns an empty string otherwise.
     """

@@ -76,7 +76,10 @@ def decide(experiment: Experiment, runs_root: Path, progress: Progress | None = 
 
 
 def _watched(experiment: Experiment, progress: Progress | None) -> Mapping[str, Watched]:
-    """Returns the claims to check during the run. The checks stop the run at a violation, or show live progress."""
+    """Returns the claims to check during the run.
+
+    These checks are used either to stop the run at the first violation, or to show live progress.
+    """
     if experiment.plan.stop_on_violation:
         return ending(experiment)
     return watching(experiment) if progress and progress.event else {}
@@ -219,7 +222,10 @@ def assess(
 
 
 def _with_refusals(outcome: Outcome) -> Outcome:
-    """Adds a note about unsupported Linux features that programs used. Skips runs that passed without a crash."""
+    """Adds a note if the programs used Linux features that the simulator does not support.
+
+    No note is added if the run passed and no node crashed.
+    """
     is_clean = outcome.verdict is Verdict.PASS and not outcome.stats.get("crashes")
     simulated = None if is_clean or "does not support" in (outcome.problem or "") else outcome.folder.simulated()
     note = refusals.explain(simulated.refused) if simulated else ""

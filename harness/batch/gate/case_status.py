@@ -32,7 +32,7 @@ ERRORS_MAX = 3
 
 @dataclass(frozen=True, slots=True)
 class Counterexample:
-    """A run that found a violation, with the command that replays the run. The violation may be an expected one."""
+    """A run that found a violation, and the command that replays the run. The case may expect this violation."""
 
     seed: int
     sighting: Violation
@@ -69,7 +69,7 @@ class CaseStatus:
 
     @property
     def missed(self) -> list[Property]:
-        """The required assertions or test commands that have not yet been hit in any run of this gate case."""
+        """The assertions or test commands that must be hit, but that no run of this gate case has hit yet."""
         expect = self.case.expect
         if expect.name not in (ASSERTIONS, EXIT_CODES) or not expect.options.get("require_hits", True):
             return []

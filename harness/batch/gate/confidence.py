@@ -1,6 +1,7 @@
-"""Computes an upper bound on the fraction of runs that violate a claim, given the number of runs that passed.
+"""Computes an upper bound on a claim's violation rate from the number of runs that passed.
 
-The bound is the exact form of the "rule of three".
+The violation rate is the fraction of all possible runs that violate the claim. The bound is the exact form of the
+"rule of three".
 
 If a fraction p of all runs has a violation, n runs are all clean with probability (1 - p)^n. After n clean runs, every
 p above 1 - (1 - confidence)^(1/n) is therefore ruled out at that confidence (Clopper and Pearson, 1934, for zero

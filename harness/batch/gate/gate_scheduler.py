@@ -72,7 +72,7 @@ class _Regime:
 
     @property
     def weight(self) -> int:
-        """The scheduling priority of this group. It rises with the numbers of unfinished cases and fault families."""
+        """The scheduling priority of this group. More unfinished cases or more fault families raise the priority."""
         return sum(standing.wants > 0 for standing in self.standings) * (1 + len(self.plan.families))
 
 

@@ -77,7 +77,7 @@ class Judged:
     why: str
     sightings: tuple[Violation, ...] = ()
     is_excused: bool = False
-    """True if the claim passed although data is missing, because indeterminate operations may explain the loss."""
+    """True if data is missing, but the claim passed because indeterminate operations may explain the loss."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,7 +23,7 @@ CAMPAIGNS = FOLDER / "campaigns" / "current.yaml"
 """The file that records the results of campaigns against the current versions of real systems."""
 
 FINDINGS = FOLDER / "findings" / "summary.md"
-"""The file that describes the other failures that splitbrain has found, and the cause of each failure."""
+"""The file that describes the other failures found by splitbrain, with their causes."""
 
 OWN = "splitbrain"
 """The value of `found_by` for bugs that splitbrain discovered."""
@@ -68,7 +68,10 @@ class Release(_Strict):
 
 
 class Control(_Strict):
-    """The numbers of passing and inconclusive runs for a bug's fixed version. No run of that version may fail."""
+    """The results for a bug's fixed version: how many runs passed, and how many were inconclusive.
+
+    No run of the fixed version may fail.
+    """
 
     passed: int = Field(ge=1)
     unanswered: int = Field(0, ge=0)

@@ -1,4 +1,7 @@
-"""Labels for a bug's affected and fixed releases. If the two differ only in a setting, the labels show that setting."""
+"""Builds the labels of two releases: the one that has a bug, and the one that fixes it.
+
+If the releases differ only in a setting, the labels show that setting.
+"""
 
 from __future__ import annotations
 

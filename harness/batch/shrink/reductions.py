@@ -1,4 +1,4 @@
-"""The steps that shrinking uses to make a plan smaller, and the order of those steps."""
+"""The ordered steps with which shrinking makes a plan smaller."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from splitbrain.harness.running.planning.plan import Plan
 
 TIME_S_MIN = 1.0
 LOADS = (1, 4, 16)
-"""Shrinking runs in rounds. Each entry is the number of load seeds that one round tries for each candidate plan.
+"""The number of load seeds to try for each candidate plan, with one entry for each round of shrinking.
 
 Every round applies all reductions to the previous round's result. Several seeds are needed because a timing-dependent
 violation may not occur in a given run of a smaller plan.
@@ -130,7 +130,7 @@ class _Shrinking:
                 passing_s = half_s
 
     def _earlier(self) -> None:
-        """Tries to reproduce a timing-dependent failure by executing short runs with other load seeds.
+        """Tries to reproduce a timing-dependent failure with short runs, each of which has a different load seed.
 
         This search runs only if the failure disappears when either of the first two faults is removed. Such a failure
         probably depends on timing, not on those faults. Removing any other fault would also hide the failure, so short

@@ -55,7 +55,7 @@ def _violated(folder: RunFolder) -> Mapping[str, Any]:
 
 @contextmanager
 def tries(tell: Callable[[Plan], object], jobs: int) -> Iterator[Failing]:
-    """Yields a function that runs candidate plans in `jobs` worker processes. The workers always clean up their runs.
+    """Yields a function that runs candidate plans in `jobs` worker processes. A worker always cleans up after a run.
 
     `tell` receives each plan before the plan runs. An attempt's exception, such as `WorkerDied`, is re-raised.
     """

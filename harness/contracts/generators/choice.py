@@ -70,7 +70,7 @@ class Any(Generator):
 
     @classmethod
     def of(cls, children: tuple[Generator, ...]) -> Any:
-        """Combines the child generators, and determines the threads whose events each child receives."""
+        """Combines the child generators. For each child, records which threads' events the child receives."""
         return cls(children, tuple(child.threads if isinstance(child, On) else EVERYONE for child in children))
 
     def op(self, ctx: Context) -> Answer:

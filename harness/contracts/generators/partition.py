@@ -45,7 +45,7 @@ class Supply:
     place: int = 0
 
     def take(self) -> tuple[Generator | None, Supply]:
-        """Returns the next generator and the remaining supply. The generator is None if the supply is empty."""
+        """Returns the next generator and the remaining supply. An empty supply gives None as the generator."""
         if self.place >= len(self.keys):
             return None, self
         return self.make(self.keys[self.place]), replace(self, place=self.place + 1)
@@ -53,7 +53,7 @@ class Supply:
 
 @node
 class Divided(Generator):
-    """A generator that divides its threads into groups when it is first polled, and then becomes a `Partition`."""
+    """A generator that waits for its first poll to divide the threads into groups. It then becomes a `Partition`."""
 
     divide: Callable[[int, int], Layout]
     populate: Callable[[Layout], Sequence[Generator]]

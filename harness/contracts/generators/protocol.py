@@ -26,7 +26,10 @@ def node(cls: type[_T]) -> type[_T]:
 
 @node
 class Pending:
-    """A generator's request to be polled again after the next event, or at the latest at `until` (in ns)."""
+    """A generator's request to be polled again after the next event.
+
+    If no event occurs, the generator is polled at the time `until`, in nanoseconds.
+    """
 
     until: int = NEVER
 

@@ -37,7 +37,7 @@ def perfect(op: Operation) -> Operation:
 
 
 def perfect_info(op: Operation) -> Operation:
-    """Completes an operation as indeterminate (`info`) after `LATENCY_NS`, which ends the operation's process."""
+    """Completes an operation as indeterminate (`info`) after `LATENCY_NS`. This ends the operation's process."""
     return op._replace(type=Type.INFO, time=op.time + LATENCY_NS)
 
 

@@ -9,7 +9,7 @@ from splitbrain.harness.contracts.generators.protocol import Answer, Generator, 
 from splitbrain.harness.contracts.operation import Operation
 
 CATCH_UP_NS = 10_000_000
-"""If an operation is late by at most this much, the next pause is shortened to make up for the delay.
+"""The longest delay that is made up for. If an operation is only this late, the next pause is shortened.
 
 A busy event loop always polls slightly late, and uncorrected lateness would lower the rate. The limit prevents a burst
 of overdue operations after a long stall.

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 MARGIN_NS = 50_000_000
-"""The extra time before and after a violation from which network messages are also selected."""
+"""Network messages are also selected from this much time before and after a violation."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from itertools import islice
 from typing import Any
 
 ITEMS_MAX, RECORD_MAX = 100, 16
-"""Limits on the search of a message body for keys and values.
+"""Limits for searching a message body for keys and values.
 
 At most `ITEMS_MAX` items are searched. An array or object is tested for containing both a key and a value only if it
 has at most `RECORD_MAX` items.
@@ -18,7 +18,7 @@ has at most `RECORD_MAX` items.
 
 @dataclass(frozen=True, slots=True)
 class Topic:
-    """The keys and values to look for in a network message to decide whether it relates to a violation.
+    """The keys and values of a violation. They are used to find the network messages related to that violation.
 
     `values` holds the values used with `keys`, both by the violation's operations and by concurrent operations.
     """

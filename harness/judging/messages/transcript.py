@@ -47,7 +47,7 @@ class Transcript:
         return message
 
     def ended(self, message: Message, now_ns: int, fate: Fate, faults: Iterable[str] = ()) -> None:
-        """Records a message's outcome. A message that arrives after the transcript ends is shown as in transit."""
+        """Records a message's outcome. If it arrives after the transcript ends, the message stays "in transit"."""
         if self.epoch_ns is not None and now_ns - self.epoch_ns <= self._end_ns:
             message.ended_ns, message.fate, message.faults = now_ns - self.epoch_ns, fate, tuple(faults)
             while self._waiting and self._waiting[0].ended_ns is not None:

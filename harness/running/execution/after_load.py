@@ -1,4 +1,4 @@
-"""Generators that delay or skip the phases after the load, depending on the state of the faults."""
+"""Generators that control the phases after the load. They may delay or skip a phase if faults are still active."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class AfterLoad(Generator):
 
 @node
 class IfConnected(Generator):
-    """Runs `child` only if all network faults are healed. Partitioned nodes cannot be expected to converge."""
+    """Runs `child` only if all network faults are healed, because partitioned nodes cannot be expected to converge."""
 
     injectors: Sequence[FaultInjector]
     child: Generator

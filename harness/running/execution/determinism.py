@@ -1,4 +1,4 @@
-"""Disables Python's hash randomization, so that a simulated run depends only on its plan."""
+"""Disables Python's hash randomization, which would make two simulated runs of the same plan differ."""
 
 from __future__ import annotations
 

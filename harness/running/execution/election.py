@@ -17,7 +17,10 @@ On most clusters the query takes longer than this delay. If a node does not resp
 """
 
 LOOKS_MAX = 400
-"""The maximum number of queries during one wait. A query costs about as much CPU time as three client operations."""
+"""The maximum number of leader queries during one wait.
+
+Queries are limited because each needs about as much CPU time as three client operations.
+"""
 
 
 async def election(leaders: Callable[[], Awaitable[Sequence[str]]], patience_s: float) -> list[str]:

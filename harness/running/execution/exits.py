@@ -13,7 +13,7 @@ from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.execution.log_excerpt import excerpt
 
 RECORDED_MAX = 1000
-"""After this many process exits, only unexpected exits are recorded, because a node may be restarting in a loop."""
+"""After this many process exits, expected exits are no longer recorded. A node may be restarting in a loop."""
 
 _log = logging.getLogger("splitbrain")
 

@@ -30,7 +30,7 @@ def has_coverage(history: History, families: Collection[str], keys: int = 0) -> 
 
 
 def extended(load: Generator, time_s: float, extend_s: float, is_covered: Callable[[], bool]) -> Generator:
-    """Runs `load` for `time_s` seconds, and then until `is_covered` returns true.
+    """Runs `load` for `time_s` seconds, and then extends it until `is_covered` returns true.
 
     The extension lasts at most `extend_s` seconds.
     """

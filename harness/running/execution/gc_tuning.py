@@ -12,7 +12,7 @@ With Python's default of 700, garbage collection takes 5% of the time of a simul
 
 
 def collect_rarely() -> None:
-    """Raises the collection threshold, because simulations allocate many objects but few reference cycles."""
+    """Makes garbage collection less frequent. Simulations allocate many objects, but create few reference cycles."""
     gc.set_threshold(OBJECTS)
 
 

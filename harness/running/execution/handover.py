@@ -1,4 +1,4 @@
-"""Schedules series of three faults, each of which targets the newly elected leader.
+"""Schedules faults in series of three. Each fault targets the node that is the leader at that moment.
 
 The first fault targets the current leader. The second fault targets its successor immediately, so the successor's
 entries reach no other node. The first fault is then healed, and a third leader has time to replicate the first leader's
@@ -27,7 +27,7 @@ SERIES = 3
 
 
 def hands_over(nemesis: Nemesis, streams: Streams) -> bool:
-    """Returns whether a nemesis injects series of three faults that each target a new leader."""
+    """Returns whether a nemesis uses the handover schedule, in which three faults in a row each target a new leader."""
     return HANDOVER in draw_of(nemesis, streams, 2).values()
 
 

@@ -1,4 +1,4 @@
-"""Adds events to the history for test commands and for observations of nodes. The generator does not produce them."""
+"""Adds events to the history that do not come from the generator: test commands and observations of nodes."""
 
 from __future__ import annotations
 

@@ -141,7 +141,7 @@ class Watch:
         return self.stop
 
     def end(self) -> None:
-        """Marks the end of the load. Later violations are still reported, but do not set `stop`."""
+        """Marks the end of the load. Later violations are still reported, but they no longer set `stop`."""
         self._over = True
 
     def _found(self, claim: str, anomaly: Anomaly) -> None:

@@ -45,6 +45,6 @@ def load_of(experiment: Experiment, injectors: Sequence[FaultInjector], recorded
 
 
 def _peers(experiment: Experiment, nemesis: Nemesis) -> Sequence[str]:
-    """Groups the nodes that the nemesis may affect by role, and returns the largest group."""
+    """Returns the largest group of nodes with the same role. Only nodes that the nemesis may affect are included."""
     exposed = nemesis.nodes if isinstance(nemesis, Aimed) else experiment.plan.node_names
     return max(([node for node in role if node in exposed] for role in experiment.system.roles.values()), key=len)

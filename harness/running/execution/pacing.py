@@ -1,4 +1,4 @@
-"""Delays faults until clients see that the system has recovered.
+"""Delays faults until clients can see that the system has recovered from the previous fault.
 
 A system that is disrupted again before it has recovered serves nothing, so the run tests little. Yet some defects need
 exactly that, such as a crash during recovery. Faults therefore come in pairs:

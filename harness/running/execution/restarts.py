@@ -21,9 +21,11 @@ up for `PAUSE_S_MAX`."""
 class Restarts:
     """Applies a node's restart policy when one of the node's programs exits by itself.
 
-    If the policy requires a restart, the node's other programs are killed, all are started again, and on success the
-    node is added to `restarted`. If the policy does not, the exit is added to `final`, and the node's container, if
-    any, is stopped.
+    If the policy requires a restart, the node's other programs are killed, and then all of its programs are started
+    again. If that succeeds, the node is added to `restarted`.
+
+    If the policy does not require a restart, the exit is added to `final`. The node's container, if any, is then
+    stopped.
     """
 
     def __init__(self, cluster: Cluster, system: System, in_force: InForce) -> None:

@@ -1,4 +1,4 @@
-"""A fault schedule that keeps only a minimal majority of the nodes running, and changes that majority each round.
+"""A fault schedule in which only a bare majority of the nodes is running. Each round uses a different majority.
 
 Any two majorities have a node in common, and replication protocols rely on that node to remember what the first
 majority did. With all nodes running, other nodes make up for what it forgets or ignores. Here they cannot: each round
@@ -29,14 +29,14 @@ During this delay, the running nodes process the last messages from the nodes th
 
 
 def rotates(nemesis: Nemesis, streams: Streams) -> bool:
-    """Returns whether a nemesis keeps a different majority of the nodes running in each round."""
+    """Returns whether a nemesis uses the rotation schedule, in which each round runs a different majority of nodes."""
     return ROTATION in draw_of(nemesis, streams, 2).values()
 
 
 def rotation(
     nemesis: Nemesis, streams: Streams, nodes: Sequence[str], only: Collection[str] = (), patience_s: float = 0
 ) -> Generator:
-    """Returns an endless generator of faults that keep a different majority of `nodes` running in each round.
+    """Returns an endless generator of faults. In each round, the faults leave a different majority of `nodes` running.
 
     If `only` is not empty, only the faults that it lists are injected. Each new majority gets up to `patience_s`
     seconds to serve requests, and then runs for about one interval.

@@ -12,7 +12,7 @@ from splitbrain.harness.contracts.observations import ASSERTION, SDK, violates
 from splitbrain.harness.running.execution.journal import Journal
 
 IDLE_POLL_S, POLL_S = 0.5, 0.05
-"""Polling uses `IDLE_POLL_S` until the first SDK message arrives, and then `POLL_S`. Most systems send no messages."""
+"""The polling intervals before and after the first SDK message. Most systems never send such a message."""
 
 RECORDED_MAX, VIOLATIONS_MAX = 50_000, 1000
 """The maximum numbers of distinct assertion messages and of violations to record.
@@ -21,14 +21,16 @@ The limits are needed because an assertion's text may contain a value that keeps
 """
 
 _BUILT_WITH_CGO = "Go application under test compiled with CGO enabled"
-"""The text of an assertion that fails when the Go SDK lacks its native library. splitbrain does not need the
-library."""
+"""The text of an assertion that is ignored.
+
+The assertion fails if the Go SDK lacks its native library, but splitbrain does not need that library.
+"""
 
 _log = logging.getLogger("splitbrain")
 
 
 class SdkObserver:
-    """Reads the nodes' Antithesis SDK messages, and records each assertion once per node and outcome.
+    """Reads the nodes' Antithesis SDK messages. Each outcome of an assertion is recorded only once per node.
 
     `is_set_up` is true once a program has reported that the setup is complete. `quiet_requests` lists the requests to
     suspend faults, each as the time of the request and the duration, in nanoseconds.

@@ -204,7 +204,7 @@ class Startup:
         return self._cluster
 
     async def _attempt(self, node: str, command: Command) -> Finished:
-        """Runs a command within the remaining startup time, but allows at least one second."""
+        """Runs a command, with the remaining startup time as its timeout. At least one second is assumed to remain."""
         limit_s = min(command.timeout_s or float("inf"), max(self._left_s(), 1.0))
         try:
             return await self._commands().execute(node, replace(command, timeout_s=limit_s))

@@ -95,8 +95,8 @@ def ending(experiment: Experiment) -> dict[str, Watched]:
     if not any(each.checker and not each.negated for each in found.values()):
         raise UsageError(
             f"stop_on_violation: none of the claims ({', '.join(found)}) can be checked during the run: "
-            "remove the option, or expect one that can, such as linearizable (register, set or mutex) or serializable "
-            "(transactions); docs/checkers.md lists the checkers that support this"
+            "remove the option, or add a claim that supports it, such as linearizable (register, set or mutex) or "
+            "serializable (transactions); docs/checkers.md lists the checkers that support this"
         )
     return found
 

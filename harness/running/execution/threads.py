@@ -34,7 +34,7 @@ class ThreadedClient:
         self._thread = threading.Thread(target=self._work, name=name, daemon=True)
 
     async def open(self) -> None:
-        """Starts the thread and opens the client. If the caller is cancelled meanwhile, the client is closed again."""
+        """Starts the thread and opens the client. If this call is cancelled, the client is closed again."""
         self._thread.start()
         try:
             await self._call(self._open)

@@ -14,10 +14,10 @@ from splitbrain.harness.contracts.cluster import Cluster, Shape
 from splitbrain.harness.contracts.target import Target
 
 LEAD = 1.5
-"""A node is considered the leader if it sends more than `LEAD` times as many messages as any other node."""
+"""To count as the leader, a node must send more than `LEAD` times as many messages as the next busiest node."""
 
 SAMPLE_S = 0.2
-"""The time for which `InferredLeaders` counts messages. A leader under load sends many messages in this time."""
+"""How long `InferredLeaders` counts messages. This is long enough for a leader under load to send many messages."""
 
 _numbers = count(1)
 
@@ -52,9 +52,10 @@ def _messages(measured: Mapping[str, Any]) -> int:
 
 
 class InferredLeaders:
-    """A callable that returns the current leaders. Until the target reports a leader, it guesses from traffic.
+    """A callable that returns the current leaders.
 
-    Only `candidates` can be inferred to lead, since a proxy or a load generator may send even more messages.
+    Until the target first reports a leader, the leader is guessed from the network traffic. The guess is limited to
+    `candidates`, because a proxy or a load generator may send even more messages than the leader.
     """
 
     def __init__(self, target: Target, cluster: Cluster, candidates: Sequence[str]) -> None:

@@ -135,7 +135,7 @@ class Watchdog:
         return None
 
     async def perform(self, op: Operation) -> dict[str, Any]:
-        """Executes a crash or restart operation and returns its completion value. Propagates restart errors."""
+        """Executes a crash or restart operation and returns its completion value. Errors from a restart propagate."""
         name = op.value["node"]
         down = self._down.get(name)
         if op.f == CRASH:

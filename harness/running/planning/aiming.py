@@ -32,7 +32,7 @@ OPTIONS = (ROLES, SPARE)
 
 
 def aimed(nemesis: Nemesis, system: System, options: Mapping[str, Any]) -> Nemesis:
-    """Restricts a nemesis to the nodes that are allowed both by `options` and by the system description.
+    """Restricts the nodes that a nemesis may affect. Both `options` and the system description must allow a node.
 
     Raises `UsageError` for an unknown role or node.
     """
@@ -87,7 +87,7 @@ class Aimed:
             except UsageError as problem:
                 if len(self.nodes) == len(nodes):
                     raise
-                raise type(problem)(f"{problem} (it may affect only {listed(self.nodes)})") from None
+                raise type(problem)(f"{problem} (the nemesis is limited to {listed(self.nodes)})") from None
 
     def draw(self, random: Random) -> Mapping[str, Any]:
         return self._nemesis.draw(random)

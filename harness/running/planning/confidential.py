@@ -26,7 +26,10 @@ REFERENCE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*)\}")
 _ANY_REFERENCE = re.compile(rf"\$\{{([A-Za-z_][A-Za-z0-9_]*|{REFERENCE_NAME})\}}")
 
 _KEY_LINE = re.compile(r"^[ \t]*([A-Za-z0-9+/=]{16,})\r?$", re.MULTILINE)
-"""Matches one line of an encoded private key. A log may print these lines separately, or with escaped newlines."""
+"""Matches one line of an encoded private key.
+
+Each line is matched separately, because a log may print the lines one by one, or with escaped newlines.
+"""
 
 
 @dataclass(frozen=True, slots=True)

@@ -208,7 +208,7 @@ def _sentence(error: Any, model: type[BaseModel]) -> tuple[Location, str]:
 
 
 def _model_at(model: type[BaseModel], location: Location) -> type[BaseModel]:
-    """Returns the nested pydantic model in which the last field of `location` is looked up."""
+    """Returns the nested pydantic model that contains the last field of `location`."""
     for step in location[:-1]:
         field = model.model_fields.get(step) if isinstance(step, str) else None
         model = next(_models(field.annotation), model) if field else model

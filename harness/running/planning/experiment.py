@@ -268,8 +268,8 @@ def claims_of(plan: Plan, target: Target) -> list[Claim]:
         claims = [claim for claim in claims if claim.expect.name != "replicas-agree"] or claims
     if not claims:
         raise UsageError(
-            f"{plan.target.name} has no claim for workload {plan.workload.name!r} under "
-            f"{', '.join(plan.families) or 'no faults'}: specify an expectation, for example --expect linearizable"
+            f"{plan.target.name} has no claim for workload {plan.workload.name!r} "
+            f"(faults: {', '.join(plan.families) or 'none'}): specify an expectation, for example --expect linearizable"
         )
     return claims
 

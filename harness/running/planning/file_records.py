@@ -57,7 +57,10 @@ def is_below(path: str, directories: Iterable[str]) -> bool:
 
 
 def is_of_target(path: str, folders: Iterable[str]) -> bool:
-    """Returns whether a file is in one of the target's directories and is not part of installed software."""
+    """Returns whether a file belongs to the target.
+
+    The file must be in one of the target's directories, and must not be part of installed software.
+    """
     if not is_below(path, folders) or "/site-packages/" in path:
         return False
     # A prefix such as /usr may itself contain the target's directory.

@@ -22,7 +22,7 @@ REFERENCE_NAME = r"secret:[\w%/.~-]+#[\w%/.~-]+"
 """The pattern of the text between the braces of a secret reference."""
 
 CHARS_MIN = 6
-"""The minimum length of a secret. A shorter value would also occur by chance in other text."""
+"""The minimum length of a secret. Shorter values are not treated as secrets, because they occur in text by chance."""
 
 _NAME = (
     r"(?:pass(?:word|wd|phrase)|(?<![a-z])pass|(?:store|key|require)pass|[_-]pwd|masterauth|secret|(?<!cluster.)token"

@@ -29,7 +29,7 @@ LIN_KV_LATENCIES = 10
 """The timeout of a `lin-kv` operation, as a multiple of the network latency."""
 
 SLOW_MS = 100.0
-"""The network latency of every `lin-kv` run except the first. It is high enough to make elections overlap."""
+"""The network latency of `lin-kv` runs, except for the first run. This latency makes elections overlap."""
 
 LEADERLESS = ("all", "primaries")
 """Values for the option `targets` of the partition nemesis. They isolate either every node or only the leader.
@@ -38,7 +38,7 @@ After such a partition, several nodes start elections at once. Simultaneous elec
 """
 
 HANDOVER_NODES, HANDOVER_CLIENTS, HANDOVER_S = 3, 10, 4.0
-"""The number of nodes, the number of clients per node, and the fault interval for runs that isolate each new leader.
+"""The settings for runs that isolate each new leader: nodes, clients per node, and the fault interval in seconds.
 
 With three nodes, every majority without the isolated leader includes the former leader. With ten clients per node, some
 clients are free to send requests while others wait for responses.
@@ -48,10 +48,10 @@ NONE = "none"
 """The nemesis name that disables all faults. By default, every run except the first injects partitions."""
 
 RATE, BUSY_RATE = 5.0, 100.0
-"""Two rates in requests per second. `RATE` is the default, and `BUSY_RATE` makes transactions overlap."""
+"""Request rates per second. `RATE` is the default. `BUSY_RATE` is high enough to make transactions overlap."""
 
 WRITES_PER_KEY, FEW_WRITES = 16, 2
-"""The default number of writes per key, and a lower number that is used to find dirty writes.
+"""Numbers of writes per key. `WRITES_PER_KEY` is the default, and `FEW_WRITES` is used to find dirty writes.
 
 Only the last writes to a key can prove a dirty write, so the search for dirty writes needs many keys.
 """
@@ -60,15 +60,15 @@ ONE_EACH = "1n"
 """The default number of clients."""
 
 SLOW_RATE = 20.0
-"""The maximum request rate that is chosen automatically when the network is slow."""
+"""On a slow network, an automatically chosen request rate never exceeds this value."""
 
 KEPT_SHARE = 0.7
-"""The probability that a run injects each of the requested fault families. The first run injects all families."""
+"""The probability that a requested fault family is included in a run. The first run always includes all families."""
 
 
 @dataclass(frozen=True, slots=True)
 class Strain:
-    """A network latency and a client load. A correct node can sustain the load at that latency."""
+    """A network latency, and a client load that a correct node can sustain at that latency."""
 
     latency_ms: float
     distribution: str
@@ -81,7 +81,10 @@ STRAINS = (
     Strain(10, "exponential", SLOW_RATE, "2n"),
     Strain(SLOW_MS, "uniform", RATE, ONE_EACH),
 )
-"""The latency and load settings that later runs cycle through. Race conditions need high load or high latency."""
+"""The latency and load settings for later runs, which use them in turn.
+
+The settings vary because race conditions appear only under high load or high latency.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -207,7 +210,7 @@ def plans_of(options: Options, cluster: str, seed: int | None, count: int) -> li
 
 
 def _strained(options: Options, strain: Strain) -> Options:
-    """Applies the latency and load of `strain` to the options that the user has not changed.
+    """Sets the latency and load options from `strain`. Options that the user has changed keep their values.
 
     Changes nothing if `--availability` is given, because that requirement holds only for the requested latency and
     load.

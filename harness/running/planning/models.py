@@ -54,7 +54,7 @@ LEVELS = (
 
 _LINEARIZABLE = "linearizable"
 _IMPLIED: Mapping[str, Mapping[str, Any]] = {"g-counter": {"exact": True}, "pn-counter": {"exact": True}}
-"""The checker options, by Maelstrom workload, that are needed to get the same verdicts as Maelstrom."""
+"""For each Maelstrom workload, the checker options that reproduce Maelstrom's verdicts."""
 
 _TRANSLATED = ("echo", "set-final")
 _REGISTERS = ("register", "cas-register")

@@ -75,8 +75,8 @@ def _possible(part: PluginSpec, plan: Plan, target: Target, cluster: type[Cluste
         found.append(name)
     if not found:
         raise UsageError(
-            f"`nemeses: all` selects nothing, because the claims of {target.name} cover no fault that "
-            f"{plan.cluster.name} supports; see `splitbrain doctor`, or specify an expectation with --expect"
+            f"`nemeses: all` selects nothing: none of the faults that {plan.cluster.name} supports is covered by "
+            f"a claim of {target.name}; see `splitbrain doctor`, or specify an expectation with --expect"
         )
     return found
 

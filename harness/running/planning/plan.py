@@ -60,7 +60,7 @@ def name_and_options(raw: object) -> tuple[str, dict[str, Any]]:
         rest = {str(key): value for key, value in raw.items() if key not in ("name", "options")}
         nested = dict(raw.get("options") or {})
         if twice := [name for name in rest if name in nested and nested[name] != rest[name]]:
-            raise ValueError(f"{twice[0]!r} is set both beside `name` and under `options`")
+            raise ValueError(f"{twice[0]!r} is set both next to `name` and under `options`")
         return raw["name"], nested | rest
     if isinstance(raw, Mapping) and len(raw) == 1:
         [(name, options)] = raw.items()

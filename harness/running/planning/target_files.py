@@ -182,7 +182,10 @@ def _copied(fields: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _with_numerals(dumped: Any, given: Any) -> Any:
-    """Copies the spelling of numbers from `given` to `dumped`. Pydantic would otherwise turn 1.10 into 1.1."""
+    """Restores the original spelling of the numbers in `dumped`, taking it from `given`.
+
+    This is needed because pydantic turns 1.10 into 1.1.
+    """
     if isinstance(dumped, dict) and isinstance(given, Mapping):
         return {name: _with_numerals(inner, given.get(name)) for name, inner in dumped.items()}
     if isinstance(dumped, list) and isinstance(given, list) and len(dumped) == len(given):

@@ -39,7 +39,7 @@ _OBJECT = re.compile(r"([A-Za-z_]\w*)[\w.]*:[\w.]+")
 
 
 def inputs_of(fields: Mapping[str, Any]) -> Inputs:
-    """Returns the inputs of a run that can be derived from the plan's `fields`. The plugins must already be loaded."""
+    """Derives as many of a run's inputs as possible from the plan's `fields`. The plugins must already be loaded."""
     folders: list[str] = []
     named: list[str] = []
     mounted: list[str] = []
@@ -146,7 +146,7 @@ def _substitute(text: str, places: Mapping[str, str]) -> str:
 
 
 def _map_host_texts(value: Any, change: Callable[[str, str], str], field: str = "", in_compose: bool = False) -> Any:
-    """Applies `change(text, field)` to a target's settings. Skips the strings that cannot hold a host path."""
+    """Applies `change(text, field)` to each string in a target's settings that could contain a host path."""
     if isinstance(value, Mapping):
         return {
             name: _map_host_texts(inner, change, name, in_compose or name == "compose") for name, inner in value.items()

@@ -117,7 +117,7 @@ def _is_small(file: File) -> bool:
 
 
 def _source(path: str, file: File, inputs: Inputs, run: RunFolder) -> str | None:
-    """Returns the path of a file whose contents match the recorded hash of `path`, or None if there is no such file."""
+    """Looks for a file that has the hash recorded for `path`. Returns the path of that file, or None."""
     moved = os.path.normpath(run.path.resolve() / os.path.relpath(path, inputs.run or "/"))
     for place in (path, f"{run.files}{path}", moved):
         with suppress(OSError):

@@ -38,7 +38,7 @@ TEXT_BYTES_MAX = 64 << 20
 
 IMPORTED = "imported"
 _REPLACED = "replaced.json"
-"""The name of the file that lists the top-level host paths that are replaced by imported copies.
+"""The name of a file that lists top-level host paths. The imported copies replace these paths.
 
 The file is written only if the import has every program that the run used.
 """
@@ -161,7 +161,7 @@ def _create(path: Path, content: IO[bytes] | None) -> None:
 
 
 class _Tree:
-    """A builder of the directory `run.files`. That directory holds a copy of each used file, at its recorded path."""
+    """Builds the directory `run.files`, in which each file that the run used is copied to its recorded path."""
 
     def __init__(self, archive: zipfile.ZipFile, inputs: Inputs, run: RunFolder) -> None:
         self._archive, self._inputs, self._run = archive, inputs, run
@@ -170,7 +170,7 @@ class _Tree:
         self._included = {path for path, file in self._files.items() if f"{FILES}/{file.sha256}" in names}
 
     def build(self) -> list[str]:
-        """Copies the run's files. Returns the paths that are missing both from the export and from this machine."""
+        """Copies the run's files. Returns the paths of any files that are neither in the export nor on this machine."""
         inputs = self._inputs
         if len(inputs.files) + len(inputs.links) + len(inputs.directories) > FILES_MAX:
             raise ValueError(f"the archive lists more than {FILES_MAX:,} files")

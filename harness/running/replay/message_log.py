@@ -130,7 +130,7 @@ class _Cuts:
 
 
 def _with_names(entry: dict[str, Any]) -> dict[str, Any]:
-    """Replaces the sender and recipient of a log entry with the names in the entry's Maelstrom message.
+    """Renames the sender and recipient of a log entry, using the names in the entry's Maelstrom message.
 
     Each client then has its own name, and services appear next to the nodes. An entry without a Maelstrom message is
     returned unchanged.

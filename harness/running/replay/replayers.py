@@ -36,7 +36,7 @@ from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised.launcher import simulate
 
 AFTER_NS = 2_000_000_000
-"""The extra virtual time that programs get after a replay to flush their logs."""
+"""At the end of a replay, the programs get this much extra virtual time to flush their logs."""
 
 LOGS = "logs"
 

@@ -36,7 +36,7 @@ from splitbrain.harness.judging.start_errors import failed_starts
 from splitbrain.harness.running.planning.experiment import Experiment
 
 _SUBJECTS = {EXIT: NO_CRASH, ASSERTION: ASSERTIONS, SDK: ASSERTIONS, COMMANDS: EXIT_CODES}
-"""Maps each kind of history marker to the default claim that checks it."""
+"""Maps each kind of marker event in a history to the default claim that checks such events."""
 
 
 def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[ClaimVerdict], list[str]]:

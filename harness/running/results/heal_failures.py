@@ -21,14 +21,14 @@ from splitbrain.harness.judging.start_errors import failed_starts
 from splitbrain.harness.running.execution.watchdog import CRASH, RESTART
 
 RELAPSE_NS = 5_000_000_000
-"""The time that a restarted node must stay up. An earlier crash counts as a failed recovery."""
+"""A node must stay up for this long after a restart. If it crashes sooner, its recovery counts as failed."""
 
 SHOWN_MAX = 3
 
 _STARTS_NODES = RESTARTS | {"disk"}
 _DISTURBS_NODES = _STARTS_NODES | {"pause", "limits"}
 _NEEDS_THE_NODE = _STARTS_NODES | {"pause", "limits", "clock"}
-"""The fault families for which healing acts on a node's processes, for example by restarting those processes.
+"""The fault families that are healed by acting on a node's processes, for example by restarting them.
 
 Such a heal cannot be confirmed while another fault affects the node.
 """
@@ -72,7 +72,7 @@ def _unhealed(events: Sequence[Operation], faults: Sequence[FaultSpan], crashed:
 
 
 def _stayed_down(events: Sequence[Operation], faults: Sequence[FaultSpan]) -> Iterator[str]:
-    """Describes each node that crashed right after a heal, or that the watchdog could not restart."""
+    """Describes each node that stayed down: it crashed right after a heal, or the watchdog failed to restart it."""
     started: dict[str, Operation] = {}
     down: dict[str, str] = {}
     for op in events:

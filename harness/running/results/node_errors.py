@@ -18,7 +18,10 @@ _TRACEBACK = re.compile(r"Traceback \(most recent call last\):\n(?:[ \t].*\n)*([
 
 
 def explained(claims: Sequence[ClaimVerdict], logs: Path) -> list[ClaimVerdict]:
-    """Finds the last exception in the node logs, and adds it to each verdict that low coverage made inconclusive."""
+    """Adds the last exception in the node logs to the explanation of some verdicts.
+
+    Only verdicts that are inconclusive because of low coverage are changed.
+    """
     lacking = [claim.verdict is Verdict.INCONCLUSIVE and not claim.coverage.get("complete", True) for claim in claims]
     found = last_error(logs) if any(lacking) else ""
     return [

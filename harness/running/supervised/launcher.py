@@ -37,7 +37,7 @@ from splitbrain.harness.running.supervised.node_files import NodeFiles
 POLL_S = 0.05
 
 SPARE_S = 900.0
-"""The virtual time allowed for startup, healing and the final reads, on top of the load and settle phases."""
+"""The virtual time allowed for startup, healing and the final reads. It excludes the load and settle phases."""
 
 _ENDS = {
     "limit": "the virtual time limit was reached",

@@ -1,4 +1,4 @@
-"""Finds the host files behind the paths that simulated programs accessed."""
+"""Maps the paths that simulated programs accessed to the corresponding files on the host."""
 
 from __future__ import annotations
 

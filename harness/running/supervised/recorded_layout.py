@@ -31,7 +31,10 @@ _PASSED = (OWN_MODULES, "LD_LIBRARY_PATH")
 
 @dataclass(frozen=True, slots=True)
 class Copies:
-    """The files of an imported run, stored under `tree`. `replaced` lists the top-level paths that they replace."""
+    """The files of an imported run.
+
+    The files are stored under `tree`. They take the place of the host's top-level paths listed in `replaced`.
+    """
 
     tree: Path
     layout: Layout

@@ -15,7 +15,7 @@ from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.errors import HarnessError
 
 COUNT_MAX = 2_000
-"""The base limit on the number of background tasks. Each worker raises the limit by four.
+"""The limit on the number of background tasks is this number plus four per worker.
 
 A client that ignores cancellation leaves a task at every timeout, and each task may hold a thread and a socket.
 """
