@@ -1,9 +1,11 @@
 //! Scheduling of many searches under one budget.
 //!
 //! The searches run in *rounds*. A round runs each unfinished search with the same step limit, and the limit grows from
-//! round to round. Scheduling stops after the first round that finds a violation, so a hard search cannot delay the
-//! report of a violation that an easy search finds. Because the limit counts steps instead of time, the round in which
-//! a search ends does not depend on the machine or the number of threads.
+//! round to round. Scheduling stops after the first round that finds a violation. If an easy search finds a violation,
+//! the report therefore does not wait for the hard searches.
+//!
+//! The limit counts steps instead of time. A search therefore ends in the same round on every machine, and with any
+//! number of threads.
 use crate::limits::Limits;
 use crate::parallel;
 use crate::sorting::sort_by_integer;
@@ -16,7 +18,8 @@ const FIRST_TURN: u64 = 1 << 15;
 /// Every round restarts the search. With this factor, all earlier rounds together cost a seventh of the current round.
 const GROWTH: u64 = 8;
 
-/// The minimum step limit per operation. A search skips any round that allows fewer steps per operation.
+/// The minimum number of steps per operation. A search skips a round if the round's step limit is less than this number
+/// times the number of operations.
 const STEPS_PER_OPERATION: u64 = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,8 +34,8 @@ pub enum Turn {
 /// Calls `search` for each item, in parallel. Stops when all searches finish, a search finds a violation, or time runs
 /// out. `sizes` holds the number of operations in each item.
 ///
-/// Returns one result per item, which is `None` if the item was skipped because of a violation elsewhere. Set
-/// `has_violation` if a violation is already known; only the first round then runs.
+/// Returns one result per item. The result is `None` if the item was skipped because another item has a violation. Set
+/// `has_violation` if a violation is already known. In that case, only the first round runs.
 pub fn share_budget<A: Send>(
     sizes: &[usize],
     limits: Limits,

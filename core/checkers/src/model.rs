@@ -52,8 +52,8 @@ pub trait Machine {
 
     /// Returns whether the search may postpone the indeterminate action `pending` until after `action`.
     ///
-    /// Consider any valid sequence with `pending` directly before `action`. Return true only if moving `pending` later,
-    /// or removing it, always leaves a valid sequence. The other actions must keep their order.
+    /// Suppose that `pending` comes directly before `action` in a valid sequence. Return true only if every such
+    /// sequence stays valid when `pending` is moved later or removed. The other actions must keep their order.
     fn may_wait(&self, _pending: u32, _action: u32) -> bool {
         false
     }
@@ -69,8 +69,8 @@ pub trait Machine {
         None
     }
 
-    /// Returns whether `action` always leaves the state unchanged. Revealing an unknown state does not count as a
-    /// change.
+    /// Returns whether `action` always leaves the state unchanged. An action that only turns an unknown state into a
+    /// known state also counts as read-only.
     fn is_read_only(&self, action: u32) -> bool;
 
     /// Discards all states except the given ones. A discarded state gets a new number if it is reached again.

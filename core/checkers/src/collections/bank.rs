@@ -1,8 +1,8 @@
 //! Bank checker: transfers only move money, so every read of all accounts must find the same total.
 //!
 //! The caller may specify the expected accounts and total. Otherwise, the checker expects the accounts and total that
-//! most reads returned. Two reads with different totals prove a violation, no matter which total is right, so the
-//! report shows the unusual read next to a typical read.
+//! most reads returned. Two reads with different totals prove a violation, no matter which total is right. The report
+//! therefore shows the unusual read next to a typical read.
 //!
 //! A read returns a map of accounts to balances, or a list of the balances of accounts 0, 1 and so on.
 use super::confirm;
@@ -165,8 +165,9 @@ impl<'a> BalanceReader<'a> {
     }
 }
 
-/// Converts the expected `accounts` to their indices in `names`, which lists the account names found in the results of
-/// reads. Returns the sorted indices, and the expected accounts that no read returned.
+/// Looks up the expected `accounts` in `names`, the list of account names that the reads returned.
+///
+/// Returns two lists: the sorted indices of the accounts that were found, and the accounts that were not found.
 fn numbers(accounts: &[String], names: &[&str]) -> (Vec<u32>, Vec<String>) {
     let places: FastMap<&str, u32> = (0u32..).zip(names).skip(1).map(|(number, name)| (*name, number)).collect();
     let mut known: Vec<u32> = accounts.iter().filter_map(|name| places.get(name.as_str()).copied()).collect();

@@ -6,10 +6,12 @@
 //! decrements and all increments that may have happened. A read is valid only if its value lies between the lowest
 //! minimum and the highest maximum over all t.
 //!
-//! Without decrements, this is the familiar range: at least the adds acknowledged before the read's call, and at most
-//! the adds called before its return. With decrements, the range is narrower than it would be if increments and
-//! decrements were bounded separately. A sum that includes a decrement must also include every increment acknowledged
-//! before that decrement was called.
+//! Without decrements, this is the familiar range. The lower bound is the sum of the adds that were acknowledged before
+//! the read was called. The upper bound is the sum of the adds that were called before the read returned.
+//!
+//! With decrements, the checker could bound increments and decrements separately, but bounding them together gives a
+//! narrower range. Suppose that an increment was acknowledged before a decrement was called. Any sum that includes the
+//! decrement must then include the increment too.
 //!
 //! The minimum sum changes only when an increment is acknowledged or a decrement is called. The successive sums are
 //! stored in an array, and checking a read takes one range-minimum query on that array.
@@ -80,8 +82,8 @@ fn check<E: Events>(object: &Object<'_, E>, initial: i128) -> Result<Report, Mal
 /// The lowest possible value of the counter at each time. `from` holds the times at which that value changes. `tree` is
 /// a segment tree of the values, for range-minimum queries.
 ///
-/// Times are doubled, and an acknowledgement is placed at `2 * time + 1`. It thus takes effect after calls with the
-/// same timestamp, which count as concurrent.
+/// Times are doubled, and an acknowledgement is placed at `2 * time + 1`. If a call and an acknowledgement have the
+/// same timestamp, the call thus comes first, and the two operations count as concurrent.
 struct Sums {
     from: Vec<i128>,
     tree: Vec<i128>,
@@ -165,8 +167,8 @@ const PROOF_MAX: usize = 100;
 
 /// Returns the rows that prove that `read` is out of bounds by `off_by`.
 ///
-/// These are the read and the largest acknowledged adds whose sign is `sign`. Only the necessary adds are included, up
-/// to a maximum of `PROOF_MAX`.
+/// The proof consists of the read and some acknowledged adds whose sign is `sign`. Adds are taken from largest to
+/// smallest, until they prove the violation or `PROOF_MAX` adds have been taken.
 fn proof(adds: &[Add], read: &Op, sign: i128, off_by: i128) -> Vec<u32> {
     let counts = |add: &&Add| add.delta.signum() == sign && add.op.ret < read.ret;
     let mut before: Vec<&Add> = adds.iter().filter(counts).collect();

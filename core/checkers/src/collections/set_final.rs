@@ -94,7 +94,8 @@ impl Seen {
         self.twice_in != NO_INDEX
     }
 
-    /// Counts the final reads that wrongly lack the element. `calls` holds the sorted call times of all final reads.
+    /// Counts the final reads that should contain the element but do not. `calls` holds the sorted call times of all
+    /// final reads.
     fn missed_by(&self, element: &Element, calls: &[i64]) -> usize {
         let should = calls.len() - calls.partition_point(|&call| call <= element.acknowledged);
         should - self.held as usize

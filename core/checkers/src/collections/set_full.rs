@@ -2,17 +2,17 @@
 //! whether the element later disappeared.
 //!
 //! An element becomes *known* when its add is acknowledged or a read returns it, whichever happens first. Let A be the
-//! most recently invoked read that lacks the element. The element is
+//! most recently invoked read that lacks the element. There are three cases:
 //!
-//! - *lost* if it was known before A was invoked, and it appears in no read that could have followed A;
-//! - *stable* if it was seen and is not lost. It is also *stale* if it was known before A was invoked. Its delay is the
-//!   time from when it became known until A was invoked;
-//! - *never read* otherwise: no read saw it, and no read was required to see it.
+//! - The element is *lost* if it was known before A was invoked, and every read that contains it certainly came before
+//!   A.
+//! - The element is *stable* if some read contains it and it is not lost. A stable element is also *stale* if it was
+//!   known before A was invoked. Its delay runs from the time when it became known to the invocation of A.
+//! - Otherwise, the element is *never read*: no read saw it, and no read was required to see it.
 //!
 //! Testing every element against every read would take quadratic time. Instead, the checker processes reads from last
-//! to first and tracks only the elements that every read so far has contained. An element is dropped at the first read
-//! that lacks it. That read is the element's read A. The tracked elements never outnumber the previous read's elements,
-//! so the total cost is linear in the size of the reads.
+//! to first. It tracks an element until it reaches a read that lacks the element. That read is A. Every tracked element
+//! appears in the read that was just processed, so the total cost is linear in the size of the reads.
 use super::confirm;
 use super::elements::{times_in, unexpected, Element, Elements, NO_INDEX};
 use super::object::{each_key, short, Object, Op};
@@ -181,7 +181,8 @@ impl<E: Events> Case<'_, '_, E> {
         (format!("The read by process {reader} at {at} returned {} {times} times.", short(self.text)), vec![read.row])
     }
 
-    /// Describes a read that missed the element. Names the earlier add or read that showed the element, and the delay.
+    /// Describes a read that missed the element. The description names the earlier add or read that showed the element,
+    /// and says how much later this read was invoked.
     fn missed_by(&self, read: &Op, then: &str) -> (String, Vec<u32>) {
         let (object, value, known) = (self.object, short(self.text), self.seen.known(self.element));
         let (witness, how) = if self.element.acknowledged == known {

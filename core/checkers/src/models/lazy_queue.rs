@@ -1,18 +1,20 @@
 //! A FIFO queue model that leaves concurrent enqueues unordered until a dequeue reveals their order.
 //!
-//! A search that fixes the order of two concurrent enqueues discovers a wrong choice only at their dequeues, perhaps a
-//! thousand operations later, and must first backtrack over all choices in between. This model fixes no order. Its
-//! state is the set of enqueued elements that have not been dequeued. A dequeue may take any element that has the
-//! dequeued value and can be first in the queue. An element can be first if its enqueue was called before any of the
-//! other enqueues returned.
+//! Suppose that a search fixes the order of two concurrent enqueues. It discovers a wrong choice only when the elements
+//! are dequeued, perhaps a thousand operations later. To correct that choice, it must first backtrack over all choices
+//! in between.
+//!
+//! This model therefore fixes no order. Its state is the set of enqueued elements that have not been dequeued. A
+//! dequeue may take any element that has the dequeued value and can be first in the queue. An element can be first if
+//! its enqueue was called before any of the other enqueues returned.
 //!
 //! Soundness: once dequeues are matched to enqueues, all elements are distinct. A history of distinct elements is
 //! linearizable unless one of four patterns occurs (Henzinger, Sezgin and Vafeiadis, CONCUR 2013; see
 //! `monitors/queue.rs`). A search over this model cannot produce any of these patterns.
 //!
-//! Completeness: among elements with the same value, a dequeue takes the element whose enqueue returned first. This
-//! choice allows every continuation that a different choice would allow. The element that stays in the queue has to
-//! precede fewer elements than the element that was taken, and no later element has to precede it.
+//! Completeness: suppose that a dequeue can take either X or Y, which have the same value, and that the enqueue of X
+//! returned first. The dequeue then takes X. This choice rules out no continuation, because Y has to precede fewer
+//! elements than X does, and no later element has to precede Y.
 //!
 //! An indeterminate dequeue may take any element, so histories with such a dequeue use the plain queue model.
 use super::{Model, QueueOp};

@@ -1,11 +1,13 @@
 //! A stack model that leaves concurrent pushes unordered until a pop reveals their order.
 //!
-//! A search that fixes the order of two concurrent pushes discovers a wrong choice only at their pops, much later. This
-//! model fixes no order. Consecutive pushes in a linearization may be reordered in any way that their times allow, so
-//! they form an unordered *layer*. A pop takes an element that can be last in the top layer. Pushes after that pop form
-//! a new layer. If several elements with the same value can be last, the pop takes the element whose push was called
-//! last. This choice is safe because the element that stays has to follow fewer elements, and a layer never grows after
-//! a pop.
+//! Suppose that a search fixes the order of two concurrent pushes. It discovers a wrong choice only much later, when
+//! the elements are popped. This model therefore fixes no order. Consecutive pushes in a linearization may be reordered
+//! in any way that their times allow, so they form an unordered *layer*. A pop takes an element that can be last in the
+//! top layer. Pushes after that pop form a new layer.
+//!
+//! Suppose that a pop can take either X or Y, which have the same value, and that the push of X was called later. The
+//! pop then takes X. This choice is safe because Y has to follow fewer elements than X does, and a layer never grows
+//! after a pop.
 //!
 //! An indeterminate pop may take any element, so histories with such a pop use the plain stack model.
 use super::{Model, StackOp};

@@ -38,7 +38,8 @@ pub trait Model: Sync {
     /// Returns the state after `op`, or `None` if the operation's result is impossible in this state.
     fn step(&self, state: &Self::State, op: &Self::Op) -> Option<Self::State>;
 
-    /// Returns whether `op` always leaves the state unchanged. Revealing an unknown state does not count as a change.
+    /// Returns whether `op` always leaves the state unchanged. An operation that only turns an unknown state into a
+    /// known state also counts as read-only.
     fn is_read_only(&self, op: &Self::Op) -> bool;
 
     /// Returns whether `op` might be possible in some state reachable from `state`. Returning true is always safe.

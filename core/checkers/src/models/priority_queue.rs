@@ -53,10 +53,9 @@ impl Model for PriorityQueue {
 
     /// Lets the search postpone an indeterminate dequeue until after an enqueue.
     ///
-    /// The indeterminate dequeue can usually be moved to the position directly after the enqueue. If the new element is
-    /// smaller than the element that the dequeue removed, the dequeue instead waits until the new element has been
-    /// dequeued. If that never happens, no larger element is seen again, so the indeterminate dequeue has no observable
-    /// effect.
+    /// Let X be the element that the dequeue removed, and let Y be the new element. The dequeue can usually be moved to
+    /// the position directly after the enqueue. If Y is smaller than X, the dequeue must instead wait until Y has been
+    /// dequeued. If Y is never dequeued, no larger element is seen again, so the removal of X has no observable effect.
     fn may_wait(&self, pending: &PriorityQueueOp, op: &PriorityQueueOp) -> bool {
         matches!((pending, op), (PriorityQueueOp::DequeueUnknown, PriorityQueueOp::Enqueue(_)))
     }

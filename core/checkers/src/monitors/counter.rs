@@ -1,10 +1,12 @@
 //! Monitor for counters.
 //!
-//! If every addition is 1, a read of v is linearized directly after the v-th addition. An addition that follows a read
-//! of v therefore has rank v + 1 or later, and an addition that precedes the read has rank v or earlier. Assigning
-//! ranks to the additions is the same problem as scheduling unit-length jobs that have release times and deadlines. The
-//! earliest-deadline-first rule solves that problem optimally. The real-time order of additions is consistent with both
-//! bounds.
+//! Suppose that every addition is 1. The *rank* of an addition is its position among the additions in the
+//! linearization. A read of v is linearized directly after the addition with rank v. An addition that follows this read
+//! therefore has a rank of at least v + 1, and an addition that precedes the read has a rank of at most v.
+//!
+//! Assigning ranks within these bounds is the same problem as scheduling unit-length jobs that have release times and
+//! deadlines. The earliest-deadline-first rule solves that problem optimally. Both bounds agree with the real-time
+//! order of the additions.
 //!
 //! With other amounts, the problem is as hard as subset sum. This monitor then checks only that each read lies between
 //! the smallest and the largest possible sum, and leaves the rest to the search.
@@ -17,8 +19,10 @@ use crate::models::CounterOp;
 
 type Ops<'a> = &'a [Timed<CounterOp>];
 
-/// Checks whether a counter is linearizable, in O(n log n). If some addition is not 1, only looks for reads outside the
-/// range of possible sums, and is otherwise undecided.
+/// Checks whether a counter is linearizable, in O(n log n).
+///
+/// If some addition is not 1, the check only looks for reads outside the range of possible sums. If it finds no such
+/// read, the result is undecided.
 pub fn judge(ops: Ops<'_>) -> Judgement<CounterOp> {
     if let Some(pattern) = find_out_of_bounds(ops) {
         return pattern;

@@ -48,8 +48,8 @@ pub struct Lifetimes<V> {
     pub taken: Vec<Lifetime<V>>,
     /// The elements that were certainly inserted but never seen again, sorted by the return times of their insertions.
     ///
-    /// Elements whose insertion is uncertain are omitted. This is safe because a linearization stays valid when the
-    /// insertion and the removal of such an element are deleted from it.
+    /// An element is omitted if its insertion is uncertain. This is safe because a linearization stays valid without
+    /// the insertion and the removal of that element.
     pub left: Vec<Lifetime<V>>,
     /// The indices of the indeterminate removals, sorted by call time.
     ///
@@ -144,8 +144,8 @@ impl Spans {
     }
 }
 
-/// Returns the fewest elements needed to prove that the collection was never empty between `start` and `end`. The
-/// caller must ensure that `lifetimes` proves this.
+/// Returns a smallest set of elements that proves that the collection was never empty between `start` and `end`. The
+/// caller must ensure that `lifetimes` contains such a set.
 pub fn shortest_cover<'a, V>(
     lifetimes: impl IntoIterator<Item = &'a Lifetime<V>>,
     start: i64,

@@ -1,19 +1,24 @@
 //! Monitor for mutexes, and for semaphores whose operations acquire or release one permit each.
 //!
-//! Permits are interchangeable, so only the numbers of acquires and releases that took effect by each moment matter.
-//! These counts correspond to a linearization if and only if
+//! Permits are interchangeable, so only two counts matter at each moment: how many acquires and how many releases have
+//! taken effect. These counts correspond to a linearization if and only if three conditions hold:
 //!
-//! - between any two moments, each count rises by at least the number of its operations that lie wholly in between,
-//! - the number of acquires minus the number of releases is between zero and the number of permits, and
-//! - neither count exceeds the number of its operations invoked so far. By Hall's theorem, which needs no further
-//!   condition for intervals, each increment can then be matched to an operation.
+//! - In any period, the count of acquires rises by at least the number of acquires that lie wholly in that period. The
+//!   same holds for releases.
+//! - The count of acquires minus the count of releases is between zero and the number of permits.
+//! - The count of acquires never exceeds the number of acquires invoked so far. The same holds for releases.
 //!
-//! The first two conditions are lower bounds that depend only on the past, so minimal counts exist. A history is
-//! linearizable if and only if these counts satisfy the last condition.
+//! If the conditions hold, each increment of a count can be matched to an operation. This follows from Hall's theorem,
+//! which needs no further condition because operations are intervals.
 //!
-//! One pass over the returns computes the counts. An operation that returns must have taken effect. It is matched to
-//! the earliest increment of its count that is still unmatched and that happened while the operation was open. If there
-//! is no such increment, the count rises, which may force the other count to rise too.
+//! The first two conditions put lower bounds on the counts, and these bounds depend only on the past. There are
+//! therefore minimal counts that satisfy both conditions. A history is linearizable if and only if the minimal counts
+//! also satisfy the third condition.
+//!
+//! One pass over the returns computes the counts. When an acquire returns, it must have taken effect. The pass
+//! therefore looks at the increments of the acquire count that happened while the acquire was open. It matches the
+//! acquire to the earliest of these increments that is still unmatched. If there is no such increment, the count rises,
+//! which may force the other count to rise too. Releases are treated in the same way.
 //!
 //! With several permits per operation, the problem is as hard as bin packing and is left to the search.
 use std::collections::BTreeSet;
@@ -63,8 +68,8 @@ struct Sweep {
     known: Option<Known>,
 }
 
-/// A moment at which the number of held permits is certain. All permits are held if `is_full` is set, and none
-/// otherwise.
+/// A moment at which the number of held permits is certain. If `is_full` is set, all permits are held. Otherwise, all
+/// permits are free.
 #[derive(Clone, Copy)]
 struct Known {
     time: i64,
@@ -72,7 +77,7 @@ struct Known {
     forced: [usize; 2],
 }
 
-/// A violation in which too few acquires (or releases) were invoked to explain the operation `returning`.
+/// A violation. The operation `returning` needs more acquires (or releases) than had been invoked when it returned.
 struct Excess {
     all: usize,
     side: usize,

@@ -1,9 +1,9 @@
 //! Monitor for priority queues of distinct numbers.
 //!
 //! A complete history is linearizable if and only if two conditions hold. First, every element was enqueued before it
-//! was dequeued. Second, every dequeue can take effect at a moment when no smaller element was certainly present. That
-//! moment must be during the dequeue, and the element's enqueue must have been called by then. A dequeue that found the
-//! queue empty counts as taking an element larger than all others.
+//! was dequeued. Second, each dequeue of an element X can take effect at a moment when the queue may have held nothing
+//! smaller than X. That moment must be during the dequeue, and the enqueue of X must have been called by then. A
+//! dequeue that found the queue empty counts as taking an element larger than all others.
 //!
 //! To see that the conditions suffice, remove the largest element and linearize the rest. Let `t` be a moment at which
 //! no other element was certainly present. Each of the other elements can then have left by `t` or arrived after `t`.
@@ -12,9 +12,9 @@
 //! largest, it affects no earlier dequeue (compare Lee and Mathur, "Efficient decrease-and-conquer linearizability
 //! monitoring", 2024).
 //!
-//! An indeterminate dequeue may have removed an element that was never seen again. Suppose that another dequeue D took
-//! a larger element or found the queue empty. If the unseen element was enqueued before every moment at which D can
-//! take effect, it must have been removed by the last of those moments.
+//! An indeterminate dequeue may have removed an element X that was never seen again. Suppose that another dequeue D
+//! took an element larger than X, or found the queue empty. If X was enqueued before the first moment at which D can
+//! take effect, X must have been removed by the last such moment.
 use super::lifetimes::{self, shortest_cover, Lifetimes, Move, Spans};
 use super::unknown_takes::{self, Collection, Demands};
 use super::{Judgement, Pattern};

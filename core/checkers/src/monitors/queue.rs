@@ -14,11 +14,12 @@
 //! is linearizable at all, it is linearizable with this matching.
 //!
 //! Proof: only two things can force an element x to have left by a moment m. First, a dequeue found the queue empty at
-//! m, after x was enqueued. Second, a dequeue that returned at m took an element that was enqueued strictly after x.
-//! Both reasons apply equally to every element whose enqueue returned before the enqueue of x returned. The elements
-//! that must have left by m are therefore the first k in the sorted list, for some k. The only requirement is that k
-//! dequeues were called by m. If any k dequeues were called by m, then the first k dequeues were called by m, and the
-//! matching assigns these dequeues to those elements. An indeterminate dequeue never returned, so it can be linearized
+//! m, after x was enqueued. Second, a dequeue returned at m, and its element was enqueued strictly after x. Both
+//! reasons also apply to every element that comes before x in the sorted list. The elements that must have left by m
+//! are therefore the first k in that list, for some k.
+//!
+//! Removing these elements requires only that k dequeues were called by m. If so, the first k dequeues were called by
+//! m, and the matching assigns them to these elements. An indeterminate dequeue never returned, so it can be linearized
 //! last and never takes an element too early.
 use super::lifetimes::{self, Lifetimes, Move, Spans};
 use super::unknown_takes::blame_takers;

@@ -71,7 +71,8 @@ impl Largest {
 /// A segment tree that counts the intervals covering each position. Removing intervals lowers the counts. After the
 /// count of a position reaches zero, `uncovered` reports that position exactly once.
 pub struct Cover {
-    /// The minimum count in each subtree. The decrements in its ancestors' `taken` entries are not yet subtracted.
+    /// The minimum count in each subtree. To get the actual minimum, subtract the `taken` entries of the subtree's
+    /// ancestors.
     least: Vec<i64>,
     /// For each subtree, the amount subtracted from all of its counts.
     taken: Vec<i64>,
@@ -120,7 +121,8 @@ impl Cover {
         found
     }
 
-    /// Adds the subtree's positions with a count of zero to `found`. `taken` is the sum of its ancestors' decrements.
+    /// Finds the positions in a subtree whose count is zero, and adds them to `found`. `taken` is the sum of the
+    /// decrements that are stored in the subtree's ancestors.
     fn uncovered_below(
         &mut self,
         node: usize,

@@ -1,8 +1,8 @@
 //! Monitor for grow-only sets.
 //!
-//! If no element is added twice, each read shows exactly which additions precede it. When the reads are sorted by size,
-//! each must therefore contain all elements of the previous read. Each addition lies after the last read that missed
-//! its element and before the first read that saw it. One pass checks that this order agrees with real time.
+//! If no element is added twice, each read shows exactly which additions precede it. Sort the reads by size. Each read
+//! must then contain all elements of the previous read. The addition of an element lies between the last read that
+//! lacks the element and the first read that contains it. One pass checks that this order agrees with real time.
 use super::{Judgement, Pattern};
 use crate::intern::FastMap;
 use crate::model::Timed;
@@ -123,7 +123,7 @@ impl Chain<'_> {
         Judgement::Violation(Pattern { kind, ops, text: text.to_owned() })
     }
 
-    /// The reads imply an order of the operations. Checks that this order agrees with real time.
+    /// Checks that the order implied by the reads agrees with real time.
     fn in_order(&self, levels: &FastMap<u32, u32>) -> Judgement<SetOp> {
         let last = self.reads.len() as u32;
         // Entries are (level, addition before read, operation). Reads of equal sets share the position of the first.

@@ -4,14 +4,16 @@
 //! these periods are disjoint or nested. An element's *span* is the time between its push and its pop, when it is
 //! certainly present.
 //!
-//! The history can be split at every moment that no span covers. All elements that can have left by then are ordered
-//! before the others, with an empty stack in between. A pop that found the stack empty is valid if its interval
-//! contains such a moment.
+//! The history can be split at any moment that lies outside all spans. The first part holds the elements that can have
+//! left by that moment, and the second part holds the others. The stack is empty between the two parts. A pop that
+//! found the stack empty is valid if such a moment occurs during the pop.
 //!
 //! A *stretch* is a maximal period covered by spans. The stack was never empty during a stretch, so one element was at
-//! the bottom from start to end. Any element whose push can be first and whose pop can be last in the stretch is a
-//! valid choice for the bottom element. Its push, any linearization of the other elements, and its pop together form a
-//! linearization. Removing the element may split the stretch, and the procedure recurses. If no element qualifies, the
+//! the bottom from start to end. An element qualifies as the bottom element if its push can be the first operation of
+//! the stretch and its pop can be the last. Any such element is a valid choice: put its push before a linearization of
+//! the other elements, and put its pop at the end.
+//!
+//! The check removes the bottom element, which may split the stretch, and then recurses. If no element qualifies, the
 //! history is not linearizable (compare Lee and Mathur, "Efficient decrease-and-conquer linearizability monitoring",
 //! 2024).
 //!
@@ -135,7 +137,8 @@ fn moments(spans: &[&Lifetime]) -> Vec<i64> {
 /// been at the bottom for that whole period.
 struct Peeling<'a> {
     ops: Ops<'a>,
-    /// The elements whose push returned before their pop was called, sorted by the return time of the push.
+    /// The elements that have a span, sorted by the return time of the push. An element has a span if its push returned
+    /// before its pop was called.
     ///
     /// Other elements fit anywhere in a linearization, because their push and pop can be adjacent.
     spans: Vec<&'a Lifetime>,
@@ -145,7 +148,8 @@ struct Peeling<'a> {
     covered: Cover,
     /// The call time of each element's push, bitwise inverted so that the earliest call is the maximum.
     ///
-    /// An element moves to `late` when the check finds that its push was early enough for it to be at the bottom.
+    /// When the check finds that an element was pushed early enough to be at the bottom, it moves the element to
+    /// `late`.
     early: Largest,
     /// The return time of each element's pop. An element has an entry only if it was pushed early enough to be at the
     /// bottom.

@@ -5,10 +5,12 @@
 //! latest moment at which it can have been taken. The element with the earliest deadline is matched to the earliest
 //! removal, and so on. If that fails, no matching exists (Hall's theorem).
 //!
-//! A matching gives every removal a result, so a monitor can check the history. If the monitor accepts it, the original
-//! history is linearizable. Otherwise some element in the reported violation must have been taken earlier than in this
-//! matching, because taking an element later only adds constraints. If there is one such element, its deadline is
-//! lowered; if there are several, this is tried for each of them. Deadlines only decrease, so the procedure terminates.
+//! A matching gives every removal a result, so a monitor can check the history. If the monitor accepts the matching,
+//! the original history is linearizable.
+//!
+//! Otherwise, the monitor reports a violation. Taking an element later cannot help, because that only adds constraints.
+//! Some element in the violation must therefore be taken earlier, so its deadline is lowered. If there are several
+//! candidates, each is tried in turn. Deadlines only decrease, so the procedure terminates.
 use super::lifetimes::{Lifetime, Lifetimes};
 use super::{Judgement, Pattern};
 use crate::intern::{FastMap, FastSet};
@@ -30,7 +32,7 @@ pub trait Collection {
 
     fn lifetimes(&self, ops: &[Timed<Self::Op>]) -> Result<Lifetimes<Self::Value>, Judgement<Self::Op>>;
 
-    /// Returns an insertion of `value`, an element that was never seen again, for use in a proof.
+    /// Returns an operation that inserts `value`. A proof uses this operation for an element that was never seen again.
     ///
     /// If such elements are interchangeable, they may all get the same value. That makes the proof cheaper to confirm.
     fn unseen(&self, value: Self::Value) -> Self::Op;
@@ -163,8 +165,8 @@ impl Demands {
 
 /// Finds a few operations that are not linearizable, no matter what the indeterminate removals returned.
 ///
-/// The function drops either all operations on an element, or an operation that found the collection empty. Neither
-/// change can introduce a violation.
+/// The function shrinks the history step by step. A step drops either all operations on one element, or one operation
+/// that found the collection empty. Neither kind of step can introduce a violation.
 fn shorten<C: Collection>(collection: &C, ops: &[Timed<C::Op>]) -> Judgement<C::Op> {
     let Ok(lifetimes) = collection.lifetimes(ops) else { return Judgement::Undecided };
     let of_elements: Vec<Vec<u32>> =
@@ -210,11 +212,11 @@ fn shorten<C: Collection>(collection: &C, ops: &[Timed<C::Op>]) -> Judgement<C::
     Judgement::Violation(Pattern { kind: "out-of-order", ops, text: text.to_owned() })
 }
 
-/// Completes a proof that involves elements that were never seen again. Adds every element that had to leave earlier.
-/// Also adds the indeterminate removals that could have taken any of these elements.
+/// Completes a proof in which some element X was never seen again. Adds every element that had to leave before X. Also
+/// adds the indeterminate removals that could have taken X or any of the added elements.
 ///
-/// `lifetimes.left` must be in the required order of removal. `put` returns the operation that the proof uses as the
-/// insertion of an unseen element (see `Collection::unseen`).
+/// `lifetimes.left` must list the elements in the order in which they have to leave. For each unseen element, `put`
+/// returns the insertion to use in the proof (see `Collection::unseen`).
 pub fn blame_takers<O: Clone, V: Copy + Eq + Hash>(
     ops: &[Timed<O>],
     lifetimes: &Lifetimes<V>,

@@ -75,8 +75,8 @@ impl<M: Readable> Object<'_, M> {
 
     /// Returns true if brute force finds a linearization, which proves the refutation wrong.
     ///
-    /// Returns false if there are too many operations for brute force. The search has already confirmed such a
-    /// refutation with a second hash seed.
+    /// Returns false if there are too many operations for brute force. In that case, the search has already confirmed
+    /// the refutation with a second hash seed.
     pub(super) fn is_denied(&self, refutation: &Refutation) -> bool {
         let (mut machine, ops) = self.machine_of(&refutation.ops);
         let is_impossible = match refutation.span_start {

@@ -204,7 +204,8 @@ fn writers(history: &RegisterHistory) -> (Vec<u32>, Vec<bool>) {
 
 /// Returns whether each value was certainly observed.
 ///
-/// Suppose that an indeterminate compare-and-set changes 1 to 2. If 2 was observed, 1 counts as observed too.
+/// A value can be observed indirectly. Suppose that an indeterminate compare-and-set changes 1 to 2. If 2 was observed,
+/// the compare-and-set took effect, so it must have observed 1.
 fn observed(history: &RegisterHistory, writer: &[u32]) -> Vec<bool> {
     let mut observed = vec![false; history.values as usize];
     let mut reach: Vec<Value> = Vec::new();

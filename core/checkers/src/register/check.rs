@@ -99,10 +99,11 @@ impl<'a, E: Events> Registers<'a, E> {
         parallel::map(&self.registers, of)
     }
 
-    /// Returns the lost writes of each key.
+    /// Returns the lost writes of each key. A read counts as final if it was invoked after the start of the `final`
+    /// phase.
     ///
-    /// If an operation saw a value that was written twice, the list may be incomplete, and that operation is returned
-    /// too. A read counts as final if it was invoked after the start of the `final` phase.
+    /// A key's list may be incomplete if an operation saw a value that was written twice. In that case, the result also
+    /// includes that operation.
     pub fn lost_writes(&self) -> Vec<(Vec<LostWrite>, Option<Ambiguous>)> {
         let final_from = phase_mark(self.events, "final").map(|row| row as u32);
         let answer = |register: &Register<'a, E>| {

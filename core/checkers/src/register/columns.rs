@@ -9,11 +9,11 @@ use crate::parallel;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailedCas {
-    /// Ignores the compare-and-set, because a mismatch looks like any other error. If the error reports the current
-    /// value, the operation counts as a read of that value.
+    /// Ignores the failed compare-and-set, because a value mismatch cannot be distinguished from other errors. However,
+    /// if the error reports the current value, the operation counts as a read of that value.
     Drop,
-    /// Treats the failure as proof that the register differed from the expected value at some moment during the
-    /// operation.
+    /// Treats the failure as proof of a mismatch: at some moment during the operation, the register did not hold the
+    /// expected value.
     Assert,
 }
 

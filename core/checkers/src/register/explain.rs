@@ -214,8 +214,8 @@ impl<S: Labels> Explainer<'_, S> {
         self.op(older).action == Action::Write(value)
     }
 
-    /// Explains a conflict in which each of two values has to be newer than the other. This is the fallback when no
-    /// read is simply stale.
+    /// Explains a conflict in which value X has to be newer than value Y, and Y has to be newer than X. This
+    /// explanation is used when a single stale read does not explain the conflict.
     fn mutual_conflict(&self, first: Option<u32>, second: u32, third: u32, fourth: u32) -> String {
         let before = |a: u32, b: u32| {
             format!(

@@ -17,9 +17,10 @@ pub struct LostWrite {
 
 /// Returns all lost writes, sorted by the `write` field. Takes O(n log n).
 ///
-/// Reads with an id of at least `final_from` are final reads, made after the system has settled. If a compare-and-set
-/// or a final read saw a value that was written twice, the operation is assumed to have seen the later write. The
-/// result is then a lower bound.
+/// Reads with an id of at least `final_from` are final reads, made after the system has settled.
+///
+/// A compare-and-set or a final read may have seen a value that was written twice. The function then assumes that the
+/// operation saw the later write, so the result may omit some lost writes.
 pub fn lost_writes(history: &RegisterHistory, final_from: Option<u32>) -> Vec<LostWrite> {
     let written = last_written(history);
     let mut lost = overlooked(history, &written, final_from);

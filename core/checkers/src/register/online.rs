@@ -10,13 +10,14 @@
 //! time `c`. This is a violation if and only if another chain X has `X.min < c` and `X.max > Y.min`. A violation within
 //! a chain appears when an operation sees a value that had certainly been replaced.
 //!
-//! *Timing.* A history is refuted exactly when no continuation of it can be linearized. Open operations may or may not
-//! take effect, so they are treated like crashed operations.
+//! *Timing.* The checker reports a violation as soon as no future events could make the history linearizable, and never
+//! earlier. Open operations may or may not take effect, so they are treated like crashed operations.
 //!
 //! *Cost.* Chains are ordered by `min`. A chain with `min < max` has a *forward zone* between those times. Forward
-//! zones are disjoint (otherwise there was an earlier violation), so a search tree finds the only zone that may contain
-//! `Y.min`. The time range that Y newly covers is scanned only once overall. The amortized cost of an operation is
-//! logarithmic in the number of stored chains.
+//! zones are disjoint, because an overlap would already have been reported as a violation. At most one zone can
+//! therefore contain `Y.min`, and a search tree finds that zone. When `Y.max` grows, only the added time range is
+//! scanned, and that range is never scanned again. The amortized cost of an operation is logarithmic in the number of
+//! stored chains.
 //!
 //! *Memory.* Let L be the earliest call of an open operation, or the current time if none is open. Every operation that
 //! completes later was called at or after L. If X.min < L and X.max > Y.min, any operation that joins Y is a violation.
@@ -24,7 +25,7 @@
 //! greatest `max` of the discarded chains is stored. A value in the middle of a chain is likewise discarded if its
 //! successor was established before L. The following are retained:
 //!
-//! - values that an open or crashed operation wrote and that no operation has seen. Such writes may take effect at any
+//! - values from open or crashed writes, as long as no operation has seen them. Such writes may take effect at any
 //!   time, so each crashed write costs an entry until its value is seen and overwritten;
 //! - chains that were created since L. If an operation stays open for a minute, all chains of that minute are retained;
 //! - older chains that were all written concurrently, since any of them may still be the last chain.
@@ -223,8 +224,10 @@ impl OnlineRegister {
     /// Records that a value was certainly written before `ret`.
     ///
     /// The value's writer must then have taken effect. If that writer is a compare-and-set, the value that it expected
-    /// must have been written too, and so on. Returns the index of the value's chain, and the latest call time among
-    /// the writers that are newly known to have taken effect.
+    /// must have been written too, and so on.
+    ///
+    /// Returns the index of the value's chain, and the latest call time among these writers. A writer does not count if
+    /// it was already known to have taken effect.
     fn establish(&mut self, value: Token, ret: i64) -> Result<(u32, i64), Impossible> {
         let mut led: Vec<Token> = Vec::new();
         let mut at = value;

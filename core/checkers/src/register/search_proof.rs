@@ -103,8 +103,8 @@ impl Refuted {
         })
     }
 
-    /// Finds the last operation that could resolve the conflict by returning a different value. Returns the index of
-    /// that operation, and the values that would resolve the conflict.
+    /// Finds the last operation whose result can be blamed: with a different result, there would be no conflict.
+    /// Returns the index of that operation, and the results that would resolve the conflict.
     fn find_culprit(&self, limits: Limits) -> Option<(usize, Vec<Value>)> {
         let mut values: Vec<Value> = self.ops.iter().filter_map(|op| op.action.written()).collect();
         values.extend(self.ops.iter().filter_map(|op| op.action.observed()));

@@ -49,8 +49,8 @@ pub fn staleness(history: &RegisterHistory) -> Staleness {
 /// Computes a lower bound on the staleness of the reads, in O(n log n).
 ///
 /// A value is certainly overwritten once a newer write is acknowledged. A write is newer if it began after all writes
-/// of the value had returned. The bound is the longest time from such an acknowledgement to the invocation of a read
-/// that still returned the old value.
+/// of the value had returned. If a read still returns the old value, the read is stale by at least the time from that
+/// acknowledgement to the read's invocation. The bound is the longest such time.
 fn latest_after_overwrite(history: &RegisterHistory) -> (i64, Option<Late>) {
     let mut written = vec![i64::MIN; history.values as usize];
     let mut writes: Vec<(i64, i64, u32)> = Vec::new();

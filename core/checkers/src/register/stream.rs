@@ -113,8 +113,8 @@ impl OnlineRegisters {
         }
     }
 
-    /// Applies `change` to the register at index `place`, passing the current logical time. Returns the register's
-    /// first violation if `change` caused it.
+    /// Applies `change` to the register at index `place`, passing the current logical time. Returns a violation only if
+    /// the register was linearizable before the change and is not linearizable afterwards.
     fn change(&mut self, place: u32, event: u32, change: impl FnOnce(&mut OnlineRegister, i64)) -> Option<Broken> {
         let watched = &mut self.watched[place as usize];
         let before = watched.register.standing();

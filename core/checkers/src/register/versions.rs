@@ -1,10 +1,12 @@
 //! Staleness of reads, measured in versions (k-atomicity).
 //!
-//! A history is k-atomic if its operations have an order, consistent with real time, in which each read returns one of
-//! the last k values written; 1-atomicity is the same as linearizability. No polynomial algorithm is known for k > 2
-//! (Golab, Hurwitz and Li, ICDCS 2013), so this module computes bounds. The lower bound counts the writes that lie
-//! wholly between the write of a value and a read of that value. The upper bound is the smallest k that is valid for
-//! one order, which a heuristic chooses. The bounds agree on nearly all histories of real stores.
+//! Consider the orders of a history's operations that agree with real time. The history is k-atomic if, in one of these
+//! orders, each read returns one of the last k values written. For k = 1, this is the same as linearizability.
+//!
+//! No polynomial algorithm is known for k > 2 (Golab, Hurwitz and Li, ICDCS 2013), so this module computes bounds. The
+//! lower bound counts the writes that lie wholly between the write of a value and a read of that value. For the upper
+//! bound, a heuristic chooses one order, and the bound is the smallest k that is valid for that order. The bounds agree
+//! on nearly all histories of real stores.
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -16,7 +18,7 @@ use crate::model::NEVER;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Versions {
     pub at_least: usize,
-    /// The upper bound on the staleness k. `None` if no k suffices or no bound is known.
+    /// The upper bound on the staleness k. `None` if the history is not k-atomic for any k, or if no bound is known.
     pub at_most: Option<usize>,
     /// The operations that prove the lower bound, as indices into `ops`. Empty if the bound is 1.
     ///

@@ -1,9 +1,11 @@
 //! Reduces a conflict to the few operations that prove it.
 //!
-//! A proof is a small sub-history that is not linearizable. It is chosen in a way that guarantees that the whole
-//! history is not linearizable either. Reads can always be dropped. The writer of an observed value must stay, because
-//! otherwise the readers of the value would appear to have seen a value that was never written. A compare-and-set can
-//! still be weakened to a plain write, and the proof then does not need the earlier values of the chain.
+//! A proof is a small sub-history that is not linearizable. To be a proof, it must imply that the whole history is not
+//! linearizable either, so only some changes are allowed.
+//!
+//! Reads can always be dropped. The writer of an observed value must stay, because otherwise the value would appear
+//! never to have been written. However, a compare-and-set can be replaced with a plain write. The proof then does not
+//! need the earlier values of the chain.
 use std::collections::{HashMap, HashSet};
 
 use super::chains::NONE;
@@ -14,8 +16,8 @@ use super::zones::{judge, Outcome};
 use crate::brute;
 use crate::model::Interval;
 
-/// A proof also shows the compare-and-sets that led to the conflicting values, provided that it then has at most this
-/// many operations.
+/// The maximum number of operations in an extended proof. An extended proof also shows the compare-and-sets that led to
+/// the conflicting values.
 const READABLE_OPS_MAX: usize = 6;
 
 /// A sub-history that is not linearizable, confirmed by brute force.
@@ -47,8 +49,8 @@ struct Core {
     ops: Vec<u32>,
     /// The values whose order is in question. The proof can omit the compare-and-sets that led up to these values.
     places: HashSet<Value>,
-    /// True if the proof must not be shrunk. This is the case for a cycle of compare-and-sets, and for a value without
-    /// a valid write.
+    /// True if the proof must not be shrunk. This is the case if the compare-and-sets form a cycle, or if an observed
+    /// value has no valid write.
     is_whole: bool,
 }
 
@@ -105,9 +107,9 @@ impl<'a> Lineage<'a> {
         (value != INITIAL && writer != NONE).then_some(writer)
     }
 
-    /// Returns the operations of `core`, plus the operations that they depend on. These are the writer of each observed
-    /// value and an observer of each indeterminate write. Returns `None` if there are too many operations for brute
-    /// force.
+    /// Returns the operations of `core`, plus the operations that they depend on. Each observed value needs its writer,
+    /// and each indeterminate write needs an operation that observed it. Returns `None` if there are too many
+    /// operations for brute force.
     ///
     /// Unless `full` is set, omits the compare-and-sets that led up to the values in `core.places`. The first
     /// compare-and-set that remains in each chain then becomes a plain write.
@@ -140,7 +142,8 @@ impl<'a> Lineage<'a> {
         Some(ops)
     }
 
-    /// Returns true unless a value in `places` comes before `value` in the same chain.
+    /// Returns whether `value` is at the front of its chain, in the sense that none of the earlier values is in
+    /// `places`.
     fn leads(&self, value: Value, places: &HashSet<Value>) -> bool {
         let before = |value: &Value| self.history.ops[self.writer(*value)? as usize].action.observed();
         // Bound the walk in case of a cycle. There are no more values than operations.

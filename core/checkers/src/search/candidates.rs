@@ -47,8 +47,8 @@ impl Candidates {
         &self.all
     }
 
-    /// Adds a candidate. If several candidates have the same action and are added with `is_interchangeable`, only the
-    /// candidate that returns first is retained.
+    /// Adds a candidate. Candidates are interchangeable if they have the same action and are added with
+    /// `is_interchangeable` set. Of these, only the candidate that returns first is retained.
     pub fn add(&mut self, candidate: Candidate, is_interchangeable: bool, remaining: &Remaining) {
         let ret = remaining.ret(candidate.op);
         self.earliest_ret = self.earliest_ret.min(ret);

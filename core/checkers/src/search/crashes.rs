@@ -67,8 +67,8 @@ impl Crashes {
 
     /// Returns whether `class` has an unused operation that can take effect during `time`.
     ///
-    /// Each occurrence of `class` in `to_spend` counts as one more used operation. `time` runs from the latest call of
-    /// any linearized operation to the earliest return of any remaining operation.
+    /// Each occurrence of `class` in `to_spend` counts as one more used operation. `time` starts at the latest call
+    /// among the linearized operations. It ends at the earliest return among the remaining operations.
     pub fn is_available(&self, class: u32, to_spend: &[u32], time: &RangeInclusive<i64>) -> bool {
         let Class { members, deadline, .. } = &self.classes[class as usize];
         let spent = self.used[class as usize] as usize + to_spend.iter().filter(|&&other| other == class).count();
@@ -78,11 +78,11 @@ impl Crashes {
 
     /// Returns the earliest deadline of any optional operation that is still available, or `NEVER` if there is none.
     ///
-    /// Linearizing an operation that was called after this deadline rules out an optional operation. The search must
-    /// therefore treat that step as a choice that it may have to undo.
+    /// Suppose that the search linearizes an operation that was called after this deadline. An optional operation then
+    /// becomes unavailable, so the search may have to undo that step.
     ///
-    /// An operation can be linearized without branching, or in place of an equivalent operation, only if it was called
-    /// no later than this deadline.
+    /// Two shortcuts are therefore allowed only for operations that were called by this deadline: linearizing an
+    /// operation without branching, and linearizing it in place of an equivalent operation.
     pub fn latest_safe_call(&self, latest_call: i64) -> i64 {
         let live = |(class, &used): (&Class, &u32)| {
             ((used as usize) < class.members.len() && class.deadline >= latest_call).then_some(class.deadline)

@@ -1,13 +1,14 @@
 //! Finds *detours*: sequences of crashed operations that the search linearizes to make a completed operation possible.
 //! For example, a read of 5 may be possible only after a crashed write of 5.
 //!
-//! It is enough to find a linearization that uses as few crashed operations as possible, and that places each of them
-//! as late as possible. The search therefore skips a crashed operation if it
+//! The search only needs to consider linearizations that use as few crashed operations as possible, and use them as
+//! late as possible. It therefore skips a crashed operation in each of these cases:
 //!
-//! - is irrelevant to the next completed operation,
-//! - leaves the state unchanged, or returns to a state that the sequence has already visited,
-//! - would reach the same state without the crashed operations directly before it (a write always would), or
-//! - can be postponed until after the next completed operation (see `Machine::may_wait`).
+//! - The operation is irrelevant to the next completed operation.
+//! - It leaves the state unchanged, or returns to a state that the sequence has already visited.
+//! - It makes the crashed operations directly before it redundant, because it reaches the same state without them. This
+//!   is always true of a write.
+//! - It can be postponed until after the next completed operation (see `Machine::may_wait`).
 use std::ops::RangeInclusive;
 
 use super::budget_check::BudgetCheck;

@@ -76,8 +76,8 @@ impl Drop for Dfs {
 }
 
 impl Dfs {
-    /// Creates a search for a linearization of `ops` from `start`. Each operation in `optional` may take effect before
-    /// its return, or not at all.
+    /// Creates a search for a linearization of `ops` from the state `start`. An operation in `optional` need not take
+    /// effect. If it does take effect, it must do so before its return.
     pub fn new(ops: &[Interval], optional: &[Interval], start: u32, seed: u64) -> Self {
         let mut dfs = Self::default();
         dfs.begin(ops, optional, start, seed);
@@ -111,7 +111,8 @@ impl Dfs {
 
     /// Allows the search to discard unneeded machine states when memory is short.
     ///
-    /// Discarding invalidates state numbers, so no other code may hold state numbers of the same machine.
+    /// Discarding states invalidates their numbers. No other code may therefore hold state numbers from the same
+    /// machine.
     pub fn forgetful(mut self) -> Self {
         self.is_forgetful = true;
         self
@@ -123,7 +124,8 @@ impl Dfs {
 
     /// Returns the index of the operation at which the search got stuck.
     ///
-    /// At the search's furthest point, this was the remaining operation with the earliest return.
+    /// This operation is taken from the furthest point that the search reached. Of the operations that remained at that
+    /// point, it has the earliest return.
     pub fn stuck_at(&self) -> Option<u32> {
         self.farthest.map(|(_, op)| self.remaining.origin(op))
     }
@@ -168,8 +170,8 @@ impl Dfs {
     /// Linearizes every read-only operation that fits the current state. Fills `candidates` with the other operations
     /// that may come next, sorted by return time.
     ///
-    /// An operation may come next if its call is no later than the return of every remaining operation. Linearizing one
-    /// operation never disqualifies another, so one pass in call order suffices.
+    /// An operation may come next if no remaining operation returned before it was called. This stays true when another
+    /// operation is linearized, so one pass in call order suffices.
     fn scan(&mut self, machine: &mut impl Machine) {
         self.candidates.clear(&self.remaining);
         let safe_until = self.crashes.latest_safe_call(self.latest_call);
@@ -205,8 +207,8 @@ impl Dfs {
 
     /// Frees memory at a *cut*, a point at which no completed operation is open.
     ///
-    /// The memo's entries matter only if the search backtracks past the cut. Backtracking needs only the states on the
-    /// current path.
+    /// The memo's entries can be discarded, because they matter only if the search backtracks past the cut. The states
+    /// on the current path are kept, because backtracking needs them. It needs no other states.
     fn forget_the_past(&mut self, machine: &mut impl Machine, bytes_max: usize) {
         if self.memo.bytes() > bytes_max {
             self.memo.clear();

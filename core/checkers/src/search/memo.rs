@@ -5,9 +5,10 @@
 //! numbers. The XOR is updated in one step and takes 16 bytes. Among a billion configurations, the probability of a
 //! collision is 10^-21.
 //!
-//! The fingerprint includes the state even for types whose state follows from the set (counters, sets, permits).
-//! Omitting the state would produce the same entries, and would save one XOR but no memory. Omitting it would also be
-//! incorrect in a window, where an unknown state is determined by the reads.
+//! For some types (counters, sets, permits), the set of linearized operations determines the state. The fingerprint
+//! includes the state even then. Omitting the state would save one XOR but no memory, because the memo would have the
+//! same entries. It would also be incorrect in the search of a time window. That search starts from an unknown state,
+//! which the reads then determine.
 use crate::intern::{map_bytes, FastMap};
 
 /// Hashes `item` and `seed` to a pseudorandom 128-bit number.
@@ -94,9 +95,9 @@ pub type Used = [u32];
 /// The configurations that the search has found to be dead ends. A configuration is a set of linearized operations and
 /// a state.
 ///
-/// The fingerprint of a configuration does not cover crashed operations. Instead, each fingerprint maps to the `Used`
-/// counts with which the search failed. The search would also fail with higher counts, so only the minimal counts are
-/// stored.
+/// The fingerprint of a configuration does not cover crashed operations. Instead, each fingerprint maps to `Used`
+/// counts, which record how many crashed operations the search had used when it failed. The search would also fail with
+/// higher counts, so only the minimal counts are stored.
 #[derive(Default)]
 pub struct Memo {
     unspent: Fingerprints,
@@ -110,12 +111,12 @@ pub struct Memo {
 /// The limit does not affect correctness, because a configuration that is not recorded is searched again. The search
 /// terminates even without a memo, because every choice linearizes one more operation.
 const ANTICHAIN_MAX: usize = 64;
-/// The memory overhead of one `Used` vector, assuming that the list that holds it is half full.
+/// The memory overhead of one `Used` vector. The estimate assumes that the enclosing list is half full.
 const ENTRY_BYTES: usize = 56;
 
 impl Memo {
-    /// Records a configuration. Returns false if it is a known dead end, that is, if `key` was already recorded with
-    /// counts that are all less than or equal to the counts in `used`.
+    /// Records a configuration. Returns false if it is a known dead end. This is the case if `key` was already
+    /// recorded, and each count in `used` is at least as high as the corresponding count in that record.
     pub fn insert(&mut self, key: u128, used: &Used) -> bool {
         let key = key.max(1);
         if used.iter().all(|&count| count == 0) {

@@ -14,11 +14,13 @@
 //!   (`window`). Without this, refuting a history requires exploring everything before the violation, which is why
 //!   other tools run out of memory.
 //!
-//! A *cut* is a point at which no completed operation is open. What can follow a cut depends only on the state. The
-//! search continues from the first state that it reaches at a cut, and backtracks to find another state only if the
-//! first fails. When the stored states and failed configurations fill a quarter of the memory, the search discards them
-//! at a cut. It keeps only the states on its current path. Memory use is thus bounded by the longest segment between
-//! cuts and by the path.
+//! A *cut* is a point at which no completed operation is open. After a cut, the rest of the search depends only on the
+//! state. The search continues from the first state that it reaches at a cut. It backtracks to find another state only
+//! if the first state fails.
+//!
+//! When the stored states and failed configurations fill a quarter of the memory, the search discards them at a cut. It
+//! keeps only the states on its current path. The search thus needs memory only for that path and for the longest
+//! segment between two cuts.
 //!
 //! Two alternatives were rejected. The first is to collect all end states of a segment, so that its path can be
 //! discarded too. That requires an exhaustive search of every segment, and queues and stacks have exponentially many
@@ -67,13 +69,13 @@ pub struct Refutation {
 pub struct Stopped {
     pub out_of: Resource,
     pub configurations: u64,
-    /// The time up to which the history is known to be linearizable. Only operations that returned earlier are covered.
+    /// The operations that returned before this time are known to be linearizable.
     pub linearizable_before: i64,
 }
 
 impl Stopped {
-    /// Chooses which of two unfinished searches to report. A search that timed out is preferred, since more time could
-    /// help it. Otherwise returns `later`.
+    /// Chooses which of two unfinished searches to report. Returns `later`, unless only `self` timed out. A timeout is
+    /// preferred because more time could help.
     pub fn and(self, later: Stopped) -> Stopped {
         if self.out_of == Resource::Time && later.out_of != Resource::Time {
             self

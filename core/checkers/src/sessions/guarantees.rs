@@ -1,8 +1,8 @@
 //! Checks of the four session guarantees: monotonic reads, monotonic writes, read your writes, and writes follow reads.
 //!
-//! Each guarantee requires certain writes to be visible to a read. Such a write must either be the write that the read
-//! saw or precede it. In addition, each session's writes to a key take effect in program order. The guarantee is
-//! violated if these constraints form a cycle.
+//! Each guarantee requires certain writes to be visible to a read. A write is visible if the read saw that write or a
+//! later one. In addition, each session's writes to a key take effect in program order. The guarantee is violated if
+//! these constraints form a cycle.
 use std::collections::HashMap;
 
 use super::answer::{Guarantee, Outcome, Reason};

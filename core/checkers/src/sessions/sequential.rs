@@ -30,7 +30,8 @@ pub fn judge(history: &SessionHistory, limits: Limits) -> Outcome {
     }
 }
 
-/// Orders each read before the writes that overwrite the value that the read saw. Returns whether any edge was added.
+/// Adds edges that order each read before later writes. If a read saw write W, the read must precede every write that
+/// overwrites W. Returns whether any edge was added.
 fn add_overwrites(
     history: &SessionHistory,
     order: &mut Order<'_>,

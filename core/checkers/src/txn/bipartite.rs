@@ -2,8 +2,8 @@
 //!
 //! For example, all readers of a key's initial version precede all writers of that key. To avoid one edge per pair, the
 //! nodes of the right group become the leaves of a tree of auxiliary nodes. A node that is only in the left group gets
-//! one edge to the root. A node in both groups must not reach itself, so it gets edges to the subtrees that together
-//! contain all other leaves.
+//! one edge to the root. A node in both groups cannot use the root, because it would then reach itself. Instead, it
+//! gets edges to several subtrees, which together contain all other leaves.
 use super::graph::{Edge, VIA};
 
 const FAN: usize = 8;

@@ -4,8 +4,9 @@
 //! dependencies. It is stored as a vector clock with one entry per session.
 //!
 //! Every client crash starts a new session, so clocks over all sessions would take quadratic space. The clocks are
-//! therefore computed for a block of a few sessions at a time. Each block covers only the transactions from the first
-//! write of its sessions to the last read of a key that those sessions wrote.
+//! therefore computed for a block of a few sessions at a time. Each block needs clocks for only a range of the
+//! transactions. The range starts at the block's first write, and ends at the last read of any key that the block
+//! wrote.
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Instant;

@@ -85,8 +85,9 @@ impl Report {
 
     /// Adds anomalies and their counts to the report.
     ///
-    /// `None` in `judged` stands for an anomaly that the independent check rejected. Its name is added to
-    /// `unconfirmed`. A name gets no count if all of its anomalies were rejected.
+    /// `judged` holds the name of each anomaly, and the anomaly itself if the independent check confirmed it. The names
+    /// of rejected anomalies are added to `unconfirmed`. If all anomalies with some name were rejected, the report has
+    /// no count for that name.
     fn add_anomalies(
         &mut self,
         judged: impl Iterator<Item = (&'static str, Option<Anomaly>)>,

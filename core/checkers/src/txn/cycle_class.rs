@@ -65,8 +65,9 @@ pub fn name(class: Class, variant: Variant) -> &'static str {
 
 /// Returns the anomaly name for a set of alternative cycles, at least one of which must exist.
 ///
-/// Each cycle is given as the kinds of its edges. The name uses the least severe class among the cycles. Its suffix is
-/// the strongest order (process or real time) that any cycle needs.
+/// Each cycle is given as the kinds of its edges. The name uses the least severe class among the cycles. If any cycle
+/// needs real-time order, the name gets the real-time suffix. Otherwise, if any cycle needs process order, the name
+/// gets the process suffix.
 pub fn name_of_alternatives(cycles: impl Iterator<Item = Vec<u8>>) -> &'static str {
     let (class, variant) = cycles.map(|kinds| classify(&kinds)).fold((Class::G0, Variant::Plain), |all, one| {
         let class = if (one.0 as usize) > all.0 as usize { one.0 } else { all.0 };

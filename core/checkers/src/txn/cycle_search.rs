@@ -9,7 +9,7 @@ use super::history::NONE;
 ///
 /// - `TWO`: the path has at least two anti-dependencies.
 /// - `LAST`: the last edge is an anti-dependency.
-/// - `ORDERED`: the path has the process or real-time edge that the requested variant requires.
+/// - `ORDERED`: the path has a process or real-time edge, whichever the requested variant requires.
 const TWO: u8 = 1;
 const LAST: u8 = 2;
 const ORDERED: u8 = 4;
@@ -200,8 +200,8 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Follows the real-time edges from the search state `at`, and queues their targets. Skips targets that an earlier
-    /// real-time edge reached.
+    /// Follows the real-time edges from the search state `at`, and queues their targets. Skips a target if the search
+    /// has already reached it through a real-time edge.
     fn later(&mut self, at: u32, steps: &mut usize) {
         let place = self.places[at as usize];
         let start = self.graph.start[place.node as usize];

@@ -38,7 +38,7 @@ impl Cycle {
 pub struct Cycles {
     pub witnesses: Vec<Cycle>,
     /// For each class of cycle, the number of strongly connected components that contain such a cycle. A component is
-    /// not counted if a more severe class already implies the cycle.
+    /// not counted for a class if it has a more severe cycle that implies this class.
     pub counts: Vec<(&'static str, usize)>,
     /// The classes of cycle for which the search was inconclusive.
     pub undecided: Vec<&'static str>,
@@ -135,17 +135,17 @@ pub fn compact(graph: &Graph, all: &Components) -> (Graph, Vec<u32>) {
 /// The strongly connected components of the twelve subgraphs, indexed by [`Class::row`] and then by [`Variant`].
 struct Grid {
     plain: [[Components; 3]; 4],
-    /// The components of the subgraphs that forbid consecutive anti-dependencies (row 2). These subgraphs have twice as
-    /// many nodes, so their components are computed on demand.
+    /// The components of the subgraphs in row 2, whose paths never have two consecutive anti-dependencies. These
+    /// subgraphs have twice as many nodes as the others, so their components are computed on demand.
     nonadjacent: [Option<Components>; 3],
 }
 
 impl Grid {
     /// Computes the components of all subgraphs.
     ///
-    /// The subgraphs are processed from largest to smallest, starting with the whole graph, whose components are
-    /// already known. A subgraph is skipped if a larger subgraph that contains it has no cycle. Subgraphs that do not
-    /// depend on each other's results are processed in parallel.
+    /// The subgraphs are processed from largest to smallest. The largest is the whole graph, and its components are
+    /// already known. If a subgraph has no cycle, all subgraphs inside it are skipped. Subgraphs that do not depend on
+    /// each other's results are processed in parallel.
     fn new(graph: &Graph, effort: &Effort) -> Option<Self> {
         const ROWS: [usize; 3] = [0, 1, 3];
         let mut grid = Grid { plain: Default::default(), nonadjacent: Default::default() };

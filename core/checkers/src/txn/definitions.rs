@@ -39,8 +39,8 @@ impl<E: Events> Explainer<'_, E> {
         }
     }
 
-    /// Returns whether `assume` forces a cycle among the versions of `key`. Only versions that the witness transactions
-    /// read or wrote count.
+    /// Returns whether the assumptions in `assume` force a cycle among the versions of `key`. A version is considered
+    /// only if a witness transaction read or wrote it.
     fn is_cyclic(&self, key: &str, witness: &[RawTxn], assume: Assumptions) -> bool {
         let mut before: Vec<(Option<&str>, Option<&str>)> = Vec::new();
         let touches = witness.iter().filter(|raw| !raw.is_failed);

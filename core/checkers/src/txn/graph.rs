@@ -122,8 +122,8 @@ fn time_edge(graph: &Graph, txn: u32, cursor: &mut u32, base: u32) -> Option<u32
     }
 }
 
-/// Returns the target of a node's process edge or real-time edge. The cursor reaches these edges after the node's data
-/// edges, whose count is `degree`.
+/// Returns the target of a node's process edge or real-time edge. `degree` is the number of the node's data edges. The
+/// cursor visits the data edges first, then the process edge, and then the real-time edge.
 #[inline]
 fn order_edge(graph: &Graph, node: u32, cursor: &mut u32, degree: u32, mask: u8, base: u32) -> Option<u32> {
     if node >= graph.txns {

@@ -1,8 +1,8 @@
 //! Checks of internal consistency and lost updates.
 //!
-//! A read that differs from the transaction's earlier reads or writes is reported as `internal`. Weak levels allow
-//! this, since another transaction may have committed in between. No level allows a read that misses the transaction's
-//! own write, so that is also reported as `missed-own-write`.
+//! If a read differs from the transaction's earlier reads or writes, it is reported as `internal`. Weak levels allow
+//! this, since another transaction may have committed in between. If the read misses the transaction's own write, it is
+//! also reported as `missed-own-write`. No level allows that anomaly.
 //!
 //! Only transactions that access a key more than once are checked.
 use super::append::Lists;
@@ -50,7 +50,7 @@ fn own_writes<'t>(txns: &'t Txns, writes: &'t Writes, at: usize) -> impl Iterato
     writes.earlier(at).map(|earlier| &txns.mops[earlier]).filter(|mop| mop.is_write).map(|mop| mop.value)
 }
 
-/// Returns whether the list read at `at` ends with the elements that its own transaction appended earlier.
+/// Returns whether the read `at` saw a list that ends with the earlier appends of the same transaction.
 fn ends_with_own_appends(txns: &Txns, writes: &Writes, texts: &[&str], at: usize) -> bool {
     let without = |list, value: u32| match str::strip_suffix(list, texts[value as usize])? {
         "" => Some(""),
@@ -59,7 +59,7 @@ fn ends_with_own_appends(txns: &Txns, writes: &Writes, texts: &[&str], at: usize
     own_writes(txns, writes, at).try_fold(txns.mops[at].list, without).is_some()
 }
 
-/// Returns whether the list read at `at` agrees with its own transaction's earlier reads and appends.
+/// Returns whether the read `at` saw a list that agrees with the earlier reads and appends of the same transaction.
 fn continues(txns: &Txns, writes: &Writes, texts: &[&str], at: usize) -> bool {
     let mut appended: Vec<&str> = Vec::new();
     let mut known = None;
@@ -140,8 +140,9 @@ fn lost_updates(txns: &Txns, writes: &Writes, findings: &mut Vec<Finding>) {
     }
 }
 
-/// Returns the result of a transaction's first read of a key, if that read precedes the write of the key at `at`.
-/// Returns `None` unless `at` is the transaction's first write to that key.
+/// Returns the value that a transaction first read from a key, before it wrote that key in the micro-operation `at`.
+///
+/// Returns `None` if there was no such read, or if the transaction had already written the key before `at`.
 fn read_before(txns: &Txns, writes: &Writes, at: usize) -> Option<u32> {
     let mut earlier = writes.before[at];
     let mut read = None;

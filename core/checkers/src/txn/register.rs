@@ -1,7 +1,7 @@
 //! Dependencies between transactions on registers.
 //!
-//! Other transactions are affected only by a transaction's last write to each key. Likewise, a read depends on other
-//! transactions only if it comes before the transaction's own writes to that key.
+//! Only a transaction's last write to each key affects other transactions. Likewise, only some of its reads depend on
+//! other transactions: the reads of keys that it has not written yet.
 use super::bipartite::connect;
 use super::compressed_rows::Rows;
 use super::finding::{some, Dependencies, Finding};

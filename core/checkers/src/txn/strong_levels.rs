@@ -38,9 +38,9 @@ pub fn decide<E: Events>(
 /// Checks an isolation level that does not require session order.
 ///
 /// The search needs far less memory with session order, so it first looks for an order that respects sessions. Such an
-/// order also satisfies the level. If none exists, the failure is reduced to a few transactions, which usually have no
-/// valid order even without sessions. If that shortcut fails, the whole history is searched again without session
-/// order.
+/// order also satisfies the level. If there is no such order, the history is reduced to a few transactions that show
+/// why. These transactions usually have no valid order even without sessions, which proves a violation. Otherwise, the
+/// whole history is searched again without session order.
 fn without_sessions<E: Events>(
     explainer: &Explainer<E>,
     facts: &Facts,

@@ -74,8 +74,8 @@ fn add(registers: &Registers, known: &mut Vec<Precedes>, more: Vec<Precedes>, fi
     known.extend(more.into_iter().filter(|edge| !bad[registers.key_of(edge.from) as usize]));
 }
 
-/// Builds a `cyclic-versions` finding. The finding lists the transactions that imply a shortest cycle through the
-/// version `members[0]`.
+/// Builds a `cyclic-versions` finding from a shortest cycle through the version `members[0]`. The finding lists the
+/// transactions that prove the edges of this cycle.
 fn cyclic_versions(
     registers: &Registers,
     graph: &Graph,
@@ -168,9 +168,9 @@ fn sequential(registers: &Registers, txns: &Txns, processes: &[i64]) -> Vec<Prec
 
 /// The real-time bounds of one version of a key. Times are given as transaction numbers.
 ///
-/// `end` is the earliest completion among the transactions whose last access to the key was this version, and
-/// `ended_by` is that transaction. `begin` is the latest invocation among the transactions whose first access was this
-/// version.
+/// Some transactions accessed this version last, of all versions of the key. `ended_by` is the first of them to
+/// complete, and `end` is the time of that completion. Some transactions accessed this version first. `begin` is the
+/// time of their latest invocation.
 #[derive(Clone, Copy)]
 struct Zone {
     version: u32,

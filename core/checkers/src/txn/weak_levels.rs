@@ -42,8 +42,8 @@ pub enum Link {
     Read,
     /// Both transactions wrote the same key, and the order of their writes is known.
     Write,
-    /// This transaction and the next one in the cycle both wrote `key`. A reader that depends on this transaction saw
-    /// the next transaction's value. `path` lists the dependencies that lead to the reader.
+    /// This transaction and the next one in the cycle both wrote `key`. A reader depends on this transaction, but saw
+    /// the value that the next transaction wrote. `path` lists the dependencies that lead to the reader.
     Aware {
         path: Vec<u32>,
         key: u32,

@@ -154,7 +154,8 @@ impl Writes {
         self.earlier(at).any(|earlier| txns.mops[earlier].is_write)
     }
 
-    /// Adds a write without a transaction for a value that was read but never written, and returns its number.
+    /// Adds a placeholder write for a value that was read but never written. The placeholder belongs to no transaction.
+    /// Returns the number of the new write.
     pub fn add_phantom(&mut self, key: u32, value: u32) -> u32 {
         self.txn.push(NONE);
         self.key.push(key);

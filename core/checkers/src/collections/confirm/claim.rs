@@ -66,8 +66,8 @@ pub struct Claim<'c, 'a> {
 impl<'c, 'a> Claim<'c, 'a> {
     /// Returns all operations that mention `value`.
     ///
-    /// The result is empty unless `value` is `about` or the argument of a witness operation. Other values are not
-    /// indexed.
+    /// Only some values are indexed: `about`, and the arguments of the witness operations. For any other value, the
+    /// result is empty.
     pub fn of(&self, value: &str) -> &'c [Operation<'a>] {
         self.mentions.get(value).map_or(&[], Vec::as_slice)
     }
@@ -154,11 +154,11 @@ pub fn times(list: &[&str], value: &str) -> usize {
     list.iter().filter(|item| **item == value).count()
 }
 
-/// Finds an operation, such as a failed write, that tried to write the finding's value but cannot be the source of that
-/// value. `is_source` selects the candidates.
+/// Finds an operation that tried to write the finding's value, but cannot explain why the value was seen. A failed
+/// write is an example. `is_source` selects the candidate operations.
 ///
-/// Returns the row of a candidate from the witness, or an empty list if the history has no candidates. Returns `None`
-/// if candidates exist but the witness contains none.
+/// Returns the row of a candidate that is in the witness. Returns an empty list if the whole history has no candidates.
+/// Returns `None` if the history has candidates, but none of them is in the witness.
 pub fn ineffective_source<'a>(claim: &Claim<'_, 'a>, is_source: impl Fn(&Operation<'a>) -> bool) -> Roles {
     let sources: Vec<u32> = claim.of(claim.about).iter().filter(|op| is_source(op)).map(|op| op.row).collect();
     if sources.is_empty() {

@@ -190,8 +190,8 @@ fn known_between(claim: &Claim<'_, '_>, from: Option<i64>, to: Option<i64>) -> O
     places(claim).iter().find(|(_, entry)| is_between(entry)).map(|(row, _)| *row)
 }
 
-/// Confirms that one operation has wrong offsets. The offsets are wrong if they do not increase across the operation's
-/// sends or across its polled messages, or if a poll skips a message.
+/// Confirms that one operation has wrong offsets. The offsets of its sends must increase. The offsets of its polled
+/// messages must increase too, and must not skip a message.
 fn within_one(claim: &Claim<'_, '_>) -> Roles {
     let is_send = claim.kind == "int-nonmonotonic-send";
     for op in claim.witness.iter().filter(|op| op.is_ok) {
@@ -228,8 +228,8 @@ fn between_two(claim: &Claim<'_, '_>) -> Roles {
     None
 }
 
-/// Returns whether the poll `second` must resume where the poll `first` ended. This is true only if the consumer's
-/// position was not reset between the two polls, and the same key was not polled between them.
+/// Returns whether the poll `second` must resume where the poll `first` ended. It need not resume there if an operation
+/// in between reset the consumer's position or polled the same key.
 fn is_continuation(
     claim: &Claim<'_, '_>,
     first: &Operation<'_>,

@@ -37,8 +37,8 @@ fn number(text: Option<&str>) -> Option<i128> {
     text?.parse().ok()
 }
 
-/// Returns the lowest value that the counter can have held during `read`. If `sign` is -1, returns the highest value
-/// instead, negated.
+/// Returns the lowest value that the counter can have held during `read`. If `sign` is -1, returns the negation of the
+/// highest value instead.
 fn least(claim: &Claim<'_, '_>, read: &Operation<'_>, initial: i128, sign: i128) -> i128 {
     // Times are doubled so that an acknowledgement can count just after its timestamp.
     let (from, until) = (2 * i128::from(read.call), 2 * i128::from(read.ret));

@@ -6,14 +6,15 @@
 //!
 //! | anomaly | meaning |
 //! | --- | --- |
-//! | `lost` | acknowledged but never polled, although a later offset of its log was polled |
+//! | `lost` | an acknowledged message was never polled, although a later offset of its log was polled |
 //! | `duplicate` | one message at two offsets |
 //! | `inconsistent-offset` | two messages at one offset |
-//! | `reordered` | acknowledged before another message was sent, but after it in the log |
-//! | `nonmonotonic-send` | reordered within one process; `int-nonmonotonic-send` within one operation |
+//! | `reordered` | message A was acknowledged before message B was sent, but B precedes A in the log |
+//! | `nonmonotonic-send` | two messages from one process are reordered |
+//! | `int-nonmonotonic-send` | two messages from one operation are reordered |
 //! | `nonmonotonic-poll`, `poll-skip` | a process resumes polling at an earlier offset, or skips a message |
 //! | `precommitted-read` | a transaction polled its own send, which must be invisible until it commits |
-//! | `aborted-read`, `thin-air` | polled, although its send failed, came later or never happened |
+//! | `aborted-read`, `thin-air` | a message was polled, although its send failed, came later or never happened |
 //!
 //! Messages are identified by value, so a value may be sent to a key only once.
 mod entry;

@@ -7,8 +7,8 @@ use crate::events::Events;
 /// Finds reordered messages. Two messages A and B are reordered if A was acknowledged before B was sent, but B precedes
 /// A in the log.
 ///
-/// For each B, it is enough to check one A: of the messages that were acknowledged before B was sent, the message with
-/// the greatest offset.
+/// For each B, it is enough to check one A. The candidates are the messages that were acknowledged before B was sent,
+/// and A is the candidate with the greatest offset.
 pub fn find_reordered<E: Events>(messages: &Messages<'_, '_, E>, report: &mut Report) {
     let placed = |message: &&Message<'_>| message.offset.is_some() && message.outcome != Some(Outcome::Failed);
     let mut sent: Vec<&Message<'_>> = messages.all.iter().filter(|m| m.outcome.is_some()).filter(placed).collect();

@@ -88,7 +88,8 @@ impl<E: Events> Queue<'_, '_, E> {
 
     /// Returns the rows of all enqueues and dequeues of `value`, or nothing if it was enqueued only once.
     ///
-    /// When a value was enqueued several times, any copy may be the lost one, so the proof needs every row.
+    /// When a value was enqueued several times, any of its copies may have been lost. The proof then needs all of these
+    /// rows.
     fn copies(&self, value: u32) -> impl Iterator<Item = u32> + '_ {
         let put = of_value(&self.enqueues, value);
         let got = of_value(&self.dequeues, value);

@@ -63,8 +63,8 @@ pub fn find_lost<E: Events>(queue: &Queue<'_, '_, E>, report: &mut Report, left:
 
 /// An index of the operations that found the queue empty.
 struct Proofs {
-    /// The call time of each operation that found the queue empty, in ascending order. Each call time is paired with
-    /// one of these operations: of those that were called at that time or later, the operation that returned first.
+    /// One pair for each operation that found the queue empty, sorted by call time. The first field is the operation's
+    /// call time. The second field is the operation that `after` returns for a time just before that call.
     by_call: Vec<(i64, Op)>,
 }
 
@@ -80,8 +80,8 @@ impl Proofs {
         Self { by_call }
     }
 
-    /// Among the operations that were called after `time` and found the queue empty, returns the operation that
-    /// completed first.
+    /// Considers the operations that found the queue empty and were called after `time`. Returns the one that completed
+    /// first.
     fn after(&self, time: i64) -> Option<Op> {
         self.by_call.get(self.by_call.partition_point(|(call, _)| *call <= time)).map(|(_, op)| *op)
     }

@@ -2,15 +2,16 @@
 //! not checked.
 //!
 //! An acknowledged value that was never dequeued may still be in the queue. The value can be *lost* only if the queue
-//! was found empty after the acknowledgement. A completed drain, a dequeue that returned nothing, and a dequeue that
-//! failed with an "empty" error all show an empty queue. The `drained` option declares the queue empty at the end of
-//! the history.
+//! was found empty after the acknowledgement. Three things show that the queue is empty: a drain completes, a dequeue
+//! returns nothing, or a dequeue fails with an "empty" error. The `drained` option declares that the queue is empty at
+//! the end of the history.
 //!
-//! An indeterminate operation can account for missing values if it was invoked before the queue was found empty. A
-//! dequeue may have removed one value, and a drain may have removed any number of values. The checker matches missing
-//! values with such operations and reports the unmatched values as lost. Values are matched in the order in which they
-//! were proved missing. This order is optimal, because an operation that can account for one value can also account for
-//! any value that was proved missing later.
+//! An indeterminate dequeue may have removed one of the missing values, and an indeterminate drain may have removed any
+//! number of them. Such an operation counts only if it was invoked before the queue was found empty. The checker
+//! matches missing values with these operations, and reports the unmatched values as lost.
+//!
+//! Values are matched in the order in which they were proved missing. This order is optimal. If an operation can have
+//! removed one value, it can also have removed any value that was proved missing later.
 //!
 //! A value is *duplicated* if its dequeues outnumber its possible enqueues. It is *unexpected* if it was never
 //! enqueued, or was dequeued before its enqueue began.

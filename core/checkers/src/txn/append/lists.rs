@@ -24,7 +24,8 @@ pub struct Lists<'t, 'a> {
 
 /// The position of the first invalid element of each kind in a key's longest read, or `NONE`.
 ///
-/// The append of a `failed` element failed. A `thin_air` element was never appended. A `duplicate` element is a repeat.
+/// An element is `failed` if its append failed, and `thin_air` if it was never appended. It is a `duplicate` if it also
+/// appears earlier in the list.
 #[derive(Clone, Copy)]
 pub struct Flaws {
     pub failed: u32,

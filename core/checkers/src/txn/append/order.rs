@@ -43,7 +43,8 @@ impl Lists<'_, '_> {
         }
     }
 
-    /// Reports reads that contain a transaction's append but lack that transaction's previous append.
+    /// Reports reads that skip an append. If a transaction appended 1 and then 2, a read that contains 2 must also
+    /// contain 1.
     pub fn skipped_appends(&self, found: &mut Dependencies) {
         let position = |at: usize| self.position[self.writes.of_mop[at] as usize];
         let is_write = |&at: &usize| self.txns.mops[at].is_write;

@@ -13,8 +13,8 @@ use crate::intern::Interner;
 pub struct Part {
     pub edges: Vec<Edge>,
     pub findings: Vec<Finding>,
-    /// The (key, reader) pairs of the complete reads. A read is complete if it saw every append that any read of its
-    /// key saw.
+    /// The (key, reader) pairs of the complete reads. A read is complete if no other read of its key saw an append that
+    /// this read missed.
     pub tails: Vec<(u32, u32)>,
 }
 

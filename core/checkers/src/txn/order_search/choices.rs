@@ -9,7 +9,8 @@ use crate::txn::history::NONE;
 /// Two transactions that write the same key. The pair lists them in the order that the search chose.
 pub type Choice = (u32, u32);
 
-/// Sets of choices that cannot all hold, and a SAT solver that finds choices that avoid every such set.
+/// The forbidden sets of choices, and a SAT solver. The solver finds a combination of choices that contains none of
+/// these sets.
 #[derive(Default)]
 pub struct Choices {
     solver: BasicSolver,
@@ -62,8 +63,8 @@ impl Choices {
     /// Selects the writer orders that the schedule must follow from now on.
     ///
     /// Takes one choice per clause from the solver's last solution, and prefers choices that undo only a small part of
-    /// the schedule. Returns the chosen predecessors of each transaction, and the length of the prefix of the schedule
-    /// that stays valid.
+    /// the schedule. Returns the chosen predecessors of each transaction. Also returns how many steps at the start of
+    /// the schedule stay valid.
     pub fn keep(&self, problem: &Problem, place: &[u32]) -> (FastMap<u32, Vec<u32>>, u32) {
         // For each variable: the literal that holds, whether it is enforced, and the position of its second transaction
         // if the first is not placed before it.

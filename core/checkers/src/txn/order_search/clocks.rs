@@ -3,8 +3,8 @@ use super::problem::Problem;
 
 /// A vector clock (Fidge, Mattern) for each begin and commit of a transaction.
 ///
-/// The table has one row per point and one column per chain (see [`Problem`]). Each entry holds a position in the
-/// column's chain: the last position whose point is known to precede the row's point.
+/// The table has one row per point and one column per chain (see [`Problem`]). Consider the entry for point P and chain
+/// C. Some points of C are known to precede P, and the entry holds the position of the last such point.
 pub struct Clocks {
     width: usize,
     places: Vec<u32>,

@@ -15,10 +15,10 @@ pub struct Wait {
     pub choice: Option<Choice>,
 }
 
-/// Finds a deadlock through each blocked chain, and returns the sorted choices that cause each deadlock.
+/// For each blocked chain, finds a deadlock that involves the chain. Returns each deadlock as a sorted list of the
+/// choices that cause it.
 ///
-/// Prefers deadlocks with few choices. Omits duplicates, and omits any result that is much longer than the shortest
-/// result.
+/// Prefers deadlocks with few choices. Omits duplicate lists, and lists that are much longer than the shortest list.
 pub fn wait_cycles(waits: &[Vec<Wait>]) -> Vec<Vec<Choice>> {
     let mut found: Vec<Vec<Choice>> = Vec::new();
     for start in (0..waits.len() as u32).filter(|&chain| !waits[chain as usize].is_empty()) {
@@ -36,12 +36,11 @@ pub fn wait_cycles(waits: &[Vec<Wait>]) -> Vec<Vec<Choice>> {
     found
 }
 
-/// The maximum difference in length between a deadlock and the shortest deadlock, counted in choices. Longer deadlocks
-/// are discarded.
+/// A deadlock is discarded if it has more than this many extra choices, compared with the deadlock that has the fewest.
 const LONGER_MAX: usize = 1;
 
-/// Returns the choices that cause a deadlock through the chain `start`. A breadth-first search finds the deadlock with
-/// the fewest choices.
+/// Finds a deadlock that involves the chain `start`, and returns the choices that cause the deadlock. The search is
+/// breadth-first, so it finds the deadlock with the fewest choices.
 fn wait_cycle(waits: &[Vec<Wait>], start: u32) -> Option<Vec<Choice>> {
     let mut distance = vec![u32::MAX; waits.len()];
     let mut from: Vec<Option<(u32, Option<Choice>)>> = vec![None; waits.len()];

@@ -126,8 +126,8 @@ impl<'a> Attempt<'a> {
     }
 }
 
-/// Returns the versions that a transaction read before any other access to the same key. Omits values that were never
-/// written.
+/// Returns the versions that a transaction read. A read counts only if it is the transaction's first access to its key.
+/// Omits values that were never written.
 fn external<'a>(txns: &'a Txns, registers: &'a Registers, txn: u32) -> impl Iterator<Item = u32> + 'a {
     let span = if txns.status[txn as usize] == Status::Ok { txns.span(txn as usize) } else { 0..0 };
     span.filter(|&at| !txns.mops[at].is_write && registers.writes.before[at] == NONE)

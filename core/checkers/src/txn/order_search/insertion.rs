@@ -1,8 +1,8 @@
 //! A serial order built by insertion, in which each transaction is placed as late as its reads allow.
 //!
 //! In databases that allow stale reads, most transactions take effect when they end, and some take effect much earlier.
-//! Transactions are therefore taken in completion order, and each is inserted before the first write that it failed to
-//! see. This is a heuristic; the caller must verify that the order explains every read.
+//! Transactions are therefore taken in completion order. If a transaction missed some writes, it is inserted before the
+//! first of those writes. This is a heuristic; the caller must verify that the order explains every read.
 use super::problem::Problem;
 use crate::sorting::sort_by_integer;
 use crate::txn::compressed_rows::Rows;
@@ -22,7 +22,8 @@ pub fn order(problem: &Problem) -> Option<Vec<u32>> {
     Some(order.into_iter().flat_map(|txn| problem.begin(txn)..=problem.commit(txn)).collect())
 }
 
-/// The gap between the position numbers of transactions appended to the order. It leaves room for later insertions.
+/// The gap between consecutive position numbers when transactions are appended to the order. The gap leaves room to
+/// insert other transactions later.
 const GAP: u64 = 1 << 32;
 
 const NOWHERE: u64 = u64::MAX;

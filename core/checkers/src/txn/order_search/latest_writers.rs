@@ -61,7 +61,8 @@ impl Latest {
         self.front.iter_mut().for_each(Vec::clear);
     }
 
-    /// Fills `found` with the latest versions of `key` whose writers are known to precede `point`.
+    /// Fills `found` with the latest versions of `key`. A version is considered only if its writer is known to precede
+    /// `point`.
     ///
     /// The version `own` is excluded. If `by_commit` is set, a writer must have committed before `point`. Otherwise it
     /// only needs to have begun.

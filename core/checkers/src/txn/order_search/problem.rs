@@ -50,8 +50,8 @@ pub struct Problem {
 impl Problem {
     /// Builds the ordering problem for the transactions in `members`, which must be ascending.
     ///
-    /// A read is omitted if its writer is not a member. If the whole history has a valid order, every subset therefore
-    /// has one too.
+    /// A read is omitted if its writer is not a member. This ensures that every subset has a valid order if the whole
+    /// history has one.
     pub fn new(facts: &Facts, members: &[u32], order: Order, isolation: Isolation) -> Self {
         let (chains, known) = facts.chains(members, order);
         let mut first = vec![0u32, 1];

@@ -1,9 +1,11 @@
 //! Derives the orderings that must hold between transactions in every valid order. The derivation repeats until no new
 //! ordering appears.
 //!
-//! Two transactions V and W that write a key x must be ordered, and usually only one order is possible. Rule (a): V
-//! precedes W if V committed before some transaction read W's version of x. Rule (b): V precedes W if V began before W
-//! committed.
+//! Two transactions V and W that write a key x must be ordered, and usually only one order is possible. Two rules show
+//! that V precedes W:
+//!
+//! - Rule (a): V committed before some transaction read W's version of x.
+//! - Rule (b): V began before W committed.
 //!
 //! In both cases, V commits before W begins, and every reader of V's version of x begins before W commits. The opposite
 //! order would close a cycle, so every added edge is certain. If the edges form a cycle, no valid order exists.

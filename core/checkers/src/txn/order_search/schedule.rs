@@ -1,8 +1,9 @@
 //! Builds an order step by step, with backtracking.
 //!
 //! The *head* of a chain is its first point that is not yet in the order ([`Problem`] defines points and chains). A
-//! head can be placed once all its known predecessors are placed, unless it would overwrite a version that an unplaced
-//! transaction reads. Among such heads, the schedule picks the head with the earliest deadline (see `deadlines`).
+//! head can be placed once all its known predecessors are placed. However, a head that overwrites a version must also
+//! wait for all readers of that version. Of the heads that can be placed, the schedule picks the head with the earliest
+//! deadline (see `deadlines`).
 //!
 //! If no head can be placed, the chains wait for each other in a cycle. This is a *dead end*. Some of the waits exist
 //! only because the schedule chose an order for two writers of a key. [`Choices`] records that the choices in the cycle
@@ -149,9 +150,10 @@ impl<'a> Schedule<'a> {
         self.queue = queue;
     }
 
-    /// Returns the next begin or commit to place. This is the unblocked chain head with the lowest `due` value.
+    /// Returns the next begin or commit to place. Of the chain heads that are not blocked, this is the head with the
+    /// lowest `due` value.
     ///
-    /// A begin whose commit is still blocked is chosen only as a last resort.
+    /// If a transaction's commit is still blocked, its begin is chosen only as a last resort.
     fn candidate(&mut self) -> Option<u32> {
         let mut second = None;
         for at in 0..self.queue.len() {
@@ -194,8 +196,8 @@ impl<'a> Schedule<'a> {
         others.filter(|(_, (known, done))| known > done).map(|(chain, (&known, _))| (chain, known)).next()
     }
 
-    /// Finds a reader that must begin before the commit `point`, because the commit would overwrite a version that the
-    /// reader needs. Returns the (chain, position) of the reader's begin.
+    /// Finds a transaction that blocks the commit `point`. The commit would overwrite a version that this transaction
+    /// reads, so the transaction must begin first. Returns the (chain, position) of that begin.
     fn unread(&self, point: u32) -> Option<(u32, u32)> {
         let problem = self.problem;
         if !problem.is_commit(point) {

@@ -26,8 +26,8 @@ struct Edge<'a> {
     /// The key, and two of its values. The edge's source read or wrote the first value, and its target wrote the
     /// second.
     about: Option<(&'a str, &'a str, &'a str)>,
-    /// If this edge holds because the opposite order was ruled out, this is the index of that argument in
-    /// `Proof::refuted`.
+    /// An index into `Proof::refuted`, if this edge holds because the opposite order was ruled out. That entry explains
+    /// why the opposite order is impossible.
     because: Option<usize>,
     is_assumed: bool,
 }

@@ -1,5 +1,5 @@
-//! Checks snapshot isolation for list-append transactions when some appends were never read, so that their order is
-//! unknown.
+//! Checks snapshot isolation for list-append transactions when some appends were never read. The order of such appends
+//! is unknown.
 //!
 //! If two transactions append to the same key, one must commit before the other begins, even if no read shows which is
 //! first. Either order may close a cycle. This matters only for writers in the same strongly connected component of the
@@ -62,8 +62,8 @@ pub fn decide<E: Events>(
 
 /// Returns the groups of transactions that the search must order.
 ///
-/// A group has two or more transactions from one component that made unread appends to the same key. Transactions are
-/// numbered as in `local`.
+/// A group has two or more transactions from one component. They all appended to the same key, and these appends were
+/// never read. Transactions are numbered as in `local`.
 fn competing_appenders(local: &Graph, names: &[u32], unread: &[(u32, u32)]) -> Vec<Vec<u32>> {
     let mut numbers: Vec<(u32, u32)> = names.iter().copied().zip(0..local.txns).collect();
     numbers.sort_unstable();
