@@ -48,7 +48,8 @@ def examine_machines(options: Mapping[str, Any]) -> Mapping[str, Mapping[str, st
 
 
 def simulator_caveat() -> str:
-    """Returns a warning if simulations recorded on this machine may not replay elsewhere, or else an empty string."""
+    """Returns a warning if a simulation that is recorded on this machine may not replay on another machine. Otherwise
+    returns an empty string."""
     leaks = machine.describe(machine.support().leaks)
     return leaks and f"sim runs real programs here, but such runs may not replay exactly: {leaks}"
 

@@ -19,7 +19,7 @@ class Loop(uvloop.Loop):
     """A uvloop event loop that calls `address_guard` before connecting to an address or starting a program."""
 
     def close(self) -> None:
-        """Closes the loop, even if warnings are treated as errors, as in many test suites.
+        """Closes the loop. This also works if warnings are treated as errors, as they are in many test suites.
 
         uvloop issues a warning before it closes each open connection. If the warning were raised as an exception, the
         connection would stay open and the loop would wait forever.

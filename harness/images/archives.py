@@ -85,7 +85,8 @@ class Archive:
 
 @contextmanager
 def opened(source: Path | IO[bytes], label: str, name: str = "") -> Iterator[Archive]:
-    """Yields the image called `name` in an archive. Without a name, yields the only image for this machine.
+    """Yields the image called `name` in an archive. If `name` is empty, the archive must hold exactly one image for
+    this machine's platform, and that image is yielded.
 
     Raises `UsageError` if the archive is malformed, even if that is found inside the `with` block. `label` names the
     archive in the message.

@@ -24,7 +24,7 @@ class Entry:
 
 
 class BindMounts:
-    """The directory layout in which a run stores its copies of the host paths `sources`.
+    """The layout of the directory that holds a run's copies of host paths. `sources` lists those paths.
 
     If one path lies inside another, only the outer one is copied. Services therefore share exactly the files that they
     would share on the host.
@@ -37,7 +37,7 @@ class BindMounts:
         self._numbers = {path: str(number) for number, path in enumerate(outermost)}
 
     def place(self, source: str) -> PurePosixPath:
-        """Returns where the host path `source` is copied to, as a path relative to the directory of the copies."""
+        """Returns the path of the copy of `source`, relative to the directory that holds all copies."""
         path = self._real[source]
         top = next(one for one in (path, *path.parents) if one in self._numbers)
         return PurePosixPath(self._numbers[top], path.relative_to(top))

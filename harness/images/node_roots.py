@@ -66,7 +66,7 @@ def lay_out(directory: Path, containers: Mapping[str, Container]) -> dict[str, d
 
 
 def disk_of(directory: Path, node: str) -> dict[str, Path]:
-    """Maps the mount points of a node's writable layer and volumes to their host directories. `directory` is the
+    """Returns the host directories of a node's writable layer and volumes, keyed by mount point. `directory` is the
     directory that was passed to `lay_out`. Raises OSError."""
     disk = json.loads((directory / "layers" / node / _DISK).read_text(encoding="utf-8"))
     return {at: Path(path) for at, path in disk.items()}

@@ -11,7 +11,8 @@ DEPTH_MAX = 200
 
 
 def inside(root: Path, path: str) -> Path:
-    """Returns the host path that `path` names inside `root`. The result has no symbolic link below `root`.
+    """Resolves `path` as if `root` were the root directory, and returns the host path. The part of the result below
+    `root` contains no symbolic links.
 
     The target of an absolute symbolic link is resolved from `root`, and `..` never leaves `root`. The file need not
     exist. Raises OSError for a loop of links or a path that is too deep.

@@ -23,7 +23,7 @@ REPOSITORY = "splitbrain-service"
 """The name of the Docker repository for images that are built from a user's Dockerfile or loaded from an archive."""
 
 _ARCHIVE = re.compile(r"(oci-archive|docker-archive|oci):(?!\w[\w.-]*\Z(?<!\.tar)(?<!gz))([^:]+)(?::(.+))?")
-"""Matches a reference to an archive, but not an image that is merely called `oci`, such as `oci:1.2`."""
+"""Matches a reference to an archive. Does not match `oci:1.2`, for example, which refers to an image named `oci`."""
 
 _NAME = re.compile(r"[A-Za-z0-9\[][\w.:/@\[\]+-]*", re.ASCII)
 
@@ -31,8 +31,8 @@ _log = logging.getLogger(__name__)
 
 
 def anchored(reference: str, folder: Path) -> str:
-    """Returns the image reference, with the path of an archive resolved against `folder`. Raises `UsageError` if the
-    reference is malformed."""
+    """If `reference` names an archive, returns it with the path resolved against `folder`. Returns any other image
+    reference unchanged. Raises `UsageError` if the reference is malformed."""
     if found := _ARCHIVE.fullmatch(reference):
         return ":".join(filter(None, (found[1], str(folder / found[2]), found[3])))
     if not _NAME.fullmatch(reference):
@@ -59,7 +59,8 @@ def fetch(reference: str, *, pull: str = "missing") -> str:
 
 
 def local(name: str) -> str | None:
-    """Returns the ID of an image that the Docker engine has, or that was downloaded earlier. Otherwise returns None."""
+    """Looks for an image in the Docker engine, and then among earlier downloads. Returns the image's ID, or None if the
+    image is not found."""
     return _from_engine(name) or cache.named(name)
 
 
@@ -101,7 +102,8 @@ def _check_same(image: str, reference: str, found: str) -> None:
 
 
 def build(context: str, options: Sequence[str]) -> str:
-    """Builds an image with `docker build` and these options, and returns a name for `fetch`. Raises `UsageError`."""
+    """Runs `docker build` with `options`, and returns an image name that can be passed to `fetch`. Raises
+    `UsageError`."""
     name = f"{REPOSITORY}:{hashlib.sha256(repr((context, options)).encode()).hexdigest()[:16]}"
     try:
         with cache.locked(name):
@@ -113,7 +115,8 @@ def build(context: str, options: Sequence[str]) -> str:
 
 @contextmanager
 def archive(reference: str) -> Iterator[archives.Archive]:
-    """Yields the image that a reference names, from its archive or else from its registry. Raises `UsageError`."""
+    """Yields the image that `reference` names. The image is read from an archive if the reference names one, and from a
+    registry otherwise. Raises `UsageError`."""
     if found := _ARCHIVE.fullmatch(reference):
         try:
             with archives.opened(Path(found[2]), found[2], found[3] or "") as image:
@@ -177,7 +180,8 @@ def _skopeo(name: str) -> list[str]:
 
 @contextmanager
 def _written_by(argv: Sequence[str], name: str) -> Iterator[archives.Archive]:
-    """Yields the image that a program writes to its standard output. The temporary copy has no name on disk."""
+    """Runs a program that writes an image archive to standard output, and yields the image. The archive is kept in an
+    unnamed temporary file."""
     with tempfile.TemporaryFile(dir=cache.directory()) as file:
         try:
             tools.copy(argv, file)

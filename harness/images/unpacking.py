@@ -19,7 +19,7 @@ WHITEOUT = ".wh."
 """The name prefix of a tar entry that deletes a file of the lower layers."""
 
 OPAQUE = ".wh..wh..opq"
-"""The name of a special tar entry. In the entry's directory, it deletes all files that came from lower layers."""
+"""The name of a special tar entry that clears its directory. It deletes all files that lower layers put there."""
 
 _MODE_BITS = 0o1777
 _TIME_S_MAX = 1 << 33
@@ -36,7 +36,8 @@ class Tree:
         """A cache of resolved directory names. It is cleared whenever a link or directory is removed."""
         self._times: dict[Path, int] = {}
         self._written: set[Path] = set()
-        """The paths that the current layer has written, with their parent directories. Whiteouts must keep these."""
+        """The paths that the current layer has written, and their parent directories. A whiteout (a tar entry that
+        deletes files) must not delete these paths."""
 
     def apply(self, layer: IO[bytes]) -> None:
         """Applies one uncompressed layer. Raises `tarfile.TarError`, OSError or ValueError."""

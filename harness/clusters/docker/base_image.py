@@ -63,7 +63,7 @@ def ensure(client: APIClient, wanted: str | None, directory: Path, stop: threadi
     if wanted:
         raise ClusterError(f"there is no image {wanted}, and it cannot be pulled: {refusal}")
     if os.geteuid() != 0:
-        raise ClusterError(f"{USUAL} cannot be pulled ({refusal}), and only root can build it: run once as root")
+        raise ClusterError(f"{USUAL} cannot be pulled ({refusal}); to build it instead, run splitbrain once as root")
     if shutil.which("mmdebstrap") is None:
         raise ClusterError(
             f"{USUAL} cannot be pulled ({refusal}), and without mmdebstrap it cannot be built from Debian packages: "

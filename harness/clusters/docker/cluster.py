@@ -69,8 +69,8 @@ class DockerCluster(AgentCluster):
 
     name: ClassVar[str] = remove.CLUSTER
     lease_s: ClassVar[float] = LEASE_S
-    """The time between a controller's death and the removal of its run's resources by the `reaper` process. A later run
-    or `splitbrain clean` may remove the resources sooner."""
+    """The time that the `reaper` process waits after the controller dies, before it removes the run's resources. A
+    later run or `splitbrain clean` may remove the resources sooner."""
 
     def __init__(self, nodes: Sequence[str], streams: Streams, run_id: str, image: str | None = None) -> None:
         super().__init__(nodes, run_id)

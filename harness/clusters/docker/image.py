@@ -54,7 +54,8 @@ KEPT = 8
 image."""
 
 UNUSED_S = 3600
-"""The time for which an unused image is kept. Another run may be about to use the image."""
+"""How long an unused image is kept. The image is not removed immediately, because another run may be about to use
+it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,7 +167,10 @@ def _has_shell(client: APIClient, image: str) -> bool:
 
 
 def _with_shell(client: APIClient, own: str, base: str) -> str:
-    """Adds the files and environment of the user's image `own` to the image `base`. Returns the new image's name."""
+    """Builds an image that has a shell, and returns the new image's name.
+
+    The new image is `base` plus the files and environment of `own`, which is the user's image.
+    """
     details: Any = client.inspect_image(own)  # type: ignore[no-untyped-call]  # untyped in the stubs
     variables = dict(one.split("=", 1) for one in details["Config"].get("Env") or ())
     variables["PATH"] = f"{variables.get('PATH', '')}:{PATH}".lstrip(":")

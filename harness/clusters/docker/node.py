@@ -42,8 +42,8 @@ TAIL_BYTES = 16384
 _TAIL = ("/bin/sh", "-c", '[ -f "$1" ] && [ ! -L "$1" ] && exec tail -c "$2" "$1"', "sh")
 
 OOM_SCORE_ADJ = 500
-"""The OOM score adjustment of node processes (see proc(5)). When memory runs out, this value makes the kernel kill a
-node's process rather than the controller."""
+"""The OOM score adjustment of node processes (see proc(5)). It is positive so that the kernel prefers to kill a node's
+process, not the controller, when memory runs out."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,8 +81,8 @@ class DockerNode(TrackedNode):
     namespace: int = 0
     """The inode of the container's pid namespace, or 0 until `settle` has been called."""
     keepers: frozenset[int] = field(default_factory=frozenset)
-    """The pids of the container's init and of the init's sleeping child. These processes keep the container alive and
-    are never signalled."""
+    """The pids of the two processes that keep the container alive: the init process and its sleeping child. These
+    processes are never signalled."""
     described: SystemNode = field(default=SystemNode(""), kw_only=True)
     logs: Path = field(default=Path(LOGS), kw_only=True)
     settings: Mapping[str, Any] = field(default_factory=dict, kw_only=True)

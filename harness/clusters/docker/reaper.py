@@ -71,8 +71,11 @@ class Warden:
 
 
 def watch(run: str, lease_s: float) -> None:
-    """Waits until a run's controller has died and at least `lease_s` seconds have passed, and then removes the run's
-    resources. Returns early if another process removes the run's record."""
+    """Removes a run's resources after the run's controller has died.
+
+    The removal begins no sooner than `lease_s` seconds after this call. If another process removes the run's record
+    first, this function returns early.
+    """
     deadline = time.monotonic() + lease_s
     while (record := _record(run)) is not None and (time.monotonic() < deadline or record.identity.alive()):
         time.sleep(POLL_S)

@@ -111,7 +111,8 @@ def dead_run(record: ledger.Record) -> list[str]:
 
 
 def _kill_reaper(record: ledger.Record) -> None:
-    """Kills the background cleanup process (`reaper`) of a dead run. The caller is about to remove the run itself."""
+    """Kills the background cleanup process (`reaper`) of a dead run. That process is no longer needed, because the
+    caller is about to remove the run."""
     if record.agent:
         reaper = Identity.parse(record.agent)
         if reaper.alive():

@@ -59,8 +59,8 @@ class RootFaults:
             self.network.open(placement.addresses)
 
     def take(self, client: APIClient, node: DockerNode, placement: Placement) -> None:
-        """Finds the processes of a started container, and creates the container's dedicated file system if
-        `give_volumes` was called. Raises `ClusterError`."""
+        """Finds the processes of a started container. If `give_volumes` was called, also creates the container's
+        dedicated file system. Raises `ClusterError`."""
         node.settle()
         if self._images is not None:
             made = Volume(node.name, node.data, DATA, node.init, self._images / f"{node.name}.ext4")

@@ -154,7 +154,7 @@ class NeighbourNode(TrackedNode):
         return len(self._children) - 1
 
     def _without_privileges(self) -> list[str]:
-        """Returns a command prefix that drops the sidecar's extra Linux capabilities before a node's program runs."""
+        """Returns a command prefix that runs a node's program without the sidecar's extra Linux capabilities."""
         own = self.container
         added = {name.upper().removeprefix("CAP_") for name in own.capabilities} if own else set()
         if own and (own.privileged or "ALL" in added):

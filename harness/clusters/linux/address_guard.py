@@ -65,8 +65,8 @@ def watch(*, programs: bool) -> None:
 
 @contextmanager
 def configuring() -> Iterator[None]:
-    """Allows node addresses in command lines inside the `with` block. A target may need them to configure a node, for
-    example to create a certificate."""
+    """Allows command lines to contain node addresses while the `with` block runs. A target may need the addresses to
+    configure a node, for example to create a certificate."""
     token = _configuring.set(True)
     try:
         yield
@@ -107,8 +107,10 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
 
 
 def _refuse(why: str, *, only_warn: bool = False) -> None:
-    """Raises `Unsupported` unless `only_warn` is set. Logs a warning once per process, because a library may swallow
-    the exception."""
+    """Raises `Unsupported` unless `only_warn` is set.
+
+    The first call in a process also logs a warning, because a library may swallow the exception.
+    """
     if not _Watch.warned:
         _Watch.warned = True
         _log.warning("%s: %s", why, _INSTEAD)

@@ -1,5 +1,5 @@
-"""A routing rule that keeps packets on this machine if they are addressed to a `process` cluster
-(`addresses.ENCLOSED`). A program that sends such a packet gets the error "no route to host" immediately.
+"""A routing rule that stops packets for a `process` cluster (`addresses.ENCLOSED`) from leaving this machine. A program
+that sends such a packet gets the error "no route to host" immediately.
 
     91:  from all to 198.19.255.0/24 unreachable proto 91
 
@@ -18,7 +18,7 @@ from splitbrain.harness.clusters.linux import addresses, commands, ledger
 from splitbrain.harness.contracts.errors import ClusterError
 
 NUMBER = 91
-"""One number that serves as both the priority of the routing rule and its protocol number (see rt_protos).
+"""The priority of the routing rule. The same number is also the rule's protocol number (see rt_protos).
 
 The priority puts the rule right after the rule for local addresses. The protocol number marks the rule as splitbrain's.
 """

@@ -25,7 +25,7 @@ MEMORY, CPU = "memory", "cpu"
 PREFIX = "splitbrain_"
 
 PERIOD_US = 100_000
-"""The period of the CPU quota. This value is the kernel's default. A quota must be at least 1 ms per period."""
+"""The period of the CPU quota, set to the kernel's default. The quota must be at least 1 ms per period."""
 
 SLACK_BYTES = 256 << 10
 """The margin within which memory usage counts as having reached a limit. Usage is imprecise because each CPU charges
@@ -47,8 +47,10 @@ class Mount:
 
 
 def mounts(mountinfo: str) -> dict[str, Mount]:
-    """Returns each controller's hierarchy, parsed from the text of /proc/PID/mountinfo (proc(5)). Version 1 takes
-    precedence, because a controller that is mounted in version 1 is unavailable in version 2."""
+    """Returns the hierarchy of each cgroup controller. `mountinfo` is the text of /proc/PID/mountinfo (proc(5)).
+
+    A version 1 hierarchy takes precedence, because a controller that is mounted there is unavailable in version 2.
+    """
     found: dict[str, Mount] = {}
     for line in mountinfo.splitlines():
         left, separator, right = line.partition(" - ")
@@ -209,7 +211,8 @@ class Group:
         return counts.get("oom_kill", 0)
 
     def memory_hits(self) -> int:
-        """Returns the number of allocations that hit the memory limit, including those that succeeded after reclaim.
+        """Returns the number of allocations that hit the memory limit. An allocation counts even if it succeeded after
+        the kernel reclaimed memory.
 
         With cgroups version 1, not every kernel keeps this count. The result is then 1 if usage has reached the limit
         since the limit was set, and 0 otherwise.
@@ -263,8 +266,10 @@ def _prepare(mount: Mount, parent: Path) -> None:
 
 
 def _lower(file: Path, limit: int, usage: Path) -> int:
-    """Lowers a memory limit to `limit`. If the group already uses more memory, sets the lowest limit that the kernel
-    accepts. Returns the limit that was set."""
+    """Lowers a memory limit to `limit`, and returns the limit that was actually set.
+
+    If the group already uses more than `limit`, this function sets the lowest limit that the kernel accepts.
+    """
     for margin in (0, *(64 << 10 << step for step in range(8))):
         wanted = limit if margin == 0 else max(limit, int(_read(usage)) + margin)
         try:

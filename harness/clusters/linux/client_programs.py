@@ -1,5 +1,5 @@
-"""Starting and stopping of client programs. The process that starts a client must be in a network namespace that can
-reach the nodes."""
+"""Starts and stops client programs. The calling process must be in a network namespace from which the nodes are
+reachable."""
 
 from __future__ import annotations
 
@@ -18,8 +18,11 @@ FOLDER = "clients"
 
 
 def ending_with_this_process(argv: Sequence[str]) -> list[str]:
-    """Wraps a command line so that the kernel kills the program when the calling process exits. If the caller exits
-    before the kernel has been asked to do so, the program never starts."""
+    """Wraps a command line so that the kernel kills the program when the calling process exits.
+
+    The wrapper first requests this behavior from the kernel. If the calling process has already exited by then, the
+    wrapper does not start the program.
+    """
     started_in_time = '[ "$PPID" = "$1" ] && shift && exec "$@"'
     return ["setpriv", "--pdeathsig", "KILL", "sh", "-c", started_in_time, "sh", str(os.getpid()), *argv]
 

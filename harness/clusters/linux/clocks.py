@@ -37,8 +37,8 @@ NS_PER_MS = 1_000_000
 
 @dataclass(slots=True)
 class _State:
-    """The clock state of one node: the requested offset and the patched processes. Changing `patched` requires the
-    node's lock."""
+    """The clock state of one node: the requested offset and the patched processes. Hold the node's lock to change
+    `patched`."""
 
     wanted_ns: int = 0
     patched: dict[int, vdso.Clock] = field(default_factory=dict)
@@ -62,7 +62,8 @@ class PatchedClocks:
         return await self._offset(node, state, round(offset_ms * NS_PER_MS))
 
     async def drift(self, node: str, ppm: int) -> Evidence:
-        """Makes a node's clock drift by adjusting it every `STEP_S`. Returns the drift measured at the start."""
+        """Makes a node's clock drift by adjusting the clock every `STEP_S` seconds. The returned evidence shows how far
+        the clock drifted in the first `PROVING_S` seconds."""
         state = self._state(node)
         _end_drift(state)
         before = await self._offset(node, state, state.wanted_ns)
@@ -98,7 +99,8 @@ class PatchedClocks:
             return await to_its_end(partial(self.apply, node))
 
     async def offsets(self) -> Mapping[str, float]:
-        """Returns the clock offset of each running node, checked against the time that its service reports.
+        """Returns the clock offset of each running node. Each offset is checked against the time that the node's
+        service reports.
 
         If a service cannot report the time, for example while paused, returns the offset stored in its clock patch.
         """
@@ -123,7 +125,8 @@ class PatchedClocks:
         return self._set_known(state) if state.patched else self._untouched(node)
 
     def in_use(self, node: str) -> bool:
-        """Returns whether the node's service would need a clock patch if it started now."""
+        """Returns whether the node's clock is set to be shifted or to drift. If so, the node's service needs a clock
+        patch when it starts."""
         state = self._state(node)
         return state.wanted_ns != 0 or state.drifting is not None
 
@@ -159,7 +162,7 @@ class PatchedClocks:
         return Evidence(Status.APPLIED, measured)
 
     def _untouched(self, node: str) -> Evidence:
-        """Returns the clock fault evidence for a node that has no patched processes.
+        """Returns the evidence of a clock fault on a node that has no patched processes.
 
         Such a node is down, or its clock has never been shifted.
         """

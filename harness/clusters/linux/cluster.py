@@ -27,8 +27,11 @@ class RealCluster(ABC):
 
     name: ClassVar[str]
     threads_per_node: ClassVar[int] = 1
-    """The number of threads per node for blocking work. With too few threads, injecting a partition would have to wait
-    until slow services have started."""
+    """The number of threads that are available for blocking work, per node.
+
+    If there were too few threads, services that start slowly could occupy all of them. A partition could then not be
+    injected until those services had started.
+    """
 
     def __init__(self, nodes: Sequence[str], run_id: str) -> None:
         naming.check_nodes(nodes, self.name)

@@ -76,8 +76,11 @@ class Egress:
         return counted
 
     def read(self) -> dict[str, Any]:
-        """Returns the traffic shaping that is in effect on the node, as read from each device's qdiscs or from the
-        nftables table for delays. Raises `ClusterError`."""
+        """Returns the traffic shaping that is in effect on the node.
+
+        The result is read from the qdiscs of each device, or from the nftables table of the delay daemon. Raises
+        `ClusterError`.
+        """
         seen: dict[str, Any] = {}
         if self._devices:
             seen["shaped"] = {device: self._links(device) for device in self._devices}
@@ -93,7 +96,8 @@ class Egress:
         return seen
 
     def close(self) -> None:
-        """Stops the delay daemon. The qdiscs are removed by `reshape`, or together with the node's network."""
+        """Stops the delay daemon, but leaves the qdiscs in place. They are removed by `reshape`, or when the node's
+        network is removed."""
         if self._delays is not None:
             self._delays.stop()
             self._delays = None

@@ -36,8 +36,11 @@ class SpreadNetwork:
         return await ask({node: self._at[node].reject(fault, {node: list(drops[node])}) for node in drops})
 
     async def shape(self, fault: str, nodes: Sequence[str], shape: Shape) -> Mapping[str, Evidence]:
-        """Applies `shape` to the packets that `nodes` send. Receivers inject packet loss, so every node takes part if
-        `shape` includes loss."""
+        """Applies `shape` to the packets that `nodes` send.
+
+        Packet loss is injected on the receiving node. If `shape` includes loss, the request therefore goes to every
+        node.
+        """
         check(self._at, nodes)
         asked = self._at if shape.loss else dict.fromkeys(nodes)
         self._begin(fault, asked)
@@ -55,8 +58,10 @@ class SpreadNetwork:
 
 
 class Asked:
-    """The nodes on which each fault may still be active. A node stays listed from the request to inject the fault until
-    the node confirms the heal."""
+    """The nodes on which each fault may still be active.
+
+    A node is added when it is asked to inject the fault. It is removed when it confirms that the fault is healed.
+    """
 
     def __init__(self) -> None:
         self._nodes: dict[str, dict[str, None]] = {}

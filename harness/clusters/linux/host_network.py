@@ -27,7 +27,7 @@ from splitbrain.harness.contracts.faults import Evidence, Status
 T = TypeVar("T")
 
 PROOF = 0.9
-"""The fraction of an injected delay that a probe must measure to confirm the delay.
+"""The fraction of an injected delay that a probe must observe. If the probe observes less, the delay is not confirmed.
 
 The fraction is below 1 because clocks and timers are imprecise.
 """
@@ -38,8 +38,8 @@ PROBE_S = 0.5
 
 @dataclass(slots=True)
 class _Blocked:
-    """A fault that blocks incoming packets. `senders` maps each node to the addresses that it blocks. `name` is the
-    nftables set of those addresses."""
+    """A fault that blocks incoming packets. `senders` maps each node to the addresses from which packets are blocked.
+    `name` is the name of the nftables set that holds those addresses."""
 
     name: str
     refuses: bool
@@ -245,8 +245,10 @@ class HostNetwork:
         return {node: result for node, result in found.items() if isinstance(result, dict)}
 
     async def _losses(self, senders: Sequence[str]) -> dict[str, inbound.Reading | ClusterError]:
-        """Updates the packet loss rules on the local nodes, and returns the state of each node's table. The result is
-        empty unless a packet loss fault affects `senders`."""
+        """Updates the packet loss rules on the local nodes, and returns the state of each node's table.
+
+        If no fault causes packet loss for any of `senders`, does nothing and returns an empty dict.
+        """
         losing = any(
             isinstance(fault, _Shaped) and fault.shape.loss and set(senders) & set(fault.nodes)
             for fault in self._faults.values()

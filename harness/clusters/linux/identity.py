@@ -48,8 +48,11 @@ class Identity:
         return cls(boot_id(), _own_pid_namespace(), pid, processes.read(pid).start_ticks)
 
     def alive(self) -> bool:
-        """Returns whether the process may still be running. If that cannot be determined, returns True so that the
-        process's resources are not removed."""
+        """Returns False only if the process is known to be dead.
+
+        If the state of the process cannot be determined, the result is True. This keeps cleanup from removing resources
+        that may still be in use.
+        """
         if self.boot != boot_id():
             return False
         if self.pid_namespace != _own_pid_namespace():

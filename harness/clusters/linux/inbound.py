@@ -58,7 +58,8 @@ class Rules:
 
     @property
     def sets(self) -> dict[str, Collection[str]]:
-        """Returns the source addresses of every cut and refusal, keyed by the name of the fault's nftables set."""
+        """Returns the source addresses whose packets each fault drops or rejects. The key is the name of the fault's
+        nftables set."""
         return {**self.cuts, **self.refusals}
 
     def __bool__(self) -> bool:

@@ -12,8 +12,11 @@ REPEAT_AFTER_S = 0.1
 
 
 def repeat_lost_interrupts() -> None:
-    """Installs a hook that sends SIGINT again if Python discards a `KeyboardInterrupt`. Python discards exceptions that
-    are raised in a finalizer, in a weak reference callback, or in an extension that cannot propagate exceptions."""
+    """Installs a hook that sends SIGINT again if Python discards a `KeyboardInterrupt`.
+
+    Python discards any exception that is raised in a finalizer or in a weak reference callback. The same happens in an
+    extension that cannot propagate exceptions.
+    """
     before = sys.unraisablehook
 
     def hook(lost: sys.UnraisableHookArgs) -> None:

@@ -49,7 +49,7 @@ RESIST_S = 2.0
 
 _RECORD, _DRAFT = "record.json", "record.json.new"
 _RUN = re.compile(r"[0-9a-f]{10}|sim-[0-9]{4}")
-"""Matches a run name. Cleanup removes a directory without a record only if the directory's name matches."""
+"""Matches a run name. If a directory has no record, cleanup removes it only if its name matches this pattern."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,8 +130,11 @@ def remove_scratch(record: Record) -> None:
 
 
 def _make_writable(directory: Path) -> None:
-    """Gives the owner full access to the directories below `directory`, without following symbolic links. Programs and
-    the kernel's overlay file system create directories that otherwise only root could empty."""
+    """Gives the owner full access to the directories below `directory`. Does not follow symbolic links.
+
+    Programs and the kernel's overlay file system can create directories with restrictive permissions. Without this
+    step, only root could empty those directories.
+    """
     for parent, names, _ in os.walk(directory):
         for path in (Path(parent, name) for name in names):
             with suppress(OSError):
@@ -151,8 +154,11 @@ def strike(record: Record) -> None:
 
 
 def _remove_entry(entry: Path) -> None:
-    """Removes a ledger entry's files, and then its directory if empty. The removal is not recursive: an environment
-    variable sets `ROOT`, so the directory may hold the user's files."""
+    """Removes the files of a ledger entry, and then removes the entry's directory if it is empty.
+
+    The removal is not recursive, because the directory may hold the user's files. This can happen because `ROOT` comes
+    from an environment variable.
+    """
     if not _ours(ROOT) or entry.is_symlink():
         return
     for name in (_DRAFT, _RECORD):
@@ -181,7 +187,8 @@ def records() -> list[Record]:
 
 
 def scratch_names(pattern: str) -> list[str]:
-    """Returns the names of the runs that match a glob pattern and have a scratch directory."""
+    """Returns the names of the runs that have a scratch directory. Only names that match the glob `pattern` are
+    included."""
     with suppress(FileNotFoundError):  # the last run has just removed the directory
         entries = SCRATCH.glob(pattern) if _ours(SCRATCH) else ()
         return sorted(entry.name for entry in entries if _RUN.fullmatch(entry.name) and not entry.is_symlink())
@@ -189,8 +196,11 @@ def scratch_names(pattern: str) -> list[str]:
 
 
 def drop_unused() -> None:
-    """Removes the run directories that contain no record. They belong to runs that died while writing the record. A
-    live run cannot be affected, because it holds the ledger's lock while writing."""
+    """Removes the run directories that contain no record.
+
+    Such a directory is left behind when a run dies while writing its record. The directory of a live run is safe,
+    because a run holds the ledger's lock until its record is written.
+    """
     if not _ours(ROOT):
         return
     with suppress(OSError), _exclusive():
@@ -215,8 +225,11 @@ def locked(name: str) -> Iterator[None]:
 
 @contextmanager
 def _exclusive() -> Iterator[None]:
-    """Locks the ledger, so that no process removes `SCRATCH` while another creates a directory in it. Locking the
-    directory itself leaves no lock file behind. Raises OSError."""
+    """Locks the ledger. Raises OSError.
+
+    The lock keeps one process from removing `SCRATCH` while another process creates a directory there. The lock is
+    taken on the ledger's directory, so no lock file is left behind.
+    """
     _claim(ROOT)
     descriptor = os.open(ROOT, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:

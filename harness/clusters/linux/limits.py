@@ -60,8 +60,11 @@ class CgroupLimits:
         self._states: dict[str, _State] = {}
 
     def prepare(self) -> None:
-        """Creates every node's control group. Call this before the services start. When a process joins a group, the
-        memory that the process has already allocated is not charged to that group."""
+        """Creates the control group of every node.
+
+        Call this before the services start, because a group does not count memory that a process allocated before
+        joining.
+        """
         for name in self._nodes:
             self._state(name)
 
@@ -137,8 +140,11 @@ class CgroupLimits:
 
 
 def _set(state: _State, faults: Sequence[_Fault], changed: _Fault) -> dict[str, Any]:
-    """Recomputes the memory or CPU limits that are affected by the fault `changed`, and returns the kernel's new
-    values. Each limit is set to the minimum of the node's original limit and the limits in `faults`."""
+    """Sets the node's limits again after the fault `changed` has begun or ended.
+
+    Only the limits that `changed` specifies (memory or CPU) are set. Each gets the lowest value among the node's
+    original limit and the limits in `faults`. Returns the new limits, as read back from the kernel.
+    """
     measured: dict[str, Any] = {}
     group = state.group
     if changed.memory_bytes is not None:

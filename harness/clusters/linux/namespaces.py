@@ -52,8 +52,11 @@ def die_with_parent() -> None:
 
 
 def receive_mounts_only() -> None:
-    """Makes mount changes propagate into this namespace but not out of it. When a file system is unmounted outside the
-    namespace, the namespace therefore does not keep the file system busy."""
+    """Makes mount changes propagate into this namespace but not out of it.
+
+    A file system that is unmounted outside the namespace is therefore also unmounted inside. Otherwise the namespace
+    would keep the file system busy.
+    """
     mount("none", "/", None, MS_REC | MS_SLAVE)
 
 
@@ -63,8 +66,8 @@ def mount_proc() -> None:
 
 
 def become_root_of_user_namespace() -> None:
-    """Enters a new user namespace whose only user is the caller, mapped to root. The caller must be single-threaded.
-    Raises OSError."""
+    """Enters a new user namespace in which the calling user is root and no other users exist. The calling process must
+    be single-threaded. Raises OSError."""
     user, group = os.geteuid(), os.getegid()
     unshare(NEWUSER)
     Path("/proc/self/setgroups").write_text("deny", encoding="ascii")

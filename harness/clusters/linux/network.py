@@ -56,8 +56,8 @@ class BridgeNetwork:
         return await self._inside.shape(fault, nodes, shape)
 
     async def mend(self, fault: str) -> Mapping[str, Evidence]:
-        """Heals a fault at the bridge and inside the nodes. The evidence counts the blocked packets per node and
-        source."""
+        """Heals a fault at the bridge and inside the nodes. For each node, the evidence counts the packets that were
+        blocked from each source."""
         cut: Mapping[str, Evidence] = {}
         async with self._lock:
             if fault in self._sets:

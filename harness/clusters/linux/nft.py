@@ -38,7 +38,7 @@ from splitbrain.harness.clusters.linux import commands
 from splitbrain.harness.contracts.errors import ClusterError
 
 PREFIX = "splitbrain_"
-"""The prefix of splitbrain's table names, which is followed by the run's short name."""
+"""The prefix of splitbrain's table names. The run's short name follows the prefix."""
 
 TIMEOUT_S = 10.0
 
@@ -50,7 +50,7 @@ Pair = tuple[str, str]
 """A direction of traffic: (source address, destination address)."""
 
 Cuts = Mapping[str, Collection[Pair]]
-"""The directions that each fault blocks, keyed by set name."""
+"""The directions that each fault blocks. The key is the name of the fault's nftables set."""
 
 
 @dataclass(frozen=True, slots=True)

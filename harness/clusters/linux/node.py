@@ -72,7 +72,8 @@ class ServiceNode(Protocol):
 
 @runtime_checkable
 class TracksPrograms(Protocol):
-    """A node that tracks which processes belong to its service, and whether they crashed or were killed.
+    """A node that tracks which processes belong to its service. It also distinguishes processes that crashed from
+    processes that were killed.
 
     Methods block.
     """

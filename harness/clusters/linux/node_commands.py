@@ -21,8 +21,8 @@ POLL_S = 0.02
 
 
 class NodeCommands:
-    """The handlers of the requests `nodes.execute`, `nodes.exits` and `nodes.reports`. The mapping passed to the
-    constructor may be filled in later."""
+    """The handlers of the requests `nodes.execute`, `nodes.exits` and `nodes.reports`. The caller may add entries to
+    `nodes` after it has created this object."""
 
     def __init__(self, nodes: Mapping[str, TrackedNode]) -> None:
         self._nodes = nodes

@@ -21,8 +21,11 @@ _DEVICE = "lo"
 
 
 def problems() -> Mapping[str, str | None]:
-    """Returns, for each packet capability, the reason why it is unavailable, or None if it is available. The keys are
-    "reject" and those in `harness.contracts.cluster.PACKETS`. Requires the privilege to configure the network."""
+    """Maps each packet capability to the reason why it is unavailable. An available capability maps to None.
+
+    The keys are "reject" and the names in `harness.contracts.cluster.PACKETS`. The caller needs the privilege to
+    configure the network.
+    """
     filtering = nft.problem("inet")
 
     def queueing(instead: str) -> str | None:

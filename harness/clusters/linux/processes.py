@@ -140,7 +140,8 @@ def wait_gone(pids: Iterable[int], timeout_s: float) -> list[int]:
 
 
 def wait_stopped(pids: Iterable[int], timeout_s: float) -> list[int]:
-    """Waits until all threads of each process have stopped, and returns the processes still running at the timeout."""
+    """Waits until all threads of each process have stopped. If the timeout expires first, returns the pids of the
+    processes that are still running."""
     return _wait(pids, _runs, timeout_s)
 
 

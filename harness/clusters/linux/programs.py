@@ -34,7 +34,8 @@ def programs(service: Service, node: str, addresses: Mapping[str, str], *, data:
 
 
 def as_program(command: Command, first: Daemon) -> Daemon:
-    """Converts `command` to a program. Unset fields come from `first`, the node's first program."""
+    """Converts `command` to a program. Any setting that `command` omits is taken from `first`, which is the node's
+    first program."""
     return replace(
         first,
         name=command.log or "command",

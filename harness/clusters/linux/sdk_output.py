@@ -32,7 +32,8 @@ DETAILS_CHARS_MAX = 8000
 
 RECENT_STARTS = 16
 THOROUGH_EVERY = 50
-"""Limits on the number of SDK output files to read in one poll. A test command may start thousands of times.
+"""Limits on the number of SDK output files to read in one poll. The limits are needed because each start of a program
+creates a file, and a test command may start thousands of times.
 
 Most polls read only the files of each program's last `RECENT_STARTS` starts. One poll in `THOROUGH_EVERY` reads all
 files.
@@ -52,8 +53,8 @@ echo "{\\"splitbrain_stop_faults\\": {\\"seconds\\": \\"$1\\"}}" >>"${0%/*}/sdk.
 
 
 def prepare(directory: Path) -> None:
-    """Creates the world-writable directory for SDK output, and writes the script that suspends faults to that
-    directory. Raises OSError."""
+    """Creates the world-writable directory for SDK output. The script that suspends faults is also written there.
+    Raises OSError."""
     directory.mkdir(parents=True, exist_ok=True)
     for name, text, mode in ((STOP_FAULTS, _STOP_FAULTS, 0o755), (SHARED, "", 0o666)):
         (directory / name).write_text(text, encoding="utf-8")

@@ -24,8 +24,11 @@ START_TIMEOUT_S = 60.0
 POLL_S = 0.005
 
 ROUNDS = 50
-"""The maximum number of signalling rounds. A process may fork while processes are being listed, so signalling repeats
-until no new process appears."""
+"""The maximum number of times that a service's processes are listed and signalled.
+
+One round may not be enough, because a process can fork while the list is being made. Rounds therefore repeat until no
+new process appears.
+"""
 
 _NOT_RUNNING = Evidence(Status.SKIPPED, why="the node was not running")
 
@@ -98,8 +101,10 @@ class Services:
         return await self._on_each(nodes, self._resume)
 
     async def alive(self) -> Mapping[str, bool]:
-        """Returns whether each service is running. Checks one known process per service, and rescans /proc only after
-        that process exits."""
+        """Returns whether each service is running.
+
+        Only one known process of each service is checked. /proc is scanned again only if that process has exited.
+        """
         return await to_its_end(self._alive)
 
     def _alive(self) -> dict[str, bool]:

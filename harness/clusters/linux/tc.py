@@ -41,8 +41,11 @@ class Counts:
 
 
 def handle(run: str) -> int:
-    """Returns the major number that identifies a run's qdisc, since qdiscs have no names. The number is below 0x8001,
-    because the kernel assigns numbers from 0x8001 upward."""
+    """Returns the major number of a run's qdisc.
+
+    Qdiscs have no names, so this number is what identifies the qdisc. It is below 0x8001, to avoid the numbers that the
+    kernel assigns automatically.
+    """
     return 0x1000 + zlib.crc32(run.encode()) % 0x6000
 
 

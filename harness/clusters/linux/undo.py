@@ -269,8 +269,8 @@ class UndoLog:
 
     @contextmanager
     def around(self, step: Step) -> Iterator[None]:
-        """Logs an undo step before the `with` block runs. When the block ends, even by an exception, executes the step
-        and marks it as done."""
+        """Logs an undo step before the `with` block runs. After the block, executes the step and marks it as done. The
+        step is executed even if the block raises an exception."""
         number = self.add(step)
         try:
             yield

@@ -42,9 +42,9 @@ from splitbrain.harness.clusters.linux.vdso_image import (
 STOP_TIMEOUT_S = 2.0
 ATTEMPTS = 50
 RUN_S_MIN, RUN_S_MAX = 0.001, 0.05
-"""The minimum and maximum time for which a process runs between two attempts to patch its clock.
+"""The minimum and maximum delay between two attempts to patch a process's clock. The process runs during the delay.
 
-An attempt fails if a thread has stopped inside the bytes to be patched. The time doubles with each attempt, because on
+An attempt fails if a thread has stopped inside the bytes to be patched. The delay doubles with each attempt, because on
 a busy machine the thread may not get a CPU in a short time.
 """
 
@@ -118,10 +118,14 @@ class Clock:
 
 
 def attach(pid: int) -> Clock:
-    """Patches a process's clock with a zero offset, and returns a handle to the clock. An existing patch is reused,
-    whether the process inherited it through fork or another controller applied it. A stopped process stays stopped, and
-    a running process is paused for about a millisecond. Raises ProcessLookupError if the process has exited, or
-    `CannotPatch`."""
+    """Patches a process's clock with a zero offset, and returns a handle to the clock.
+
+    If the process already has a patch, that patch is reused. The process may have inherited it through fork, or another
+    controller may have applied it.
+
+    A running process is paused for about a millisecond. A process that was already stopped stays stopped. Raises
+    ProcessLookupError if the process has exited, and `CannotPatch` if it cannot be patched.
+    """
     layout = own_layout()
     base, _ = mapping(pid)
     try:
@@ -185,8 +189,8 @@ def _install(clock: Clock) -> None:
 
 @contextmanager
 def _quiet(pid: int, base: int, layout: Layout) -> Iterator[None]:
-    """Stops a process for the duration of the `with` block. Retries until no thread is executing the code to be
-    patched.
+    """Stops a process for the duration of the `with` block. If a thread stops inside the code to be patched, resumes
+    the process and tries again.
 
     One case is not detected: a thread may be in a signal handler that interrupted the first instructions of a vDSO
     function. Each clock read spends only a few nanoseconds in those instructions.
@@ -207,9 +211,7 @@ def _quiet(pid: int, base: int, layout: Layout) -> Iterator[None]:
                 break
             os.kill(pid, signal.SIGCONT)
             time.sleep(min(RUN_S_MIN * 2**attempt, RUN_S_MAX))
-        raise CannotPatch(
-            f"process {pid} could not be patched, because every attempt stopped it inside a clock function"
-        )
+        raise CannotPatch(f"cannot patch process {pid}: it was executing a clock function each time it was stopped")
     finally:
         if not was_stopped:
             with suppress(ProcessLookupError):

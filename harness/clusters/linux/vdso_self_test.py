@@ -33,8 +33,11 @@ def _examine(child: subprocess.Popen[bytes]) -> str | None:
     stdin, stdout = child.stdin, child.stdout
 
     def shifted_by(wanted_ns: int, clock_id: int, field: int) -> bool:
-        """Returns whether the child's clock is `wanted_ns` ahead of the parent's clock. The child's reading is taken
-        between two readings by the parent, so a slow machine cannot affect the result."""
+        """Returns whether the child's clock is `wanted_ns` ahead of the parent's clock.
+
+        The parent reads its own clock before and after the child's reading. The result therefore does not depend on the
+        speed of the machine.
+        """
         earliest = time.clock_gettime_ns(clock_id)
         stdin.write(b"?\n")
         read = int(stdout.readline().split()[field])

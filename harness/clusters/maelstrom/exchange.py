@@ -95,8 +95,10 @@ class Exchange:
             self.problems.add(node, f"there is no node called {message.dest!r}; it wrote:", line)
 
     def is_known(self, name: str) -> bool:
-        """Returns whether `name` is the name of a node or a client. A client is a valid `src` because a node may
-        forward a client's request."""
+        """Returns whether `name` is the name of a node or a client.
+
+        A node may forward a client's request, so a message from a node may have a client's name as its `src`.
+        """
         return name in self._nodes or self._is_client(name)
 
     def _is_client(self, name: str) -> bool:
@@ -134,7 +136,9 @@ class Exchange:
                 "output in a message to the client. It must then end the line and flush the output"
             ) from None
         except RpcError as refused:
-            raise NodeError(f"{node} refused the message {kind!r}: {refused}. It must answer {wanted}") from None
+            raise NodeError(
+                f"{node} refused the message {kind!r}: {refused}. The node must answer with {wanted}"
+            ) from None
         finally:
             await client.close()
         if answer["type"] != f"{kind}_ok":

@@ -10,7 +10,7 @@ from splitbrain.harness.clusters.maelstrom.exchange import Exchange
 LOOK_S = 1.0
 
 MESSAGES_MAX = 20_000
-"""The number of messages that the nodes may send in `LOOK_S` seconds. Each client request raises this limit."""
+"""The number of messages that the nodes may send in `LOOK_S` seconds. The limit grows with each client request."""
 
 ROUNDS_MAX, OTHERS_MAX = 3, 50
 """The number of extra messages that the nodes may send for each client request.

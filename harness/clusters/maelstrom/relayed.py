@@ -40,7 +40,7 @@ HARNESS_PORT = PORT + 1
 """The port on which a relay accepts the harness's connection."""
 
 LATENCY = "latency"
-"""The fault id of the packet delay that implements the configured latency. The delay lasts for the whole run."""
+"""The id of the network fault that adds the configured latency. This fault delays packets for the whole run."""
 
 PROGRAM = "node"
 
@@ -159,8 +159,8 @@ class RelayedNetwork(RemoteNetwork):
 
 
 class RelayedClocks(RemoteClocks):
-    """The capability to change the clocks of Maelstrom nodes that run behind relays. After a restart, a node's offset
-    is restored once the node has answered `init`."""
+    """The capability to change the clocks of Maelstrom nodes that run behind relays. When a node restarts, its clock
+    offset is set again after the node has answered `init`."""
 
     def __init__(self, agent: Any) -> None:
         super().__init__(agent)

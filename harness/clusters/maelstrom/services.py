@@ -20,7 +20,7 @@ from splitbrain.harness.node.errors import (
 )
 
 PAST_STATES = 32
-"""The number of recent states that a read of the sequential store may observe."""
+"""How stale a read of the sequential store may be. A read sees one of the last `PAST_STATES` states."""
 
 REPLICAS = 2
 

@@ -1,5 +1,4 @@
-"""Adjusts the evidence of a partition if the nodes sent no messages, so that the partition is not reported as
-ineffective."""
+"""Keeps a partition from being reported as ineffective when the nodes sent no messages that it could have blocked."""
 
 from __future__ import annotations
 

@@ -90,8 +90,10 @@ class NamespaceCluster(AgentCluster, Cluster):
 
     @classmethod
     def sweep(cls) -> list[str]:
-        """Removes the control groups and files of dead runs, and the shared routing rule (see `barrier`). A dead run's
-        namespaces need no cleanup, because they disappear when the run's agent exits."""
+        """Removes the control groups and files of dead runs. Also removes the shared routing rule (see `barrier`).
+
+        The namespaces of a dead run need no cleanup, because they disappear when the run's agent exits.
+        """
         if not sys.platform.startswith("linux"):
             return []
         removed = []

@@ -22,8 +22,8 @@ from splitbrain.harness.clusters.linux import namespaces
 REQUEST_BYTES_MAX = 1 << 20
 
 OOM_SCORE_ADJ = 500
-"""The OOM score adjustment of node processes (see proc(5)). When memory runs out, this value makes the kernel kill a
-node's process rather than the controller."""
+"""The OOM score adjustment of node processes (see proc(5)). It is positive so that the kernel prefers to kill a node's
+process, not the controller, when memory runs out."""
 
 STATUSES_MAX = 4096
 _statuses: dict[int, int] = {}
@@ -32,8 +32,11 @@ _statuses: dict[int, int] = {}
 
 @dataclass(frozen=True, slots=True)
 class Setting:
-    """The configuration of a node's namespaces. `hosts` is the file to mount as /etc/hosts. `links` holds commands for
-    `ip -batch`, or is None if the node shares the machine's network and host name."""
+    """The configuration of a node's namespaces.
+
+    `hosts` is the file to mount as /etc/hosts. `links` holds commands for `ip -batch`. If `links` is None, the node
+    shares the machine's network and host name.
+    """
 
     name: str
     hosts: str

@@ -27,8 +27,8 @@ def _as_user(user: int, group: int) -> tuple[str, ...]:
 
 
 UNPRIVILEGED = _as_user(NOBODY, NOBODY)
-"""The command prefix that runs a program as an unprivileged user. The program runs in a user namespace, so that it
-still owns the node's files."""
+"""The command prefix that runs a program as an unprivileged user. The program runs in a user namespace, where that user
+is the owner of the node's files."""
 
 
 @dataclass(slots=True)
@@ -111,7 +111,7 @@ class RoomNode(TrackedNode):
         return answer["pid"]
 
     def _outer(self, pid: int) -> int:
-        """Translates a pid inside the node to the agent's pid namespace.
+        """Takes a process's pid inside the node, and returns its pid in the agent's pid namespace.
 
         Returns 0 if the process has already exited.
         """

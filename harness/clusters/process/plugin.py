@@ -15,7 +15,8 @@ class ProcessCluster(NamespaceCluster):
 
     @classmethod
     def kinds(cls) -> Mapping[str, type[Cluster]]:
-        """Returns an empty mapping, because the cluster's Maelstrom variant has the same capabilities."""
+        """Returns an empty mapping. The cluster's Maelstrom variant is not listed, because it has the same capabilities
+        as the cluster itself."""
         return {}
 
     @classmethod

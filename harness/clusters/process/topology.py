@@ -98,8 +98,11 @@ def build(plan: Plan) -> dict[str, RoomNode]:
 
 
 def give_volume(node: RoomNode, images: Path) -> Volume:
-    """Mounts a dedicated file system on a node's data directory. Call this before the node's programs start. Root gets
-    an image file under `images`, and other users get a tmpfs. Raises `ClusterError`."""
+    """Mounts a dedicated file system on a node's data directory. Call this before the node's programs start.
+
+    If this process runs as root, the file system is stored in an image file under `images`. Otherwise the file system
+    is a tmpfs. Raises `ClusterError`.
+    """
     image = images / f"{node.name}.ext4" if volume.problem() is None else None
     made = Volume(node.name, node.data, str(node.home), node.init, image)
     made.make()

@@ -52,6 +52,6 @@ class Pulse:
         if now_ns == seen_ns:
             where = f", in {frame.f_code.co_qualname} ({frame.f_code.co_filename}:{frame.f_lineno})" if frame else ""
             raise Stuck(
-                f"{self._loop.active!r} has used {STILL_S_MAX:g} s of CPU time at "
-                f"{now_ns / SECOND_NS:g} s of virtual time without yielding{where}"
+                f"at {now_ns / SECOND_NS:g} s of virtual time, {self._loop.active!r} "
+                f"has used {STILL_S_MAX:g} s of CPU time without yielding{where}"
             )

@@ -1,4 +1,5 @@
-"""A simulated disk that retains all synced data after a kill, and a random part of the unsynced data.
+"""A simulated disk. When its node is killed, all synced data survives, but only a random part of the unsynced data
+does.
 
 A kill is modelled as a power loss, because a missing fsync would otherwise go undetected. With probability one half, a
 file loses all changes since its last completed sync. Otherwise the file keeps a random number of the earliest changes,
@@ -31,8 +32,10 @@ _REFUSED = {"full": ("append", "write"), "read-only": ("append", "write", "trunc
 
 @dataclass(slots=True)
 class _SyncPoint:
-    """The data that becomes durable when a sync completes. `changes` is the number of changes to `file` that are
-    included, counted from the first change. `rename` is the last rename that is included."""
+    """The data that becomes durable when a sync completes.
+
+    The sync covers the first `changes` changes to `file`. `rename` is the last rename that the sync covers.
+    """
 
     file: File
     changes: int
@@ -150,7 +153,7 @@ class SimDisk:
 
     @property
     def slowest_s(self) -> float:
-        """Returns the maximum duration of a sync without faults."""
+        """Returns the longest time that a sync can take when no fault is active."""
         return self._max_ns / 1e9
 
     def touch(self, name: str) -> None:

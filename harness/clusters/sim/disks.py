@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.renamed import renamed_attributes
 
 PATIENCE_S = 0.05
-"""The extra time to wait for a test sync, beyond the longest normal sync. After that, the sync counts as hung."""
+"""A test sync counts as hung once it has taken this much longer than the slowest normal sync."""
 
 
 @renamed_attributes(excuse="allowed_failure")

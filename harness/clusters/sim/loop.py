@@ -74,8 +74,8 @@ class Timer(asyncio.TimerHandle):
         return self._callback is None
 
     def fire(self) -> None:
-        """Runs the callback on the loop that scheduled it. A paused loop queues the callback instead, and a killed
-        node's loop drops the callback."""
+        """Runs the callback on the loop that scheduled it. If that loop is paused, the callback is queued instead. If
+        the loop's node was killed, the callback is dropped."""
         callback = self._callback
         if callback is None:
             return
@@ -183,8 +183,11 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         return asyncio.Task(coro, loop=self, name=name or "task", context=context)
 
     get_debug = staticmethod(bool)
-    """Returns False, because `bool()` returns False. Every future and task calls this method, so it is a built-in
-    function that runs no Python code."""
+    """Always returns False.
+
+    Every future and task calls this method, so it must be fast. The built-in `bool` returns False when called without
+    arguments, and runs no Python code.
+    """
 
     def is_running(self) -> bool:
         return self.root.running

@@ -28,7 +28,8 @@ LOG_LINES_MAX = 10_000
 """The maximum number of lines in a node's log. The oldest lines are dropped first."""
 
 LOG_BYTES_MAX = 64 << 20
-"""The maximum total size of a node's log. Each line is cut to its last `LOG_LINE_MAX` characters."""
+"""The maximum total size of a node's log. In addition, only the last `LOG_LINE_MAX` characters of each line are
+kept."""
 
 LOG_LINE_MAX = 1 << 20
 
@@ -68,8 +69,8 @@ class Process:
         self.random = stream
         self.incarnation = incarnation
         self.started: asyncio.Future[str | None] = machine.root.create_future()
-        """A future for the outcome of startup. The result is None once the node serves requests, or else the reason why
-        the node did not start."""
+        """A future for the outcome of startup. Its result is None if the node has begun to serve requests. If the node
+        failed to start, the result is the reason."""
         self.alive = True
         self.node: Node | None = None
         name = f"{machine.name}#{incarnation}"
@@ -200,8 +201,8 @@ class Machine:
         return RUNNING if self.process.loop.held is None else PAUSED
 
     def start(self, node_class: Callable[..., Node], options: Mapping[str, Any]) -> Process:
-        """Starts and returns a new process. `Process.started` reports when the node is ready. The machine must not have
-        a live process."""
+        """Starts and returns a new process. `Process.started` reports when the node is ready. Call this method only
+        while the machine is stopped."""
         assert self.state == STOPPED, f"{self.name} is already running"
         if self.process is not None:
             self.reap(self.process, "it ended")

@@ -91,8 +91,8 @@ class SimNetwork:
         }
 
     async def mend(self, fault: str) -> Mapping[str, Evidence]:
-        """Heals a partition or packet fault. The message counts in the evidence include the effects of overlapping
-        faults on the same links."""
+        """Heals a partition or packet fault. If another fault was active on the same links, the evidence also counts
+        the messages that the other fault affected."""
         cut = self._cut.pop(fault, {})
         for link in cut:
             link.cuts -= 1

@@ -34,7 +34,7 @@ _unclosable: list[Any] = []
 
 
 class NodeLoop(VirtualLoop):
-    """The event loop of a node. The loop lasts from the time when the node starts until the node stops.
+    """The event loop of a node. A new loop is created each time the node starts, and ends when the node stops.
 
     `log` is called with the text of each unhandled exception. `exited` is called with the reason if the node's code
     raises SystemExit.

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.clusters.sim.network import SimNetwork
 
 _TAKEN = {PAUSED: Fate.HELD, STOPPED: Fate.DOWN}
-"""The delivery outcome of a message that arrives at a paused or stopped machine."""
+"""What happens to a message that arrives while a machine is paused or stopped."""
 
 
 OPEN_MAX = 16

@@ -263,8 +263,8 @@ def _apt(node: str, *words: str) -> None:
 
 
 def _take_standard_streams(run: str) -> _StandardIO:
-    """Moves standard input and output to new descriptors, so that stray output cannot corrupt the channel. Any stray
-    output goes to a log file instead."""
+    """Moves standard input and output to new descriptors, which only the channel uses. Anything else that the process
+    prints goes to a log file, so that it cannot corrupt the channel."""
     source, sink = os.dup(0), os.dup(1)
     log = os.open(cleanup.directory(run) / "agent.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o600)
     nowhere = os.open(os.devnull, os.O_RDWR | os.O_CLOEXEC)

@@ -42,8 +42,8 @@ class SshStream:
             raise ConnectionResetError(str(gone)) from gone
 
     def close(self) -> None:
-        """Closes the stream. If the peer has already ended the stream, the SSH channel stays open to receive the exit
-        status."""
+        """Closes the stream. If the peer has already ended the stream, the SSH channel is left open so that the exit
+        status can still arrive."""
         if not self._ended:
             with suppress(OSError, EOFError):
                 self._channel.close()

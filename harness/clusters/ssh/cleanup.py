@@ -27,8 +27,8 @@ LEAVE_TIMEOUT_S = 30.0
 """The time that an agent may take to undo its changes."""
 
 YOUNG_S = 60.0
-"""The minimum age at which cleanup removes a run directory that has no `agent` file. In a newer directory, the
-bootstrap script may still be unpacking the upload."""
+"""The grace period for a run directory that has no `agent` file. Cleanup does not remove such a directory until it has
+reached this age, because the bootstrap script may still be unpacking the upload."""
 
 _RUN = re.compile(r"[0-9a-f]{10}")
 

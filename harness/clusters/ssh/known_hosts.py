@@ -24,8 +24,10 @@ REVOKED, AUTHORITY = "@revoked", "@cert-authority"
 
 @dataclass(slots=True)
 class Known:
-    """The trusted keys and revoked keys that the known hosts files list for one machine. `authority` is the file that
-    lists a certificate authority for the machine, or None."""
+    """What the known hosts files say about one machine: which keys are trusted and which are revoked.
+
+    If a file lists a certificate authority for the machine, `authority` is the path of that file.
+    """
 
     name: str
     keys: list[PKey] = field(default_factory=list)

@@ -51,8 +51,11 @@ _SCARCE = ("memory", "cpu")
 """The capabilities that are available only if each node has its own machine."""
 
 _CLEAN_SYNC_S_MAX = 0.001
-"""The maximum duration of a sync when the file has no unsynced data. If other syncs take longer than this, the
-supervisor must track the disks."""
+"""The maximum duration of a sync when the file has no unsynced data.
+
+If the configured sync time is longer than this, the duration of a sync depends on whether the file has unsynced data.
+The supervisor must then track the disks.
+"""
 
 _OF_DISKS = frozenset({"power-loss", "aimed-faults", *(f"disk-{kind}" for kind in IMPAIRMENTS)})
 """The disk faults for which the supervisor must track each node's files from the start of the run."""

@@ -20,10 +20,11 @@ PREFIX = "command:"
 
 POLL_S_MIN, POLL_S_MAX = 0.002, 0.05
 POLL_SHARE = 0.25
-"""The delay between polls of a running command, as a fraction of the time since the command started."""
+"""The delay between polls of a running command is this fraction of the time since the command started."""
 
 LAUNCH_POLLS = 1000
-"""The maximum time, in milliseconds, to wait for a command to finish launching so that it can be killed."""
+"""The maximum number of attempts to kill a command, one millisecond apart. A command cannot be killed until it has
+finished launching."""
 
 
 class Commands:

@@ -18,7 +18,7 @@ EPOCH_S = 1_767_225_600
 """The wall-clock time at the start of a simulation: 2026-01-01T00:00:00Z."""
 
 OWN_MODULES = "SPLITBRAIN_PYTHONPATH"
-"""The environment variable that passes the tested programs' PYTHONPATH into the simulation."""
+"""The environment variable that passes a PYTHONPATH into the simulation, for use by the programs under test."""
 
 
 def environment(path: str = PATH) -> dict[str, str]:

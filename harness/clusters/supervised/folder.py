@@ -53,8 +53,11 @@ def sweep() -> list[str]:
 
 
 def _dead() -> list[ledger.Record]:
-    """Returns a ledger record for each dead run. A reboot can erase the ledger, so a record is also generated for each
-    unused directory that has no record."""
+    """Returns a ledger record for each dead run.
+
+    A reboot can erase the ledger and leave directories without a record. If no run is using such a directory, this
+    function generates a record for it.
+    """
     known = {record.run: record for record in ledger.records()}
     unknown = [ledger.Record(name, KIND, "") for name in ledger.scratch_names(f"{KIND}-*") if name not in known]
     dead = [record for record in known.values() if record.cluster == KIND and not record.identity.alive()]
@@ -62,7 +65,7 @@ def _dead() -> list[ledger.Record]:
 
 
 def _is_unused(home: Path) -> bool:
-    """Returns true unless a run holds a lock on the directory.
+    """Returns whether the directory is unused, which means that no run holds a lock on it.
 
     A directory without a ledger record may still be in use, because a run in another login session may store its record
     elsewhere.

@@ -12,7 +12,7 @@ SKIPPED_MAX = 100
 
 COLLECT_S_MIN = 1.0
 COLLECT_SHARE = 1 / 16
-"""The interval between garbage collections, as a fraction of the elapsed virtual time."""
+"""The interval between garbage collections is this fraction of the virtual time that has elapsed so far."""
 
 
 class Selector(selectors.EpollSelector):
@@ -44,7 +44,8 @@ class Selector(selectors.EpollSelector):
 
 
 def new() -> asyncio.AbstractEventLoop:
-    """Returns a new asyncio event loop, which takes over garbage collection.
+    """Returns a new asyncio event loop. Python's automatic garbage collection is disabled, and the loop collects
+    garbage instead.
 
     uvloop would make twice as many system calls in a simulation.
     """

@@ -28,8 +28,8 @@ class _Cut:
 
 
 class Network:
-    """The capability to inject network faults between simulated programs. Data that a partition blocks is retransmitted
-    by the sender's TCP until the partition is healed."""
+    """The capability to inject network faults between simulated programs. If a partition blocks data, the sender's TCP
+    keeps retransmitting the data until the partition is healed."""
 
     def __init__(self, control: Control, nodes: Sequence[str]) -> None:
         self._control = control
@@ -97,7 +97,7 @@ class Network:
 
 
 def _links(found: Mapping[str, Any] | None, links: Sequence[Link]) -> Sequence[Link]:
-    """Returns the members of `links` that are affected by a fault, according to the supervisor."""
+    """Returns those of `links` that the supervisor reports as affected by a fault."""
     reported = {(source, dest) for source, dest, *_ in (found or {}).get("links", links)}
     return [link for link in links if link in reported]
 

@@ -29,12 +29,12 @@ START_S_MAX = 30.0
 """The virtual time within which a node must accept connections."""
 
 START_SYNCS = 3000
-"""The number of syncs that must fit within the start timeout. If syncs are slow, the timeout is extended accordingly.
-Creating a database can take a thousand syncs."""
+"""The start timeout must be long enough for this many syncs, because creating a database can take a thousand syncs. If
+syncs are slow, the timeout is extended accordingly."""
 
 POLL_S = 0.01
 POLL_SHARE = 0.05
-"""The delay between polls of a node that is slow to start, as a fraction of the time already spent waiting."""
+"""While a node is slow to start, the delay between polls is this fraction of the time already spent waiting."""
 
 ACCEPT_S_MAX = 1.0
 
@@ -178,8 +178,10 @@ class Processes:
         return self._read(node, RUNNING, measured)
 
     async def _failure(self, node: Node, began_s: float, disturbed: Callable[[], bool]) -> str:
-        """Waits for a node to start, and returns the reason if the start failed. Returns an empty string if the node
-        started or a fault interrupted the start."""
+        """Waits for a node to start. If the start fails, returns the reason.
+
+        Returns an empty string if the start succeeds, and also if a fault interrupts the start.
+        """
         waiting = [daemon.port for daemon in node.daemons if daemon.port is not None]
         limit_s = node.described.start_timeout_s or self._start_s
         while True:
@@ -195,8 +197,8 @@ class Processes:
             await asyncio.sleep(max(POLL_S, waited_s * POLL_SHARE))
 
     def _ended(self, node: Node) -> str:
-        """Finds the node's first program that has exited, and describes the exit. Returns an empty string if no program
-        has exited."""
+        """Returns a description of how one of the node's programs exited, or an empty string if none has exited. If
+        several have exited, the first in `node.daemons` is described."""
         programs = self._control.ask("programs")
         ended = {one["name"]: one["status"] for one in programs if not one["alive"]}
         for daemon in node.daemons:

@@ -25,8 +25,8 @@ TOP = "/splitbrain.d"
 
 DATA, SDK, CACHE = f"{TOP}/data", f"{TOP}/sdk", f"{TOP}/cache"
 FILES = f"{TOP}/files"
-"""The directory inside a node under which host directories are mounted if the node's command lines name them. The
-mounts are numbered from 0."""
+"""The directory inside a node that holds mounts of host directories. A host directory is mounted here if one of the
+node's command lines refers to it. The mounts are numbered from 0."""
 
 TEMPORARY = ("/tmp", "/var/tmp")
 """The temporary directories. Each node has a private copy of them."""
@@ -114,7 +114,8 @@ def _named_paths(text: str) -> list[Path]:
 
 
 def _keep_visible(paths: Sequence[Path]) -> list[dict[str, str]]:
-    """Returns mounts that keep `paths` visible in a node. The node's private /tmp would otherwise hide host files."""
+    """Returns the mounts that keep the host files in `paths` visible in a node. Without these mounts, the node's
+    private /tmp would hide the files in the host's /tmp."""
     tops = {
         str(Path(temporary, path.relative_to(temporary).parts[0]))
         for given in paths
@@ -126,8 +127,11 @@ def _keep_visible(paths: Sequence[Path]) -> list[dict[str, str]]:
 
 
 def _roots(paths: Sequence[Path]) -> dict[Path, list[Path]]:
-    """Groups installation-specific paths by the directory that must be mounted to make them visible. The directories
-    are listed in the order in which they first appear."""
+    """Maps each host directory that must be mounted to the members of `paths` that it contains.
+
+    Paths in system directories need no mount and are left out. The directories are in the order of their first
+    appearance in `paths`.
+    """
     roots: dict[Path, list[Path]] = {}
     for path in paths:
         if not _exists(path) or any(map(path.is_relative_to, _SYSTEM)):

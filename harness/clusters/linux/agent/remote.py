@@ -18,8 +18,11 @@ from splitbrain.harness.contracts.faults import Evidence
 PINGS_PER_LEASE = 6
 
 PATIENCE_S = 20.0
-"""The time to wait for an agent to end a cancelled request. Every service starts within this time. An agent that takes
-longer is therefore hung or stopped, and must be terminated."""
+"""The time to wait for an agent to end a cancelled request.
+
+Even a request that starts a service ends within this time. If an agent takes longer, it is hung or stopped and must be
+terminated.
+"""
 
 _GONE = "lost the connection to the nodes' agent: it was killed, or the network failed"
 

@@ -23,8 +23,11 @@ def room_to(address: str) -> int:
 
 
 def cut(packet: bytes, room: int) -> list[bytes]:
-    """Splits an IPv4 packet into fragments of at most `room` bytes. Returns an empty list if the packet must not be
-    fragmented. IP options are copied to every fragment. The kernel fills in lengths and checksums for raw sockets."""
+    """Splits an IPv4 packet into fragments of at most `room` bytes.
+
+    Returns an empty list if the packet must not be fragmented. IP options are copied to every fragment. Lengths and
+    checksums are not updated, because the kernel fills them in when the fragments are sent through a raw socket.
+    """
     header_bytes = (packet[0] & 0xF) * 4
     header, body = packet[:header_bytes], packet[header_bytes:]
     identity, place = struct.unpack("!HH", header[_IDENTITY_AND_PLACE])

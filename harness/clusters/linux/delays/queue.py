@@ -93,8 +93,8 @@ class Queue:
         return 0
 
     def _let_pass(self, packet: bytes) -> None:
-        """Lets an oversized packet pass without delay, because the kernel cannot copy it in full. Such a packet exceeds
-        the copy limit by at most 4 bytes."""
+        """Lets a packet pass without delay because it is too large for the kernel to copy in full. Such a packet
+        exceeds the copy limit by at most 4 bytes."""
         self.socket.send(message(_VERDICT, 0, 0, self.number, attribute(2, _ACCEPT.to_bytes(4, "big") + packet)))
 
     def _drop_up_to(self, packet: bytes) -> None:

@@ -37,7 +37,8 @@ from splitbrain.harness.clusters.linux.delays.netlink import (
 )
 
 COPY = 0x0B1D0000
-"""The packet priority that marks the delay daemon's copy of a packet, so that the copy is not queued again.
+"""The priority that the delay daemon sets on the packets it sends. These packets are copies of queued packets, and the
+priority keeps them from being queued again.
 
 tc reads this priority as a class of a nonexistent qdisc.
 """

@@ -268,7 +268,8 @@ os.unlink({PROBE!r}, dir_fd=here)
 
 
 def _waiting_write(own: Volume) -> tuple[subprocess.Popen[bytes], dict[str, Any]]:
-    """Starts a process that writes to a frozen file system, and waits up to `HANGS_S` to see if the write blocks.
+    """Starts a process that writes to a frozen file system. Waits up to `HANGS_S` seconds to see whether the write
+    blocks.
 
     Returns the process, and a dict with its state and the time waited. A process is used because a blocked thread
     cannot be terminated.

@@ -107,8 +107,10 @@ def corrupt(directory: Path, corruption: Corruption, kept: dict[Place, bytes]) -
 
 
 def probe(directory: Path) -> dict[str, Any]:
-    """Writes and syncs a test file in a directory. Returns a dict that holds the elapsed time as `sync_ms` on success,
-    or the name of the error as `errno` on failure."""
+    """Writes and syncs a test file in a directory.
+
+    On success, returns `{"sync_ms": elapsed time}`. On failure, returns `{"errno": name of the error}`.
+    """
     began = time.monotonic()
     try:
         with opened(directory) as here:

@@ -34,8 +34,11 @@ _SET_STRING, _CREATE = 1, 6
 _NOSUID_NODEV_NOATIME = 2 | 4 | 0x10
 
 _ATTEMPTS = 20
-"""The number of attempts to get a loop device. An attempt fails if another process claims the free device first, or is
-still closing a file on that device."""
+"""The number of attempts to get a loop device.
+
+An attempt fails if another process claims the free device first. It also fails if another process is still closing a
+file on that device.
+"""
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -80,8 +83,11 @@ def attach(image: Path) -> tuple[int, int]:
 
 
 def _configure(device: int, backing: int, info: bytes) -> None:
-    """Sets the backing file of a loop device. This takes one step since Linux 5.8, and two steps on older kernels.
-    Raises OSError, whose errno is EBUSY if another process has claimed the device."""
+    """Sets the backing file of a loop device.
+
+    This takes one ioctl on Linux 5.8 and later, and two on older kernels. Raises OSError on failure. The errno is EBUSY
+    if another process has claimed the device.
+    """
     try:
         # struct loop_config: the file, the block size, a struct loop_info64, reserved words.
         fcntl.ioctl(device, _LOOP_CONFIGURE, struct.pack("=II", backing, 0) + info + bytes(64))

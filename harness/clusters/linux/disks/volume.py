@@ -158,7 +158,7 @@ class Volume:
             Path(f"/sys/fs/ext4/loop{self._loop}/trigger_fs_error").write_text("splitbrain", encoding="ascii")
 
     def mend(self) -> None:
-        """Checks and remounts the file system after `break_off`. No process may have files open on it."""
+        """Checks and remounts the file system after `break_off`. All files on the file system must be closed first."""
         self.unmount()
         self._run(["e2fsck", "-p", str(self._image)], _FSCK_MENDED)
         self.mount()
@@ -183,8 +183,10 @@ class Volume:
 
 
 def thaw_below(directory: Path) -> list[str]:
-    """Thaws the frozen file systems whose images are under a directory, and returns a description of each. Cleanup must
-    thaw them, because a process that writes to a frozen file system cannot be killed."""
+    """Thaws every frozen file system whose image file is under `directory`, and returns a description of each.
+
+    Cleanup needs this step, because a process cannot be killed while it is writing to a frozen file system.
+    """
     thawed: list[str] = []
     if os.geteuid() != 0 or not _whole_machine():
         return thawed  # only the machine's root can have frozen anything
@@ -209,8 +211,11 @@ def thaw_below(directory: Path) -> list[str]:
 
 
 def wait_released(directory: Path) -> None:
-    """Waits until the kernel has released every loop device whose image file is under `directory`. The kernel does so
-    some time after the last process in a node's mount namespace exits. Raises `ClusterError` after `BUSY_S` seconds."""
+    """Waits until the kernel has released every loop device whose image file is under `directory`.
+
+    The kernel releases a node's device some time after the node's mount namespace has lost its last process. Raises
+    `ClusterError` after `BUSY_S` seconds.
+    """
     deadline = time.monotonic() + BUSY_S
     while held := [backing for backing in kernel.loops().values() if Path(backing).is_relative_to(directory)]:
         if time.monotonic() >= deadline:
