@@ -11,7 +11,7 @@ from splitbrain.harness.contracts.cluster import Cluster, Network
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
 from splitbrain.harness.contracts.nemesis import FaultImpact
-from splitbrain.harness.running.execution.schedule import HANDOVER, PRIMARIES
+from splitbrain.harness.running.execution.schedule import FAILOVER, HANDOVER, PRIMARIES
 from splitbrain.nemeses import fault_timing, grudges
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import SEED_BITS, Victims, require_nodes, resolve
@@ -42,8 +42,9 @@ class Partition:
             separately), `primaries`, `followers`, a list of node names, or a list of several of these.
         manner: `drop` to lose packets silently, as when a cable is pulled, `reject` to respond with a reset, as a
             firewall does, or a list of both.
-        when: `scheduled`; `election` to wait for the next leader election, for at most two intervals; or `handover` to
-            isolate three successive leaders, each as it is elected, while reconnecting the previous one.
+        when: `scheduled`; `election` to wait for the next leader election, for at most two intervals; `failover` to
+            isolate one leader after another, while reconnecting the previous one; or `handover` to do so in series of
+            three, in which the second leader is isolated as soon as it is elected.
     """
 
     family: ClassVar[str] = "partition"
@@ -58,13 +59,13 @@ class Partition:
         when: Any = "scheduled",
     ) -> None:
         self.interval_s = options.interval(self.family, interval)
-        if when == HANDOVER and targets is None and grudges is None:
+        if when in (FAILOVER, HANDOVER) and targets is None and grudges is None:
             targets = PRIMARIES
         self.victims = None if targets is None else Victims.of(self.family, targets, ())
         self.grudges = () if targets is not None and grudges is None else _grudges(grudges)
         self._by_default = grudges is None
         self.manners = options.choices(self.family, "manner", manner, MANNERS)
-        self.when = fault_timing.part_of_draw(self.family, when, (*fault_timing.MOMENTS, HANDOVER))
+        self.when = fault_timing.part_of_draw(self.family, when, (*fault_timing.MOMENTS, FAILOVER, HANDOVER))
         self.needs = frozenset(MANNERS[one] for one in self.manners)
         self._others: Sequence[str] = ()
 

@@ -27,7 +27,7 @@ from splitbrain.harness.contracts.renamed import renamed_arguments, renamed_attr
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.election import election
-from splitbrain.harness.running.execution.schedule import ELECTION, FOLLOWERS, PRIMARIES
+from splitbrain.harness.running.execution.schedule import ELECTION, FAILOVER, FOLLOWERS, PRIMARIES
 
 PATIENCE_INTERVALS = 2.0
 """The number of fault intervals to wait for a leader election. After that, the fault is injected anyway."""
@@ -103,6 +103,7 @@ class FaultInjector:
         self._recovery_s = recovery_s
         self._account = in_force
         self._faults: dict[str, Fault] = {}
+        self._deposed: Sequence[str] = ()
         self.is_healing = False
         """Whether the injector's latest operation is a heal."""
 
@@ -160,7 +161,10 @@ class FaultInjector:
             await asyncio.sleep(draw["reign_s"])
             draw[PRIMARIES] = aim["elected"]
         elif PRIMARIES in draw.values() or FOLLOWERS in draw.values():
-            draw[PRIMARIES] = list(await self._leaders())
+            # If a series has not caused a failover, another fault on the same leader would only prolong the outage.
+            excluded = self._deposed if "reign_s" in draw or FAILOVER in draw.values() else ()
+            draw[PRIMARIES] = [node for node in await self._leaders() if node not in excluded]
+        self._deposed = draw.get(PRIMARIES) or self._deposed
         fault = Fault(value["fault"], self.nemesis.family, draw)
         toll = self.nemesis.toll(self._account.nodes, draw)
         if why := await self._account.enter(fault.id, toll, since):

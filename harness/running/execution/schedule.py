@@ -43,6 +43,9 @@ A fault with the parameter `reign_s` waits until a new leader has led for that m
 leader.
 """
 
+FAILOVER = "failover"
+"""A fault parameter value that makes each fault target the current leader until the next one (see `failover`)."""
+
 ROTATION = "rotation"
 """A fault parameter value that keeps a different majority of the nodes running in each round (see `rotation`)."""
 

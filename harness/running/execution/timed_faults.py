@@ -13,6 +13,7 @@ from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, Ge
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.randomness import Streams
+from splitbrain.harness.running.execution.failover import failovers, fails_over
 from splitbrain.harness.running.execution.handover import handovers, hands_over
 from splitbrain.harness.running.execution.pacing import paced
 from splitbrain.harness.running.execution.rotation import rotates, rotation
@@ -42,13 +43,15 @@ def faults_of(
     the previous fault is still active, the new fault is delayed until the previous fault ends. If `times` lists no
     fault of the family, the seed determines the schedule (`harness.running.execution.schedule`). If `only` is not
     empty, only those faults are injected. If `patience_s` is not 0, a schedule that the seed determines also waits for
-    recovery (`harness.running.execution.pacing`). Handovers and rotations have their own waits. `nodes` take
-    part in a rotation.
+    recovery (`harness.running.execution.pacing`). Failovers, handovers and rotations have their own waits.
+    `nodes` take part in a rotation.
     """
     own = {id: span for id, span in times.items() if family_of(id) == nemesis.family}
     if not own:
         if hands_over(nemesis, streams):
             return handovers(nemesis, streams, only, patience_s)
+        if fails_over(nemesis, streams):
+            return failovers(nemesis, streams, only, patience_s)
         if rotates(nemesis, streams):
             return rotation(nemesis, streams, nodes, only, patience_s)
         seeded = schedule(nemesis, streams, only)
