@@ -14,6 +14,8 @@ from splitbrain.targets.zookeeper.session import Session
 
 ANSWER_S_MAX = 1.0
 COPY_S_MAX = 5.0
+"""The timeout for each top-level znode of a copy."""
+
 ANSWER_BYTES_MAX = 1 << 16
 
 SYSTEM = "zookeeper"
@@ -58,19 +60,20 @@ async def copy(cluster: Cluster, node: str) -> dict[str, str] | None:
     """
     session = Session(partial(cluster.dial, node, CLIENT_PORT))
     try:
-        async with asyncio.timeout(COPY_S_MAX):
-            return await _files(session)
+        async with asyncio.timeout(COPY_S_MAX) as timeout:
+            return await _files(session, timeout)
     except (TimeoutError, Unanswered):
         return None
     finally:
         session.drop()
 
 
-async def _files(session: Session) -> dict[str, str]:
+async def _files(session: Session, timeout: asyncio.Timeout) -> dict[str, str]:
     found: dict[str, str] = {}
     for top in await _names(session, "/"):
         if top == SYSTEM:
             continue
+        timeout.reschedule(asyncio.get_running_loop().time() + COPY_S_MAX)
         answer = await session.call(records.GET_DATA, records.without_watch(f"/{top}"))
         found[f"/{top}"] = f"{answer.buffer().decode(errors='replace')} (version {answer.version()})"
         found |= {f"/{top}/{name}": "" for name in await _names(session, f"/{top}")}

@@ -204,7 +204,8 @@ class _Life:
     async def _mark(self, op: Operation) -> Any:
         if op.f == REPLICAS:
             assert isinstance(self.experiment.target, Replicated), "only scheduled for replicated targets"
-            return await compare_replicas(self.experiment.target, self.cluster)
+            may_extend = self.experiment.plan.extend > 0
+            return await compare_replicas(self.experiment.target, self.cluster, may_extend=may_extend)
         if op.f == PHASE:
             self._report_phase(op.value)
         if op.value == "heal":

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from itertools import takewhile
+from itertools import count, takewhile
 from typing import Any
 
 from splitbrain.harness.contracts.cluster import Cluster
@@ -22,6 +22,14 @@ PAUSE_S = 0.25
 The last writes may still be in flight, so the comparison is repeated until all nodes respond and agree.
 """
 
+LAG_S_MAX = 60.0
+LAG_PAUSE_S = 5.0
+"""If a run may be extended, replicas that differ are compared every `LAG_PAUSE_S` for up to `LAG_S_MAX` seconds.
+
+Some systems repair a replica's log by one entry per round trip. After a long partition, such a replica lags for a
+minute or more, although it has not diverged.
+"""
+
 DIFFERENT_MAX = 20
 """The maximum number of differences between replicas to record."""
 
@@ -31,16 +39,21 @@ Copies = Mapping[str, Mapping[str, str] | None]
 """The replica of each node, or None for a node that did not respond."""
 
 
-async def compare_replicas(target: Replicated, cluster: Cluster) -> dict[str, Any]:
-    """Compares the replicas, and returns the last comparison as a value for the history."""
-    for tries in range(1, TRIES + 1):
+async def compare_replicas(target: Replicated, cluster: Cluster, *, may_extend: bool = False) -> dict[str, Any]:
+    """Compares the replicas, and returns the last comparison as a value for the history.
+
+    If `may_extend` is true, replicas that differ get more time to converge.
+    """
+    clock = asyncio.get_running_loop()
+    until_s = clock.time() + LAG_S_MAX
+    for tries in count(1):
         held = await asyncio.gather(*(target.replica(cluster, node) for node in cluster.nodes))
         copies = dict(zip(cluster.nodes, held, strict=True))
         compared = comparison(copies)
-        if not compared["different"] and not compared["unanswered"]:
+        is_pending = compared["different"] or (compared["unanswered"] and tries < TRIES)
+        if not is_pending or (clock.time() >= until_s if may_extend else tries == TRIES):
             break
-        if tries < TRIES:
-            await asyncio.sleep(PAUSE_S)
+        await asyncio.sleep(PAUSE_S if tries < TRIES else LAG_PAUSE_S)
     if compared["different"]:
         members = await _members(target, cluster)
         compared = comparison({node: copy if node in members else None for node, copy in copies.items()})

@@ -1,14 +1,16 @@
-"""Only members have to hold the same data."""
+"""Which replicas have to hold the same data, and by when."""
 
 from __future__ import annotations
 
 import asyncio
+from itertools import count
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import AsyncMock
 
 import pytest
 
+from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.running.execution import replicas
 
@@ -26,3 +28,17 @@ def test_an_old_copy_counts_unless_its_node_was_removed(
     target = SimpleNamespace(replica=replica, membership=SimpleNamespace(members=AsyncMock(side_effect=[members])))
     compared = asyncio.run(replicas.compare_replicas(target, SimpleNamespace(nodes=NODES)))
     assert (compared["unanswered"], bool(compared["different"])) == (skipped, not skipped)
+
+
+@pytest.mark.parametrize(("may_extend", "lags", "agree"), [(False, 22, False), (True, 22, True), (True, 10**9, False)])
+def test_a_lagging_replica_gets_more_time_if_the_run_may_be_extended(may_extend: bool, lags: int, agree: bool) -> None:
+    asked = count(1)
+
+    async def replica(cluster: Any, node: str) -> dict[str, str]:
+        return {"key": "old" if node == "n3" and next(asked) < lags else "new"}
+
+    target, cluster = SimpleNamespace(replica=replica), SimpleNamespace(nodes=NODES)
+    with asyncio.Runner(loop_factory=SimLoop) as runner:
+        compared = runner.run(replicas.compare_replicas(target, cluster, may_extend=may_extend))
+        assert runner.get_loop().time() <= replicas.LAG_S_MAX + replicas.LAG_PAUSE_S
+    assert (not compared["different"]) is agree
