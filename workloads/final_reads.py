@@ -6,9 +6,18 @@ unresponsive store would prolong the run by a quarter of an hour.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
-from splitbrain.harness.contracts.generators import Context, Generator, delay, each_thread, limit, repeat, until_ok
+from splitbrain.harness.contracts.generators import (
+    Context,
+    Generator,
+    delay,
+    each_thread,
+    limit,
+    repeat,
+    reserve,
+    until_ok,
+)
 from splitbrain.harness.contracts.generators.protocol import Answer, Pending, lift, node
 from splitbrain.harness.contracts.operation import Operation, Type
 
@@ -30,6 +39,17 @@ def final_reads(reads: Iterable[Operation]) -> Generator:
 def tried(operation: Operation) -> Generator:
     """Returns a generator that repeats `operation` until it succeeds, at most `FINAL_TRIES` times."""
     return until_ok(limit(FINAL_TRIES, delay(FINAL_PAUSE_S, repeat(operation))))
+
+
+@node
+class SharedReads(Generator):
+    """A generator that divides `reads` among the workers. Each read is retried as in `final_reads`."""
+
+    reads: Sequence[Operation]
+
+    def op(self, ctx: Context) -> Answer:
+        workers = ctx.threads.bit_count()
+        return reserve(*((1, final_reads(self.reads[worker::workers])) for worker in range(workers))).op(ctx)
 
 
 @node

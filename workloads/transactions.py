@@ -10,6 +10,7 @@ from splitbrain.harness.contracts.generators import Generator
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
 from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
+from splitbrain.workloads.final_reads import SharedReads
 from splitbrain.workloads.renewed_keys import Late, Newest, RenewedKeys
 
 LENGTH_MAX = 64
@@ -66,8 +67,11 @@ class Transactions(BaseWorkload, ABC):
         return RenewedKeys(load, self.keys, self.writes_per_key, self._newest, 0, {})
 
     def final(self) -> Generator:
-        """Returns a generator in which every client reads every key that was used."""
-        return Late(super().final)
+        """Returns a generator in which every client reads every key.
+
+        If `writes_per_key` is set, there are about as many keys as transactions, so the clients share the reads.
+        """
+        return super().final() if self.writes_per_key is None else Late(lambda: SharedReads(tuple(self.reads())))
 
     def reads(self) -> Iterable[Operation]:
         """Returns read-only transactions that together cover every key.

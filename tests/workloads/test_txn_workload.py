@@ -35,6 +35,15 @@ def test_keys_are_replaced_after_so_many_writes_and_all_are_read_in_the_end() ->
     assert {key for op in ending(workload, workers=1) for _, key, _ in op.value} >= set(writes)
 
 
+def test_the_clients_share_the_final_reads_of_replaced_keys() -> None:
+    workload = Txn(keys=2, length=2, writes_per_key=5)
+    written = {key for op in load(workload) for f, key, _ in op.value if f == "w"}
+    final = ending(workload, workers=3)
+    reads = Counter(key for op in final for _, key, _ in op.value)
+    assert reads.keys() >= written and set(reads.values()) == {1}
+    assert {op.process for op in final} == {0, 1, 2}
+
+
 def test_what_is_assumed_of_the_strictest_level_is_assumed_of_no_other() -> None:
     assert Txn().checker_options("strict-serializable") == {"model": "rw-register", "linearizable_keys": True}
     assert Txn().checker_options("serializable") == {"model": "rw-register"}
