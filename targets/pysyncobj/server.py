@@ -10,7 +10,10 @@ from __future__ import annotations
 import json
 import os
 import sys
-from queue import SimpleQueue
+from contextlib import suppress
+from queue import Empty, SimpleQueue
+from select import POLLIN, poll
+from socket import socket
 from socketserver import StreamRequestHandler, ThreadingTCPServer
 from typing import Any
 
@@ -64,10 +67,10 @@ class Handler(StreamRequestHandler):
 
     def handle(self) -> None:
         for line in self.rfile:
-            self.wfile.write(f"{answer(*line.decode().split())}\n".encode())
+            self.wfile.write(f"{answer(self.connection, *line.decode().split())}\n".encode())
 
 
-def answer(name: str, *words: str) -> str:
+def answer(client: socket, name: str, *words: str) -> str:
     """Executes a request and returns the response."""
     if name == "copy":
         return f"ok {json.dumps(store.values)}"
@@ -82,8 +85,14 @@ def answer(name: str, *words: str) -> str:
     requests |= {"remove": member.removeNodeFromCluster, "admit": member.addNodeToCluster}
     words = (addresses[words[0]],) if name in ("remove", "admit") else words
     requests[name](*words, callback=lambda result, reason: done.put((result, reason)))
-    result, reason = done.get()
-    return str(result or "ok") if reason == FAIL_REASON.SUCCESS else f"error {REASONS.get(reason, reason)}"
+    # The library never completes some requests. Their threads end when the client closes its connection.
+    closing = poll()
+    closing.register(client, POLLIN)
+    while not closing.poll(0):
+        with suppress(Empty):
+            result, reason = done.get(timeout=1)
+            return str(result or "ok") if reason == FAIL_REASON.SUCCESS else f"error {REASONS.get(reason, reason)}"
+    return "error UNKNOWN_OUTCOME"
 
 
 REASONS = {number: name for name, number in vars(FAIL_REASON).items() if name.isupper()}
