@@ -28,6 +28,9 @@ class Power(Stopping):
         loses: how much unsynced data is lost: `all`, or `some` for a random subset of the pages, file sizes and names,
             as on a real disk. Applies only to real programs in the simulator; on real nodes, the loss depends on the
             file system.
+        sync_setup: whether to sync all files before the load starts, as if the system had been set up long ago.
+            Otherwise the first power losses can also remove what the nodes wrote at their first start. Applies only to
+            real programs in the simulator.
     """
 
     family: ClassVar[str] = "power"
@@ -41,9 +44,16 @@ class Power(Stopping):
         when: Any = "scheduled",
         aim: Any = None,
         loses: Any = "some",
+        sync_setup: bool = False,
     ) -> None:
         super().__init__(interval=interval, targets=targets, when=when, aim=aim)
         [self.loses] = options.choices(self.family, "loses", [loses], ("some", "all"))
+        self.sync_setup = options.flag(self.family, "sync_setup", sync_setup)
+
+    async def setup(self, cluster: Cluster) -> None:
+        await super().setup(cluster)
+        if self.sync_setup and isinstance(cluster.disks, SimulatedDisks):
+            await cluster.disks.sync_all()
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
         assert cluster.disks is not None, "a run is refused before it starts on a cluster that cannot lose power"

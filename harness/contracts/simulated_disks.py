@@ -53,6 +53,10 @@ class SimulatedDisks(Protocol):
         """Simulates a power loss like `Disks.lose_power`, but always discards every unsynced change."""
         ...
 
+    async def sync_all(self) -> None:
+        """Makes every change on every disk durable."""
+        ...
+
     async def pause_at(self, fault: str, nodes: Sequence[str], aim: Aim) -> Mapping[str, str]:
         """Pauses each of `nodes` at the moment when the event `aim.event` occurs on that node.
 

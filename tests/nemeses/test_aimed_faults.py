@@ -76,6 +76,33 @@ def test_faults_strike_at_their_events(tmp_path: Path) -> None:
     assert all(one.measured["state"] == "stopped" and "kept_bytes" not in one.measured for one in cut.values())
 
 
+@needs_supervisor
+@pytest.mark.parametrize("sync_setup", [False, True])
+def test_the_files_of_the_first_start_can_be_synced_before_the_load(tmp_path: Path, sync_setup: bool) -> None:
+    file = tmp_path / "store.yaml"
+    script = "echo set-up > {data}/marker; exec sleep 100"
+    file.write_text(f"command: [sh, -c, '{script}']\nport: null\nready: {{command: [test, -s, '{{data}}/marker']}}\n")
+    power = {"name": "power", "targets": "all", "loses": "all", "sync_setup": sync_setup}
+    times = {"power-1": {"at": "1s", "lasts": "100ms"}}
+    plan = Plan.build(
+        {
+            "target": str(file),
+            "nodes": 1,
+            "workload": {"name": "read-write", "rate": 1, "keys": 1},
+            "time": 2,
+            "settle": 0,
+            "nemeses": [power],
+            "fault_times": times,
+        }
+    )
+    folder = RunFolder.create(tmp_path, "store", plan.seed)
+    folder.write(folder.plan, plan.to_yaml())
+    outcome = attempt(resolve(plan), folder)
+    assert outcome.history is not None
+    [span] = faults.spans(outcome.history)
+    assert span.nodes["n1"].measured["lost_names"] == (0 if sync_setup else 1)
+
+
 def test_a_fault_whose_event_never_came_says_so() -> None:
     evidence = {"n1": Evidence(Status.APPLIED, {"state": "stopped"})}
     injection = Hits("before-rename").injection(["n1"], evidence)

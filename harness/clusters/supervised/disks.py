@@ -56,6 +56,10 @@ class Disks:
         """See `harness.contracts.simulated_disks.SimulatedDisks`."""
         return self._cut_power(nodes, loses="all")
 
+    async def sync_all(self) -> None:
+        """See `harness.contracts.simulated_disks.SimulatedDisks`."""
+        self._control.ask("sync")
+
     def _cut_power(self, nodes: Sequence[str], *, loses: str) -> dict[str, Evidence]:
         evidence: dict[str, Evidence] = {}
         for node in check_nodes(self._processes.nodes, nodes):

@@ -1,8 +1,8 @@
-//! The control commands that concern disks: `power`, `impair`, `repair`, `aim`, `hits` and `disarm`.
+//! The control commands that concern disks: `power`, `sync`, `impair`, `repair`, `aim`, `hits` and `disarm`.
 use super::aim::{Aim, Moment};
 use super::faults::Impairment;
 use super::power::{FileLoss, Loss};
-use super::Disk;
+use super::{Disk, Scope};
 use crate::engine::clock::MILLISECOND;
 use crate::engine::random::Random;
 use crate::engine::Engine;
@@ -19,6 +19,13 @@ impl Engine {
     pub(crate) fn disk_command(&mut self, command: &Value) -> Reply {
         match command["do"].as_str().unwrap_or("") {
             "power" => self.cut_power(command),
+            "sync" => {
+                for disk in self.disks.values_mut() {
+                    let everything = disk.begin_sync(Scope::Everything);
+                    disk.finish_sync(everything);
+                }
+                Ok(json!({}))
+            }
             "impair" => self.impair_disk(command),
             "repair" => self.repair_disks(command),
             "aim" => self.aim(command),
