@@ -12,6 +12,7 @@ from random import Random
 from typing import ClassVar
 
 from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.workloads.base import BaseWorkload
 
 
@@ -26,6 +27,7 @@ class Broadcast(BaseWorkload):
 
     name: ClassVar[str] = "broadcast"
     model: ClassVar[str] = "set-full"
+    detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = (
         "set-full",
         "set-final",

@@ -11,6 +11,7 @@ from typing import ClassVar
 
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
+from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
 from splitbrain.workloads.connected import Connected
 
@@ -31,6 +32,7 @@ class Counter(BaseWorkload):
 
     name: ClassVar[str] = "counter"
     model: ClassVar[str] = "counter"
+    detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = (
         "counter-bounds",
         "counter-final",

@@ -17,6 +17,7 @@ from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, no
 from splitbrain.harness.contracts.generators.table import Table
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.options import integer
+from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.workloads.base import BaseWorkload
 from splitbrain.workloads.commits import committing, list_committed
 from splitbrain.workloads.connected import Connected
@@ -42,6 +43,7 @@ class Log(BaseWorkload):
 
     name: ClassVar[str] = "log"
     model: ClassVar[str] = "log"
+    detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = ("log", "availability", "recovers", "replicas-agree")
 
     commits = False

@@ -16,6 +16,7 @@ from splitbrain.harness.contracts.generators import Context, Generator, each_thr
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, Pending, node
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.options import integer
+from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
 from splitbrain.workloads.connected import Connected
 from splitbrain.workloads.final_reads import FINAL_PAUSE_S, FINAL_TRIES
@@ -36,6 +37,7 @@ class Queue(BaseWorkload):
 
     name: ClassVar[str] = "queue"
     model: ClassVar[str] = "queue"
+    detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = (
         "linearizable",
         "total-queue",

@@ -23,6 +23,7 @@ from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, no
 from splitbrain.harness.contracts.generators.table import Table
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.options import integer
+from splitbrain.harness.contracts.workload import STALE_READS
 from splitbrain.workloads.base import KEYS_MAX as KEYS_MAX
 from splitbrain.workloads.base import RATE_MAX as RATE_MAX
 from splitbrain.workloads.base import BaseWorkload
@@ -47,6 +48,7 @@ class Register(BaseWorkload):
 
     name: ClassVar[str] = "register"
     model: ClassVar[str] = "cas-register"
+    detects: ClassVar[Sequence[str]] = (STALE_READS,)
     expectations: ClassVar[Sequence[str]] = (
         "linearizable",
         "sequential",

@@ -14,6 +14,7 @@ from splitbrain.harness.contracts.generators import Context, Generator
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, node
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer
+from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.workloads.base import KEYS_MAX, BaseWorkload
 from splitbrain.workloads.connected import Connected
 
@@ -32,6 +33,7 @@ class Set(BaseWorkload):
 
     name: ClassVar[str] = "set"
     model: ClassVar[str] = "set"
+    detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = (
         "set-full",
         "set-final",

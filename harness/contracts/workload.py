@@ -8,6 +8,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.generators import Generator
 
+STALE_READS, LOST_WRITES = "stale-reads", "lost-writes"
+"""The symptoms that a workload can list in its optional attribute `detects`.
+
+A campaign prefers such a workload for the fault schedules that tend to cause the symptom.
+"""
+
 
 class Workload(Protocol):
     """A plugin that generates client operations, registered in the entry-point group `splitbrain.workloads`.

@@ -45,6 +45,11 @@ def revealing(target: Target, workload: str) -> list[dict[str, Any]]:
     return [dict(one) for one in listed if _accepted(target, PluginSpec(name=workload, options=one))]
 
 
+def detected(workload: str) -> tuple[str, ...]:
+    """Returns the symptoms that a workload lists in its attribute `detects`."""
+    return tuple(getattr(make("workloads", PluginSpec(name=workload), concurrency=CLIENTS), "detects", ()))
+
+
 def _accepted(target: Target, part: PluginSpec) -> bool:
     try:
         made = make("workloads", part, concurrency=CLIENTS)

@@ -1,21 +1,22 @@
 """Generation of plans that work for any target. A seed selects the fault schedule, load and simulated conditions.
 
-The workloads take turns, and so do the schedules (`harness.batch.campaign.schedules`), so that even a short campaign
-tries each of them. Everything else is sampled independently for each run.
+`harness.batch.campaign.pairing` chooses the workload and the schedule. Everything else is sampled independently for
+each run.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from math import ceil
 from random import Random
 from typing import Any
 
-from splitbrain.harness.batch.campaign.schedules import RATES
+from splitbrain.harness.batch.campaign.pairing import paired
+from splitbrain.harness.batch.campaign.schedules import Schedule
 from splitbrain.harness.batch.campaign.search_space import NODES_MIN, STAYS, SearchSpace
-from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.nemesis import ROLES
-from splitbrain.harness.contracts.randomness import Streams, dealt
+from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning import swarm
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
@@ -41,11 +42,23 @@ TIME_S_MIN = 12.0
 A run's CPU time depends mostly on its operations, so a run with a low rate can last longer and have more faults.
 """
 
+OPERATIONS_MAX = 2400
+"""A system that recovers slowly needs a long run. The rate is then lowered to plan about this many operations."""
+
+TIMEOUT_S_MIN = 0.5
+"""The shortest request timeout. It allows for several round trips and syncs under slow conditions."""
+
 ROOM = 4
 """Fault intervals are kept short enough for each fault family to act about this many times during the load, or more."""
 
 EXTENSION = 2
 """A run may extend its load phase by at most this multiple of the planned duration."""
+
+SYNCED_SETUPS = 0.75
+"""The share of the runs with power losses in which the files from the first start are synced beforehand.
+
+Many systems do not sync those files. If that broke every run, it would hide all other defects.
+"""
 
 GRUDGE_NODES = 3
 """The number of nodes on which every partition shape is possible."""
@@ -54,29 +67,33 @@ GRUDGE_NODES = 3
 def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
     """Returns the plan for a seed. At least one of the target's claims covers the plan's workload and faults."""
     random, bounds = Streams(seed).stream("schedule"), menu.bounds
-    workload = dealt("workloads", sorted(menu.regimes), seed)
+    workload, schedule = paired(menu, seed)
     regimes = menu.regimes[workload]
-    schedule = dealt("schedules", [one for one in menu.schedules if any(map(one.fits, regimes))], seed)
     nodes = bounds.nodes or random.choice(schedule.nodes)
     regime = random.choice([one for one in regimes if schedule.fits(one)])
     # A larger cluster costs more, so it is not enlarged for a fault that the schedule can do without.
     usable = [family for family in regime if family != "membership" or nodes > STAYS]
     faults = schedule.faults(usable if usable and schedule.fits(usable) else regime, random)
     families = {one.name for one in faults}
-    nodes = bounds.nodes or (STAYS + 2 if "membership" in families else nodes)
+    nodes = bounds.nodes or (STAYS + 2 if "membership" in families and nodes <= STAYS else nodes)
     is_timed = any(timed >= families for timed in menu.timed.get(workload, ()))
     scale_s = menu.recovery_s or random.choice(RECOVERIES_S)
     is_crowded = not is_timed and random.random() < schedule.crowds
-    rate = random.choice(RATES[2:] if is_crowded or workload == COMMANDS else schedule.rates)
-    timing = _timing(menu, scale_s, rate, is_timed, random)
+    rate = random.choice(schedule.crowded_rates if is_crowded or workload == COMMANDS else schedule.rates)
+    timing = _timing(menu, scale_s, rate, random)
+    if menu.runs_programs and not bounds.time_s:
+        rate = min(rate, ceil(OPERATIONS_MAX / timing["time"]))
+    timing["timeout"] = _timeout_s(menu, schedule, is_timed, random)
     conditions = (
         swarm.cluster_options(menu.cluster, random, slow=not is_timed, prefers=schedule.prefers) if menu.cluster else {}
     )
     variant = random.choice(menu.variants) if menu.variants and random.random() < schedule.variants else {}
-    paces = [min(scale_s * pace, timing["time"] / ROOM) for pace in schedule.paces]
-    intervals_s = [bounds.interval_s or random.choice(paces) for _ in faults]
+    paces = [random.choice(schedule.family_paces.get(one.name, schedule.paces)) for one in faults]
+    intervals_s = [bounds.interval_s or min(scale_s * pace, timing["time"] / ROOM) for pace in paces]
     role = _role(menu, Streams(seed).stream("role"))
-    nemeses = [_nemesis(menu, one, role, interval_s) for one, interval_s in zip(faults, intervals_s, strict=True)]
+    nemeses = [
+        _nemesis(menu, one, role, interval_s, random) for one, interval_s in zip(faults, intervals_s, strict=True)
+    ]
     fields = {
         "target": PluginSpec(name=menu.target.name, options={**variant, **menu.target.options}),
         "cluster": PluginSpec(name=bounds.cluster, options=conditions),
@@ -98,9 +115,11 @@ def _role(menu: SearchSpace, random: Random) -> str | None:
     return random.choices(list(roles), [len(nodes) for nodes in roles.values()])[0] or None
 
 
-def _nemesis(menu: SearchSpace, fault: PluginSpec, role: str | None, interval_s: float) -> PluginSpec:
+def _nemesis(menu: SearchSpace, fault: PluginSpec, role: str | None, interval_s: float, random: Random) -> PluginSpec:
     """Returns `fault` with its interval set. Applies `role` and the partition shapes only if there are enough nodes."""
     options = fault.options | {"interval": f"{interval_s * 1000:g}ms"}
+    if fault.name == "power" and menu.runs_programs and random.random() < SYNCED_SETUPS:
+        options["sync_setup"] = True
     if role and (menu.exposed(fault.name, role) or 0) >= NODES_MIN.get(fault.name, 1):
         options[ROLES] = [role]
     else:
@@ -110,26 +129,34 @@ def _nemesis(menu: SearchSpace, fault: PluginSpec, role: str | None, interval_s:
     return PluginSpec(name=fault.name, options=options)
 
 
-def _timing(menu: SearchSpace, scale_s: float, rate: int, is_timed: bool, random: Random) -> dict[str, Any]:
-    """Returns a plan's durations, such as its load time and timeout.
+def _timing(menu: SearchSpace, scale_s: float, rate: int, random: Random) -> dict[str, Any]:
+    """Returns a plan's durations, such as its load time.
 
-    The settle time and the timeout are at least those of the target's first predefined test, if there is one.
+    The settle time is at least that of the target's first predefined test, if there is one.
     """
     recovery_s = menu.recovery_s or RECOVERY_S
     usual = menu.trials[0].fields if menu.trials else {}
-    is_costly = menu.cluster is not None and issubclass(menu.cluster, SupervisedCluster)
-    time_s = min(max(OPERATIONS / rate, TIME_S_MIN), TIME_S) if is_costly or menu.trials else TIME_S
+    time_s = min(max(OPERATIONS / rate, TIME_S_MIN), TIME_S) if menu.runs_programs or menu.trials else TIME_S
     time_s = menu.bounds.time_s or max(time_s, scale_s * random.choice((6, 8)))
-    timeout_s = duration_s(usual.get("timeout", Plan.model_fields["timeout"].default))
-    # With a long timeout, clients still wait for the response that a deposed leader sends after the heal.
-    is_patient = not is_timed and not random.randrange(5)
     return {
         "time": time_s,
         "extend": EXTENSION * time_s,
         "await_recovery": 0 if menu.bounds.interval_s else min(ROOM * recovery_s, time_s / 2),
         "settle": max(ROOM * recovery_s + 1, duration_s(usual.get("settle", 0))),
-        "timeout": max(timeout_s, ROOM * recovery_s) if is_patient else timeout_s,
     }
+
+
+def _timeout_s(menu: SearchSpace, schedule: Schedule, is_timed: bool, random: Random) -> float:
+    """Returns the request timeout. The usual timeout is that of the target's first predefined test, if there is one."""
+    recovery_s = menu.recovery_s or RECOVERY_S
+    fields = menu.trials[0].fields if menu.trials else {}
+    usual_s = duration_s(fields.get("timeout", Plan.model_fields["timeout"].default))
+    if is_timed:
+        return usual_s
+    if schedule.is_impatient and menu.bounds.cluster == "sim":
+        return min(usual_s, max(recovery_s / 2, TIMEOUT_S_MIN))
+    # With a long timeout, clients still wait for the response that a deposed leader sends after the heal.
+    return max(usual_s, ROOM * recovery_s) if random.random() < schedule.patience else usual_s
 
 
 def _load(menu: SearchSpace, workload: str, rate: int, is_crowded: bool, random: Random) -> dict[str, Any]:

@@ -6,13 +6,14 @@ log. Independent random faults seldom combine them, so each schedule here combin
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from random import Random
 from typing import Any
 
+from splitbrain.harness.contracts.workload import LOST_WRITES, STALE_READS
 from splitbrain.harness.running.planning.plan import PluginSpec
-from splitbrain.harness.running.planning.swarm import SYNC, Condition
+from splitbrain.harness.running.planning.swarm import LATENCY, STALLS, SYNC, Condition
 
 FAMILIES_MAX = 4
 """The maximum number of fault families in a run. With more families, too few operations complete to check a claim."""
@@ -50,11 +51,16 @@ class Schedule:
         others: The probability with which each other fault family is added.
         likely: The fault families that are added to half of the runs instead.
         paces: The possible intervals, as in `RECOVERIES`.
+        family_paces: Other intervals for particular fault families.
         nodes: The possible cluster sizes.
         crowds: The probability of many clients on few keys.
         rates: The possible request rates.
+        crowded_rates: The possible request rates with many clients.
+        patience: The probability of a request timeout that outlasts a fault.
+        is_impatient: Whether requests time out before a failover ends, so that clients are free when it does.
         variants: The probability of a variant of the target, which typically takes frequent snapshots.
         prefers: The simulated conditions that should be slow.
+        symptom: What the workload should be able to detect, if anything in particular.
     """
 
     name: str
@@ -62,11 +68,16 @@ class Schedule:
     others: float = 0.1
     likely: Collection[str] = ()
     paces: Sequence[float] = RECOVERIES
+    family_paces: Mapping[str, Sequence[float]] = field(default_factory=dict)
     nodes: Sequence[int] = (3, 3, 3, 5)
     crowds: float = 0.15
     rates: Sequence[int] = RATES
+    crowded_rates: Sequence[int] = RATES[2:]
+    patience: float = 0.2
+    is_impatient: bool = False
     variants: float = 0.5
     prefers: Sequence[Condition] = ()
+    symptom: str | None = None
 
     def only(self, is_possible: Callable[[PluginSpec], bool]) -> Schedule:
         """Returns a copy of the schedule that keeps only the nemeses for which `is_possible` returns true."""
@@ -105,6 +116,8 @@ _OUTAGE = (["all"], ["all", "majority"])
 _UNSYNCED = ["unsynced-send", "unsynced-reply"]
 _ALONE = [_fault("power", aim="any"), _fault("power", aim="unsynced-reply", loses="all"), *_crashes(["one"])]
 _WRITING = ["before-sync", "during-sync", "after-sync", "before-rename", "after-rename"]
+_MOSTLY_LEADERS = ["primaries", "primaries", "one"]
+"""A system without failover serves nothing while its leader is faulty, so a pass needs a fault on another node too."""
 
 SWARM = Schedule("swarm", (), others=0.4, nodes=(3, 3, 4, 5))
 """A schedule that injects a random subset of the fault families. This schedule works for every target."""
@@ -119,6 +132,7 @@ SCHEDULES = (
         others=0.05,
         paces=(0.25, 0.5),
         prefers=[SYNC],
+        symptom=LOST_WRITES,
     ),
     # Only one node connects each majority to the next, so whatever that node forgets is lost.
     Schedule(
@@ -139,6 +153,7 @@ SCHEDULES = (
         crowds=0,
         rates=RATES[1:2],
         prefers=[SYNC],
+        symptom=LOST_WRITES,
     ),
     Schedule(
         "interrupted-write",
@@ -151,6 +166,18 @@ SCHEDULES = (
         ],
         paces=(0.25, 0.5, 1),
         variants=1,
+    ),
+    # A stalled thread stays between two steps that should be atomic, while other threads save the partial result.
+    Schedule(
+        "crash-under-load",
+        [[_fault("kill")]],
+        others=0,
+        paces=(0.25, 0.5),
+        nodes=(3,),
+        crowds=0,
+        rates=RATES[3:],
+        prefers=[STALLS],
+        symptom=LOST_WRITES,
     ),
     # A node that forgets its term, vote or log matters only if the nodes that know better cannot be heard.
     Schedule(
@@ -168,14 +195,39 @@ SCHEDULES = (
         [
             [
                 _fault("partition", grudges=["primaries", "primaries", "bridge"]),
-                _fault("partition", grudges=["primaries"]),
-                _fault("pause", targets="primaries"),
-                _fault("pause", targets="primaries", aim="any"),
+                _fault("partition", grudges=_MOSTLY_LEADERS),
+                _fault("pause", targets=_MOSTLY_LEADERS),
+                _fault("pause", targets=_MOSTLY_LEADERS, aim="any"),
             ]
         ],
         likely=["clock"],
         paces=(0.5, 1, 2),
         crowds=0.75,
+    ),
+    # For a moment after each election, the old leader may still serve reads, and the new one may lack recent commits.
+    Schedule(
+        "failover",
+        [[_fault("partition", when="failover")]],
+        others=0,
+        paces=(0.25,),
+        nodes=(3,),
+        crowds=1,
+        crowded_rates=RATES[1:2],
+        is_impatient=True,
+        variants=0,
+        prefers=[LATENCY, SYNC],
+        symptom=STALE_READS,
+    ),
+    # Each deposed leader returns with clients that still wait, and with a log that must be repaired or replaced.
+    Schedule(
+        "returning-leader",
+        [[_fault("partition", when="failover")]],
+        paces=(0.25, 0.5, 1),
+        crowds=0.75,
+        crowded_rates=RATES[:2],
+        rates=RATES[:2],
+        patience=0.75,
+        variants=0.75,
     ),
     # Right after an election, the votes are fresh and the leader has committed nothing.
     Schedule(
@@ -199,12 +251,14 @@ SCHEDULES = (
         variants=0,
         prefers=[SYNC],
     ),
-    # A membership change makes the cluster's size even, and a partition then splits it into equal halves.
+    # The cluster's size is even before or after a membership change, and a partition then splits it into equal halves.
     Schedule(
         "reconfiguration",
         [[_fault("membership")], [_fault("partition", grudges=["halves", "halves", "halves", "primaries"])]],
         others=0,
-        paces=(2, 4),
+        paces=(1.5, 2),
+        family_paces={"membership": (3, 4)},
+        nodes=(4, 4, 5),
         crowds=0,
         rates=RATES[:2],
     ),
@@ -217,8 +271,8 @@ SCHEDULES = (
         nodes=(1,),
         crowds=0.5,
         prefers=[SYNC],
+        symptom=LOST_WRITES,
     ),
     SWARM,
-    SWARM,
 )
-"""The fault schedules that a campaign uses in rotation. A schedule that is listed twice is used twice as often."""
+"""The fault schedules that a campaign uses in rotation."""

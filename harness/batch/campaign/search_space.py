@@ -12,9 +12,10 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
-from splitbrain.harness.batch.campaign.loads import loads, revealing
+from splitbrain.harness.batch.campaign.loads import detected, loads, revealing
 from splitbrain.harness.batch.campaign.schedules import SCHEDULES, SWARM, Schedule
 from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.nemesis import MeetsTarget
 from splitbrain.harness.contracts.service import system_of
@@ -74,7 +75,8 @@ class SearchSpace:
     `revealing` to the options that it recommends. `recovery_s` is the target's declared recovery time, if any. `timed`
     has the sets of `promised` whose claims depend on timing. `variants` are other options of the target, under which
     the same claims hold. `cluster` is the class of the cluster, and `schedules` are limited to the faults that it
-    supports. `system` has the nodes and their roles, if the number of nodes is fixed.
+    supports. `system` has the nodes and their roles, if the number of nodes is fixed. `detects` maps each workload to
+    the symptoms that it detects well.
     """
 
     target: PluginSpec
@@ -91,6 +93,12 @@ class SearchSpace:
     cluster: type | None = None
     schedules: Sequence[Schedule] = (SWARM,)
     system: System | None = None
+    detects: Mapping[str, Collection[str]] = field(default_factory=dict)
+
+    @property
+    def runs_programs(self) -> bool:
+        """Whether the runs simulate real programs, which takes far more CPU time than simulating Python objects."""
+        return self.cluster is not None and issubclass(self.cluster, SupervisedCluster)
 
     def exposed(self, family: str, role: str | None = None) -> int | None:
         """Returns how many nodes a fault family may affect, or None if the number varies. `role` filters the nodes."""
@@ -150,6 +158,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         cluster=cluster,
         schedules=[one.only(partial(_is_possible, capabilities)) for one in SCHEDULES if smallest <= min(one.nodes)],
         system=system,
+        detects={workload: detected(workload) for workload in regimes},
     )
 
 

@@ -33,7 +33,8 @@ def _ms(what: str, least: float, most: float, **more: Any) -> Options:
 LATENCY = Condition(({}, _ms("latency", 0.05, 0.2)), (_ms("latency", 2, 10), _ms("latency", 1, 40)))
 SYNC = Condition(({}, _ms("sync", 0.5, 2)), (_ms("sync", 2, 10), _ms("sync", 10, 40)))
 STALLS = Condition(
-    ({}, {"stall_reads": 0}, _ms("stall", 1, 5, stall_reads=100)), (_ms("stall", 50, 300, stall_reads=3000),)
+    ({}, {"stall_reads": 0}, _ms("stall", 1, 5, stall_reads=100)),
+    (_ms("stall", 20, 80, stall_reads=500), _ms("stall", 50, 300, stall_reads=3000)),
 )
 CONDITIONS = (LATENCY, SYNC, STALLS)
 

@@ -10,8 +10,10 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch.campaign.guide import Guided
 from splitbrain.harness.batch.campaign.mutate import made_of
-from splitbrain.harness.batch.campaign.observations import Derivation
+from splitbrain.harness.batch.campaign.observations import Derivation, Observations
+from splitbrain.harness.batch.campaign.pairing import paired
 from splitbrain.harness.batch.campaign.random_plan import draw
 from splitbrain.harness.batch.campaign.schedules import SCHEDULES
 from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
@@ -54,6 +56,7 @@ STRONG: dict[str, Callable[[Plan], bool]] = {
     "crash in a partition": lambda plan: has(plan, "partition") and (has(plan, "kill") or has(plan, "power")),
     "election": lambda plan: has(plan, "kill", when="election"),
     "handover": lambda plan: has(plan, "partition", when="handover"),
+    "failover": lambda plan: has(plan, "partition", when="failover") and plan.timeout < 2 and plan.concurrency > 20,
     "rotation": lambda plan: has(plan, "kill", when="rotation") or has(plan, "power", when="rotation"),
     "all killed": lambda plan: has(plan, "kill", targets="all"),
     "all without power": lambda plan: has(plan, "power", targets="all"),
@@ -67,7 +70,7 @@ def test_a_store_without_trials_gets_every_strong_schedule() -> None:
     assert [name for name, matches in STRONG.items() if not any(map(matches, drawn))] == []
     changing = [plan for plan in drawn if has(plan, "membership")]
     assert any(has(plan, "partition", grudges="halves") for plan in changing)
-    assert {plan.nodes for plan in changing} == {5}
+    assert {plan.nodes for plan in changing} == {4, 5}
 
 
 @needs_supervisor
@@ -81,6 +84,8 @@ def test_a_target_file_gets_them_too(tmp_path: Path) -> None:
     assert any(has(plan, "power", targets="all", aim="unsynced-send") for plan in drawn)
     assert any("during-sync" in part.options.get("aim", ()) for plan in drawn for part in plan.nemeses)
     assert all(plan.infer_leader and plan.await_recovery and plan.extend for plan in drawn)
+    cuts = [part for plan in drawn for part in plan.nemeses if part.name == "power"]
+    assert len(cuts) / 2 < sum("sync_setup" in part.options for part in cuts) < len(cuts)
     assert len({plan.cluster.options.get("stall_reads") for plan in drawn}) > 2
 
 
@@ -128,6 +133,27 @@ def test_test_commands_keep_their_own_rate_and_are_not_waited_for() -> None:
 def test_workloads_take_turns() -> None:
     drawn = [plan.workload.name for plan in plans(space())]
     assert Counter(drawn[:12]) == {"register": 4, "queue": 4, "lock": 4}
+
+
+def test_a_schedule_usually_gets_a_workload_that_detects_its_symptom() -> None:
+    offered = space()
+    pairs = [paired(offered, seed) for seed in range(1, 1201)]
+    assert set(Counter(workload for workload, _ in pairs).values()) == {400}
+    for name, best in (("failover", "register"), ("blackout", "queue")):
+        workloads = Counter(workload for workload, schedule in pairs if schedule.name == name)
+        assert len(workloads) == 3 and workloads[best] > workloads.total() / 2
+
+
+@needs_supervisor
+def test_the_plans_of_real_programs_are_repeated_but_not_mutated() -> None:
+    def chosen(offered: SearchSpace) -> list[tuple[Plan, Derivation | None]]:
+        seen = Observations(features=(1,), faults=(("kill-1", 1000, 500),), moments=())
+        guided = Guided([offered], 1, (), dict.fromkeys(range(1, 100), seen))
+        return [guided.plan(seed) for seed in range(1, 100)]
+
+    assert any(plan.fault_times for plan, _ in chosen(space()))
+    real = chosen(menu(PluginSpec(name="hashicorp-raft"), Bounds()))
+    assert any(derived for _, derived in real) and not any(plan.fault_times for plan, _ in real)
 
 
 @pytest.mark.parametrize("size", [1, 2, 7])
