@@ -1,6 +1,6 @@
 """Measures how much CPU time the default campaign needs to find defects that were added to real libraries.
 
-A NAME is a system, such as `etcd`, or one mutant, such as `etcd/longest-log-wins`. The controls, such as
+A NAME is a system, such as `etcd`, one mutant, such as `etcd/longest-log-wins`, or `held-out`. The controls, such as
 `etcd/unmutated`, run only when they are named. Each mutant gets `--repeat` campaigns with different first seeds. A
 campaign ends at its first violation, or when it has used `--budget`. A mutant is found if most campaigns find it.
 """
@@ -10,27 +10,43 @@ from __future__ import annotations
 import math
 import os
 import tempfile
+from functools import partial
 from pathlib import Path
 from statistics import median_high
 
 from benchmarks.common import Parser, one_of, positive
 from benchmarks.mutation.building import build
-from benchmarks.mutation.catalog import CONTROLS, MUTANTS, Mutant
+from benchmarks.mutation.catalog import CONTROLS, MUTANTS, PYSYNCOBJ, Mutant
 from benchmarks.mutation.first_violation import search
+from benchmarks.mutation.held_out import HELD_OUT
+from splitbrain.harness.batch.campaign.record import Run
 from splitbrain.harness.batch.selftest import APART
 
 SMOKE_MUTANT = "hashicorp-raft/local-reads"
+HELD = "held-out"
+
+
+def group_of(mutant: Mutant) -> str:
+    return HELD if mutant in HELD_OUT else mutant.system
+
+
+def shows(mutant: Mutant, run: Run) -> bool:
+    """Returns whether a run has a violation that the unmutated library cannot have caused.
+
+    The released PySyncObj can fail to repair a follower's log, so replicas that differ do not count for that library.
+    """
+    return any(mutant.system != PYSYNCOBJ or one.anomaly != "different-replicas" for one in run.failures)
 
 
 def chosen(names: list[str]) -> list[Mutant]:
     """Returns the mutants and controls that the command line names, or all mutants."""
-    named = [one for one in MUTANTS if not names or {one.system, one.label} & set(names)]
+    named = [one for one in (*MUTANTS, *HELD_OUT) if not names or {group_of(one), one.label} & set(names)]
     return named + [one for one in CONTROLS if one.label in names]
 
 
 def parser() -> Parser:
     parser = Parser(__doc__, repeat=1, runs=1)
-    known = dict.fromkeys(name for one in (*MUTANTS, *CONTROLS) for name in (one.system, one.label))
+    known = dict.fromkeys(name for one in (*MUTANTS, *HELD_OUT, *CONTROLS) for name in (group_of(one), one.label))
     parser.add_argument("names", nargs="*", metavar="NAME", type=one_of(*known), help="by default, all mutants")
     parser.add_argument("--budget", type=positive, default=150, help="CPU seconds per campaign")
     parser.add_argument("--repeat", type=positive, default=3, help="campaigns per mutant")
@@ -56,13 +72,13 @@ def main() -> None:
             seconds = []
             for first in range(options.seed, options.seed + APART * options.repeat, APART):
                 runs = work / "runs" / mutant.label / str(first)
-                done = search("mutant:target", runs, first, options.budget, options.runs, env)
+                done = search("mutant:target", runs, first, options.budget, options.runs, env, partial(shows, mutant))
                 seconds.append(done.cpu_s if done.found else math.inf)
                 print(f"{mutant.label:38} from seed {first:<7} {done}", flush=True)
             if mutant.edits:
-                found.setdefault(mutant.system, []).append(median_high(seconds) < math.inf)
-    for system, results in found.items():
-        print(f"{system}: {sum(results)} of {len(results)} mutants found")
+                found.setdefault(group_of(mutant), []).append(median_high(seconds) < math.inf)
+    for group, results in found.items():
+        print(f"{group}: {sum(results)} of {len(results)} mutants found")
 
 
 if __name__ == "__main__":

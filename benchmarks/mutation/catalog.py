@@ -1,7 +1,6 @@
 """The catalog of mutants. A mutant is a released library with a small, realistic defect added by text replacement.
 
-The campaign's search was developed with the hashicorp/raft mutants. The etcd and PySyncObj mutants were written
-beforehand and are held out: do not tune the search on them.
+The campaign's search was developed with these mutants. `benchmarks.mutation.held_out` has the ones that it was not.
 """
 
 from __future__ import annotations
