@@ -52,8 +52,9 @@ class Power(Stopping):
 
     async def setup(self, cluster: Cluster) -> None:
         await super().setup(cluster)
-        if self.sync_setup and isinstance(cluster.disks, SimulatedDisks):
-            await cluster.disks.sync_all()
+        disks: object = cluster.disks
+        if self.sync_setup and isinstance(disks, SimulatedDisks):
+            await disks.sync_all()
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
         assert cluster.disks is not None, "a run is refused before it starts on a cluster that cannot lose power"
