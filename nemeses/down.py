@@ -14,6 +14,8 @@ from splitbrain.harness.contracts.cluster import Cluster, Processes
 from splitbrain.harness.contracts.faults import Evidence, Status, family_of
 
 _wanted: WeakKeyDictionary[Cluster, dict[str, list[str]]] = WeakKeyDictionary()
+_deferred: WeakKeyDictionary[Cluster, set[str]] = WeakKeyDictionary()
+"""The nodes that a healed fault did not restart, because another fault still kept them down."""
 
 
 def _record(cluster: Cluster) -> dict[str, list[str]]:
@@ -50,11 +52,22 @@ async def release(cluster: Cluster, fault: str) -> dict[str, Evidence]:
     Does nothing if `fault` is unknown.
     """
     mine = _record(cluster).get(fault, [])
-    others = held(cluster, but=fault)
-    evidence = dict(await processes(cluster).start([node for node in mine if node not in others]))
+    deferred = _deferred.setdefault(getattr(cluster, "whole", cluster), set())
+    evidence: dict[str, Evidence] = {}
+    due = mine
+    while True:
+        others = held(cluster, but=fault)
+        deferred |= others.intersection(due)
+        deferred -= set(due) - others
+        why = "another fault still holds this node down"
+        evidence |= {node: Evidence(Status.SKIPPED, why=why) for node in due if node in others}
+        evidence |= await processes(cluster).start([node for node in due if node not in others])
+        # A start takes time. Another fault that was healed in the meantime has left its nodes to this fault.
+        due = [node for node in mine if node in deferred - held(cluster, but=fault)]
+        if not due:
+            break
     _record(cluster).pop(fault, None)  # only now, so that a failed start is retried
-    why = "another fault still holds this node down"
-    return evidence | {node: Evidence(Status.SKIPPED, why=why) for node in mine if node in others}
+    return evidence
 
 
 async def release_all(cluster: Cluster, family: str) -> None:
