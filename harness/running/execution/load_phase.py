@@ -39,9 +39,11 @@ def load_of(experiment: Experiment, injectors: Sequence[FaultInjector], recorded
         operations = quiet_in_handovers(operations)
     load = any(operations, *faults)
     keys = getattr(experiment.workload, "keys_to_write", 0)
-    return extended(
-        load, plan.time, plan.extend, lambda: has_coverage(History(recorded.history()), plan.families, keys)
-    )
+
+    def is_covered() -> bool:
+        return has_coverage(History(recorded.history()), plan.families, keys)
+
+    return extended(load, plan.time, plan.extend, is_covered, takes_turns=plan.await_recovery > 0)
 
 
 def _peers(experiment: Experiment, nemesis: Nemesis) -> Sequence[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -91,6 +92,16 @@ def test_the_load_is_extended_only_until_the_run_has_coverage(tmp_path: Path) ->
     longer = run(tmp_path, **late, extend="20s")
     assert longer.verdict is Verdict.PASS
     assert 0.8 < load_s(longer) < 8
+
+
+def test_faults_take_turns_during_the_extension(tmp_path: Path) -> None:
+    kills = {"name": "kill", "targets": "all", "interval": "100ms"}
+    cuts = {"name": "partition", "targets": ["n1"], "interval": "1s"}
+    outcome = run(tmp_path, nemeses=[kills, cuts], time="2s", extend="60s", await_recovery="100ms")
+    assert outcome.verdict is Verdict.PASS
+    late = [fault for fault in outcome.faults if fault["injected_at_ns"] > 2.1e9]
+    assert {fault["family"] for fault in late} == {"kill", "partition"}
+    assert all(one["end_ns"] <= other["start_ns"] for one, other in pairwise(late))
 
 
 def test_a_run_that_has_coverage_is_not_changed_by_the_extension(tmp_path: Path) -> None:
