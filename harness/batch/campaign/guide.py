@@ -118,8 +118,8 @@ class Guided:
     Each target starts with `OPENING` random runs, and then runs each of its predefined tests once (`round_of_trials`).
     A target without such tests starts with `UNGUIDED` random runs. After that, half of the plans are random, a quarter
     repeat an earlier plan with a new seed, and a quarter mutate an earlier run's faults. A mutation fixes the times of
-    the faults, so they no longer wait for recovery. Real programs would then serve too few requests, and their plans
-    are only repeated.
+    the faults, so they no longer wait for recovery. Real programs would then serve too few requests, so they get a
+    random plan instead.
 
     `done` holds the seeds that are already in the campaign record. `seen` maps those seeds to the observations of their
     runs.
@@ -164,8 +164,10 @@ class Guided:
         if is_opening or not len(corpus) or random.randrange(2):
             return draw_or_try(menu, seed), None
         parent = corpus.pick(random)
-        if random.randrange(2) or (menu.runs_programs and not menu.trials):
+        if random.randrange(2):
             return again(menu, parent, seed)
+        if menu.runs_programs and not menu.trials:
+            return draw(menu, seed), None
         return vary(menu, parent, corpus.pick(random), seed, random)
 
     def _remember(self, until: int) -> None:

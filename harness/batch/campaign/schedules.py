@@ -114,7 +114,8 @@ def _crashes(*targets: Sequence[str]) -> Alternatives:
 
 _OUTAGE = (["all"], ["all", "majority"])
 _UNSYNCED = ["unsynced-send", "unsynced-reply"]
-_ALONE = [_fault("power", aim="any"), _fault("power", aim="unsynced-reply", loses="all"), *_crashes(["one"])]
+_EARLY_REPLY = _fault("power", aim="unsynced-reply", loses="all")
+_ALONE = [_EARLY_REPLY, _EARLY_REPLY, _fault("power", aim="any"), *_crashes(["one"])]
 _WRITING = ["before-sync", "during-sync", "after-sync", "before-rename", "after-rename"]
 _MOSTLY_LEADERS = ["primaries", "primaries", "one"]
 """A system without failover serves nothing while its leader is faulty, so a pass needs a fault on another node too."""
