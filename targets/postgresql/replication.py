@@ -19,6 +19,7 @@ class Replication:
     synchronous: str = ANY
     failover: bool = False
     reads: str = PRIMARY
+    version: str | None = None
 
     def settings(self, node: str, addresses: Mapping[str, str]) -> dict[str, str]:
         """Returns the replication settings of `node`.
@@ -30,10 +31,11 @@ class Replication:
             return {}
         waits_for = {ANY: 1, ALL: len(others), NONE: 0}[self.synchronous]
         names = ", ".join(f'"{name}"' for name in others)
+        is_before_13 = str(self.version).partition(".")[0] in ("10", "11", "12")
         return {
             "primary_conninfo": self.primary(node, addresses),
             "synchronous_standby_names": f"ANY {waits_for} ({names})" if waits_for else "",
-            "wal_keep_size": "1GB",
+            **({"wal_keep_segments": "64"} if is_before_13 else {"wal_keep_size": "1GB"}),
             "wal_retrieve_retry_interval": "500ms",
             "wal_receiver_timeout": "5s",
             "wal_sender_timeout": "5s",

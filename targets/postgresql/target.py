@@ -86,6 +86,7 @@ def postgresql(
         _one_of("synchronous", synchronous, SYNCHRONOUS),
         flag(NAME, "failover", failover),
         _one_of("reads", reads, READS),
+        version=version,
     )
 
     def daemons(node: str, addresses: Mapping[str, str], data: str) -> Sequence[Daemon]:
