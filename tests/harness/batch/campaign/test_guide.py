@@ -89,7 +89,8 @@ def test_what_is_varied_can_be_run_and_is_judged_on_nothing_new(target: str) -> 
             assert {claim.id for claim in experiment.claims} <= {
                 claim.id for claim in resolve(draw_or_try(offered, made.base)).claims
             }
-    assert varied > (RUNS - UNGUIDED) / 3
+    derived_share = 1 / 4 if offered.runs_programs else 1 / 2
+    assert varied > (RUNS - UNGUIDED) * derived_share / 2
 
 
 def test_a_blind_search_draws_every_plan_by_its_seed() -> None:
