@@ -23,7 +23,7 @@ pub fn push_int(out: &mut Vec<u8>, value: i64) {
 /// Writes a float. Returns false and writes nothing for NaN and infinities, which JSON cannot represent.
 #[must_use]
 pub fn push_float(out: &mut Vec<u8>, value: f64) -> bool {
-    /// The largest float that is formatted as an `i64`. Every larger float is a whole number too, but might not fit in
+    /// The largest float that is formatted as an `i64`. Every larger float is an integer too, but might not fit in
     /// an `i64`.
     const SHORT_MAX: f64 = 9_007_199_254_740_992.0;
     if !value.is_finite() {
