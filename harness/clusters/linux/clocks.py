@@ -90,9 +90,9 @@ class PatchedClocks:
 
     async def _offset(self, node: str, state: _State, offset_ns: int) -> Evidence:
         state.wanted_ns = offset_ns
-        if state.patched and time.monotonic() - state.scanned_s < RESCAN_S:
+        if state.patched and not self._locks[node].locked() and time.monotonic() - state.scanned_s < RESCAN_S:
             try:
-                return self._set_known(state)
+                return _evidence({pid: _set(clock, offset_ns) for pid, clock in state.patched.items()}, offset_ns)
             except (ProcessLookupError, CannotPatch):
                 pass  # the process has exited, so scan again
         async with self._locks[node]:
@@ -111,18 +111,20 @@ class PatchedClocks:
         """Sets the requested offset in every process of a node's service. This method blocks. The caller must hold the
         node's lock."""
         state = self._state(node)
-        pids = self._nodes[node].pids()
+        pids, wanted_ns = self._nodes[node].pids(), state.wanted_ns
         for gone in set(state.patched) - set(pids):
             state.patched.pop(gone).close()
+        read: dict[int, int] = {}
         for pid in pids:
             try:
-                self._patch(state, pid)
+                if clock := self._patch(state, pid):
+                    read[pid] = _set(clock, wanted_ns)
             except ProcessLookupError:
-                continue
+                continue  # the process has exited or executed another program since it was listed
             except CannotPatch as problem:
                 return Evidence(Status.INDETERMINATE, {"pid": pid}, str(problem))
         state.scanned_s = time.monotonic()
-        return self._set_known(state) if state.patched else self._untouched(node)
+        return _evidence(read, wanted_ns) if read else self._untouched(node)
 
     def in_use(self, node: str) -> bool:
         """Returns whether the node's clock is set to be shifted or to drift. If so, the node's service needs a clock
@@ -138,28 +140,18 @@ class PatchedClocks:
                 state.patched.popitem()[1].close()
 
     @staticmethod
-    def _patch(state: _State, pid: int) -> None:
+    def _patch(state: _State, pid: int) -> vdso.Clock | None:
+        """Returns a process's patched clock, or None if the node needs no patch."""
         clock = state.patched.get(pid)
         if clock is not None:
             try:
                 clock.offset_ns()
-                return
+                return clock
             except (ProcessLookupError, CannotPatch):
                 state.patched.pop(pid).close()  # the pid was reused, or the process has executed another program
         if state.wanted_ns or state.patched:
             state.patched[pid] = vdso.attach(pid)
-
-    @staticmethod
-    def _set_known(state: _State) -> Evidence:
-        """Sets the offset in the processes that are already patched, and reads the offset back. Does not block."""
-        read = []
-        for clock in list(state.patched.values()):
-            clock.set(state.wanted_ns)
-            read.append(clock.offset_ns())
-        measured = {"offset_ms": read[0] / NS_PER_MS, "pid": next(iter(state.patched)), "processes": len(read)}
-        if any(offset != state.wanted_ns for offset in read):
-            return Evidence(Status.INDETERMINATE, measured, "the offset read back differs from the offset that was set")
-        return Evidence(Status.APPLIED, measured)
+        return state.patched.get(pid)
 
     def _untouched(self, node: str) -> Evidence:
         """Returns the evidence of a clock fault on a node that has no patched processes.
@@ -194,6 +186,21 @@ class PatchedClocks:
             return self._states[node]
         except KeyError:
             raise UsageError(f"there is no node {node!r}; nodes are {', '.join(self._nodes)}") from None
+
+
+def _set(clock: vdso.Clock, offset_ns: int) -> int:
+    """Sets a process's clock offset, and returns the offset that is read back. Does not block."""
+    clock.set(offset_ns)
+    return clock.offset_ns()
+
+
+def _evidence(read: Mapping[int, int], wanted_ns: int) -> Evidence:
+    """Returns the evidence of a clock change. `read` maps pids to the offsets that were read back."""
+    pid = next(iter(read))
+    measured = {"offset_ms": read[pid] / NS_PER_MS, "pid": pid, "processes": len(read)}
+    if any(offset_ns != wanted_ns for offset_ns in read.values()):
+        return Evidence(Status.INDETERMINATE, measured, "the offset read back differs from the offset that was set")
+    return Evidence(Status.APPLIED, measured)
 
 
 def _end_drift(state: _State) -> None:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import os
+import signal
 import time
 from collections.abc import Awaitable, Callable
 
 import pytest
 from local_node import LocalNode
 
-from splitbrain.harness.clusters.linux import processes
+from splitbrain.harness.clusters.linux import processes, vdso
 from splitbrain.harness.clusters.linux.clocks import PatchedClocks
 from splitbrain.harness.clusters.linux.services import Services
 from splitbrain.harness.clusters.linux.vdso_self_test import self_test
@@ -178,6 +179,28 @@ def test_a_strobe_sets_known_processes_without_looking_for_others() -> None:
         assert looked <= 1 + (time.monotonic() - began) / 0.05
 
     node = LocalNode("n1")
+    on_nodes(main, node)
+
+
+@needs_patching
+def test_a_process_that_exits_just_after_its_clock_was_patched_is_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A start script runs many short-lived processes."""
+    attach = vdso.attach
+
+    def attach_then_kill_child(pid: int) -> vdso.Clock:
+        clock = attach(pid)
+        if pid != node.child.pid:
+            os.kill(pid, signal.SIGKILL)
+            assert not processes.wait_gone([pid], 60)
+        return clock
+
+    async def main(services: Services, clocks: PatchedClocks) -> None:
+        monkeypatch.setattr(vdso, "attach", attach_then_kill_child)
+        evidence = await clocks.skew("n1", 5000)
+        assert evidence.status is Status.APPLIED
+        assert evidence.measured == {"offset_ms": 5000, "pid": node.child.pid, "processes": 1}
+
+    node = LocalNode("n1", forks=1)
     on_nodes(main, node)
 
 
