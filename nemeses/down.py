@@ -14,8 +14,6 @@ from splitbrain.harness.contracts.cluster import Cluster, Processes
 from splitbrain.harness.contracts.faults import Evidence, Status, family_of
 
 _wanted: WeakKeyDictionary[Cluster, dict[str, list[str]]] = WeakKeyDictionary()
-_deferred: WeakKeyDictionary[Cluster, set[str]] = WeakKeyDictionary()
-"""The nodes that a healed fault did not restart, because another fault still kept them down."""
 
 
 def _record(cluster: Cluster) -> dict[str, list[str]]:
@@ -41,9 +39,9 @@ def settle(cluster: Cluster, fault: str, evidence: Mapping[str, Evidence]) -> No
     wanted[fault] = [node for node in nodes if node not in evidence or evidence[node].status is not Status.SKIPPED]
 
 
-def held(cluster: Cluster, *, but: str = "") -> set[str]:
-    """Returns the nodes that active faults keep down. `but` is the ID of a fault to ignore."""
-    return {node for fault, nodes in _record(cluster).items() if fault != but for node in nodes}
+def held(cluster: Cluster) -> set[str]:
+    """Returns the nodes that active faults keep down."""
+    return {node for nodes in _record(cluster).values() for node in nodes}
 
 
 async def release(cluster: Cluster, fault: str) -> dict[str, Evidence]:
@@ -51,23 +49,14 @@ async def release(cluster: Cluster, fault: str) -> dict[str, Evidence]:
 
     Does nothing if `fault` is unknown.
     """
-    mine = _record(cluster).get(fault, [])
-    deferred = _deferred.setdefault(getattr(cluster, "whole", cluster), set())
-    evidence: dict[str, Evidence] = {}
-    due = mine
-    while True:
-        others = held(cluster, but=fault)
-        deferred |= others.intersection(due)
-        deferred -= set(due) - others
-        why = "another fault still holds this node down"
-        evidence |= {node: Evidence(Status.SKIPPED, why=why) for node in due if node in others}
-        evidence |= await processes(cluster).start([node for node in due if node not in others])
-        # A start takes time. Another fault that was healed in the meantime has left its nodes to this fault.
-        due = [node for node in mine if node in deferred - held(cluster, but=fault)]
-        if not due:
-            break
-    _record(cluster).pop(fault, None)  # only now, so that a failed start is retried
-    return evidence
+    # A start takes time. A fault that is healed in the meantime must not leave its nodes to this one.
+    mine = _record(cluster).pop(fault, [])
+    still_held = Evidence(Status.SKIPPED, why="another fault still holds this node down")
+    try:
+        return {node: still_held for node in mine if node in held(cluster)} | dict(await start_unheld(cluster, mine))
+    except BaseException:
+        want(cluster, fault, mine)  # so that the next heal tries again
+        raise
 
 
 async def release_all(cluster: Cluster, family: str) -> None:

@@ -26,6 +26,16 @@ class SlowStarts:
         return {node: Evidence(Status.APPLIED, {"is_running": node in self.running}) for node in nodes}
 
 
+def test_a_failed_restart_is_repeated_by_the_next_heal() -> None:
+    cluster: Any = SlowStarts()
+    down.want(cluster, "kill-1", ["n1"])
+    with asyncio.Runner(loop_factory=SimLoop) as runner:
+        with pytest.raises(TimeoutError):
+            runner.run(asyncio.wait_for(down.release(cluster, "kill-1"), 0.5))
+        assert down.held(cluster) == {"n1"}
+        assert runner.run(down.release(cluster, "kill-1"))["n1"].status is Status.APPLIED
+
+
 @pytest.mark.parametrize("injected_s", [0.5, 1.2])
 @pytest.mark.parametrize("healed_s", [1.5, 2.5])
 def test_a_fault_during_a_restart_leaves_no_node_down(injected_s: float, healed_s: float) -> None:
