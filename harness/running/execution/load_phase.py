@@ -10,9 +10,11 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.extension import extended, has_coverage
+from splitbrain.harness.running.execution.failover import fails_over
 from splitbrain.harness.running.execution.handover import hands_over, quiet_in_handovers
 from splitbrain.harness.running.execution.injector import FaultInjector
 from splitbrain.harness.running.execution.live_checks import Recorded
+from splitbrain.harness.running.execution.rotation import rotates
 from splitbrain.harness.running.execution.timed_faults import faults_of
 from splitbrain.harness.running.execution.traffic import InferredLeaders
 from splitbrain.harness.running.planning.aiming import Aimed
@@ -43,7 +45,9 @@ def load_of(experiment: Experiment, injectors: Sequence[FaultInjector], recorded
     def is_covered() -> bool:
         return has_coverage(History(recorded.history()), plan.families, keys)
 
-    return extended(load, plan.time, plan.extend, is_covered, takes_turns=plan.await_recovery > 0)
+    # A failover or rotation always keeps a fault active, so no other nemesis would get a turn.
+    continuous = [one for one in injectors if fails_over(one.nemesis, streams) or rotates(one.nemesis, streams)]
+    return extended(load, plan.time, plan.extend, is_covered, takes_turns=plan.await_recovery > 0 and not continuous)
 
 
 def _peers(experiment: Experiment, nemesis: Nemesis) -> Sequence[str]:

@@ -104,6 +104,13 @@ def test_faults_take_turns_during_the_extension(tmp_path: Path) -> None:
     assert all(one["end_ns"] <= other["start_ns"] for one, other in pairwise(late))
 
 
+def test_repeated_failovers_do_not_block_other_faults_during_the_extension(tmp_path: Path) -> None:
+    failovers = {"name": "partition", "when": "failover", "interval": "100ms"}
+    late = {"name": "clock", "interval": "10s"}
+    outcome = run(tmp_path, nemeses=[failovers, late], time="1s", extend="20s", await_recovery="2s")
+    assert {fault["family"] for fault in outcome.faults} == {"partition", "clock"}
+
+
 def test_a_run_that_has_coverage_is_not_changed_by_the_extension(tmp_path: Path) -> None:
     fields = {"nemeses": [{"name": "clock", "interval": "500ms"}], "time": "2s"}
     assert list(run(tmp_path, **fields).history or ()) == list(run(tmp_path, **fields, extend="9s").history or [None])
