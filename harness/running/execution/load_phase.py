@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.generators import Generator, any, clients
+from splitbrain.harness.contracts.generators import Generator, any, clients, concat, time_limit
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.extension import extended, has_coverage
 from splitbrain.harness.running.execution.failover import fails_over
 from splitbrain.harness.running.execution.handover import hands_over, quiet_in_handovers
-from splitbrain.harness.running.execution.injector import FaultInjector
+from splitbrain.harness.running.execution.injector import FaultInjector, healing
 from splitbrain.harness.running.execution.live_checks import Recorded
+from splitbrain.harness.running.execution.pacing import paced
 from splitbrain.harness.running.execution.rotation import rotates
+from splitbrain.harness.running.execution.schedule import schedule
 from splitbrain.harness.running.execution.timed_faults import faults_of
 from splitbrain.harness.running.execution.traffic import InferredLeaders
 from splitbrain.harness.running.planning.aiming import Aimed
@@ -32,10 +34,7 @@ def injectors_of(experiment: Experiment, cluster: Cluster, in_force: InForce) ->
 def load_of(experiment: Experiment, injectors: Sequence[FaultInjector], recorded: Recorded) -> Generator:
     """Returns the generator of the load phase, which ends after the plan's `time` and any extension."""
     plan, streams = experiment.plan, experiment.streams
-    faults = [
-        faults_of(one, streams, plan.faults, plan.fault_times, plan.await_recovery, _peers(experiment, one))
-        for one in (injector.nemesis for injector in injectors)
-    ]
+    faults = [_faults(experiment, injector) for injector in injectors]
     operations = clients(experiment.workload.generator())
     if [one for one in injectors if hands_over(one.nemesis, streams)]:
         operations = quiet_in_handovers(operations)
@@ -45,9 +44,26 @@ def load_of(experiment: Experiment, injectors: Sequence[FaultInjector], recorded
     def is_covered() -> bool:
         return has_coverage(History(recorded.history()), plan.families, keys)
 
-    # A failover or rotation always keeps a fault active, so no other nemesis would get a turn.
-    continuous = [one for one in injectors if fails_over(one.nemesis, streams) or rotates(one.nemesis, streams)]
-    return extended(load, plan.time, plan.extend, is_covered, takes_turns=plan.await_recovery > 0 and not continuous)
+    return extended(load, plan.time, plan.extend, is_covered, takes_turns=plan.await_recovery > 0)
+
+
+def _faults(experiment: Experiment, injector: FaultInjector) -> Generator:
+    """Returns the generator of one nemesis's faults, for the planned load and its extension.
+
+    Failovers and rotations always keep a fault active. Other nemeses would get no turn during the extension, and some
+    systems would never recover, so an ordinary schedule takes over.
+    """
+    plan, streams, nemesis = experiment.plan, experiment.streams, injector.nemesis
+    peers = _peers(experiment, nemesis)
+    planned = faults_of(nemesis, streams, plan.faults, plan.fault_times, plan.await_recovery, peers)
+    if plan.fault_times or not plan.extend or not (fails_over(nemesis, streams) or rotates(nemesis, streams)):
+        return planned
+
+    def ordinary(_: object) -> Generator:
+        seeded = schedule(nemesis, streams, plan.faults, first=injector.last_number + 1)
+        return paced(seeded, nemesis, plan.await_recovery) if plan.await_recovery else seeded
+
+    return concat(time_limit(plan.time, planned), healing([injector]), ordinary)
 
 
 def _peers(experiment: Experiment, nemesis: Nemesis) -> Sequence[str]:

@@ -58,13 +58,14 @@ Even if the family has a dozen kinds of fault, each kind is almost certain to be
 _PAUSE, _STARTING, _HOLD, _STOPPING = "pause", "starting", "hold", "stopping"
 
 
-def schedule(nemesis: Nemesis, streams: Streams, only: Collection[str] = ()) -> Generator:
+def schedule(nemesis: Nemesis, streams: Streams, only: Collection[str] = (), *, first: int = 1) -> Generator:
     """Returns an endless generator of `start-<family>` and `stop-<family>` operations on the nemesis's thread.
 
     If `only` is not empty, only those faults are injected. Pauses and faults last between 0.5 and 1.5 times the
-    nemesis's interval. The first pause is shorter, so that short runs also get a fault.
+    nemesis's interval. The first pause is shorter, so that short runs also get a fault. Faults are numbered from
+    `first`.
     """
-    return on_nemesis(nemesis.family, Schedule(nemesis, streams, frozenset(only), 1, _PAUSE, -1))
+    return on_nemesis(nemesis.family, Schedule(nemesis, streams, frozenset(only), first, _PAUSE, -1))
 
 
 def first_start_s(nemesis: Nemesis, streams: Streams) -> float:

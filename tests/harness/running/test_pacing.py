@@ -106,9 +106,20 @@ def test_faults_take_turns_during_the_extension(tmp_path: Path) -> None:
 
 def test_repeated_failovers_do_not_block_other_faults_during_the_extension(tmp_path: Path) -> None:
     failovers = {"name": "partition", "when": "failover", "interval": "100ms"}
-    late = {"name": "clock", "interval": "10s"}
-    outcome = run(tmp_path, nemeses=[failovers, late], time="1s", extend="20s", await_recovery="2s")
+    skews = {"name": "clock", "interval": "10s"}
+    outcome = run(tmp_path, nemeses=[failovers, skews], time="1s", extend="20s", await_recovery="2s")
     assert {fault["family"] for fault in outcome.faults} == {"partition", "clock"}
+    late = [fault for fault in outcome.faults if fault["injected_at_ns"] > 1.1e9]
+    assert all(one["end_ns"] <= other["start_ns"] for one, other in pairwise(late))
+
+
+def test_a_rotation_that_leaves_no_time_to_serve_ends_when_the_extension_begins(tmp_path: Path) -> None:
+    target = {"name": "quorum", "n": 3, "r": 3, "w": 3}
+    rotation = {"name": "kill", "when": "rotation", "interval": "300ms"}
+    outcome = run(tmp_path, target=target, nemeses=[rotation], time="2s", extend="20s", seed=2)
+    assert not writes(outcome, outcome.faults[0]["end_ns"], 2 * 10**9)
+    assert outcome.verdict is Verdict.PASS and 2 < load_s(outcome) < 10
+    assert len({fault["id"] for fault in outcome.faults}) == len(outcome.faults)
 
 
 def test_a_run_that_has_coverage_is_not_changed_by_the_extension(tmp_path: Path) -> None:
