@@ -4,8 +4,8 @@ The first node creates the database and the cluster. The other nodes copy the da
 calls a state transfer.
 
 Before each start of the server, the startup script recovers the position of the last transaction, as MariaDB's system
-service does. The script also restarts a server that has aborted. A server aborts if the node that it is copying from
-fails.
+service does. If the recovery fails, the node does not start: without a position, it would discard its own commits.
+The script also restarts a server that has aborted. A server aborts if the node that it is copying from fails.
 
 State transfers use a custom script, because MariaDB's own scripts look for their sockets in /proc, and /proc does not
 list simulated sockets. The custom script follows the steps of the `rsync` method, using `tar` and `socat`.
@@ -30,8 +30,10 @@ for attempt in $(seq 20); do
         create --innodb-log-file-size=8M
         how="--wsrep-new-cluster --init-file=../users.sql"
     elif [ -d database/mysql ]; then
-        position=$(mariadbd "$@" --wsrep-recover 2>&1 | sed -n 's/.*Recovered position: *//p')
-        how=${position:+--wsrep-start-position=$position}
+        recovery=$(mariadbd "$@" --wsrep-recover 2>&1) || true
+        position=$(echo "$recovery" | sed -n 's/.*Recovered position: *//p')
+        if [ -z "$position" ]; then echo "$recovery"; exit 1; fi
+        how=--wsrep-start-position=$position
     else
         mkdir -p database
         how=
