@@ -17,7 +17,7 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging.witness import witness
+from splitbrain.harness.judging.witness import quoted_log, witness
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
@@ -85,7 +85,10 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
     if not faults:
         yield "No fault was injected."
     if anomaly and (operations := witness(run.history, anomaly)):
-        yield "\n## Evidence\n\nThese events of the history show the violation:\n"
+        lead = (
+            "The program's log ends with" if quoted_log(anomaly) else "These events of the history show the violation"
+        )
+        yield f"\n## Evidence\n\n{lead}:\n"
         yield from fenced(list(operations), "text")
     yield "\n## Replay\n"
     yield from fenced([f"splitbrain replay {shlex.quote(str(folder))}"], "sh")

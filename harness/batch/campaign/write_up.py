@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import subprocess
 from pathlib import Path
 
 from splitbrain.harness.batch import fingerprint
@@ -50,12 +51,30 @@ def write_up(finding: Finding, folder: RunFolder) -> Path:
 
 
 def _versions(plan: Plan) -> dict[str, str]:
-    """Returns the hashes of the installed programs that a plan tests. A downloaded release needs none."""
+    """Identifies the installed programs that a plan tests. A downloaded release needs no further identification."""
     target = resolve(plan).target
     versions: dict[str, str] = {}
     if packages_of(plan, target):
         return versions
     for (kind, name), identity in fingerprint.parts_of([(plan.target.name, target)]).items():
-        if identity and name != "splitbrain":
-            versions[Path(name).name if kind == fingerprint.PROGRAM else name] = f"as installed, {identity.strip()}"
+        if identity and kind == fingerprint.PROGRAM:
+            versions[Path(name).name] = f"{debian_package(name) or 'as installed'} {identity}"
+        elif identity and name != "splitbrain":
+            versions[name] = f"as installed, {identity}"
     return versions
+
+
+def debian_package(program: str) -> str | None:
+    """Returns the name and version of the Debian package that installed a program, or None if no package did."""
+    path = Path(shutil.which(program) or program).resolve()
+    # A package may list a file of /usr/bin under /bin, which is a link to that directory.
+    owners = _dpkg_query("--search", str(path)) or _dpkg_query("--search", str(path).removeprefix("/usr"))
+    return _dpkg_query("--show", "--showformat=${Package} ${Version}", owners.partition(": ")[0]) if owners else None
+
+
+def _dpkg_query(*arguments: str) -> str | None:
+    try:
+        done = subprocess.run(["dpkg-query", *arguments], capture_output=True, text=True, check=True, timeout=60)
+    except (OSError, subprocess.SubprocessError):
+        return None
+    return done.stdout

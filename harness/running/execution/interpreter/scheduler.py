@@ -268,7 +268,7 @@ class Scheduler:
     def nemesis_failed(self, op: Operation, error: BaseException) -> None:
         """Logs an exception that a nemesis raised, and stores the exception for the report."""
         self._tally.nemesis_errors.append((op, error))
-        _log.warning("%s failed: %r", op.f, error)
+        _log.warning("%s failed: %s: %s", op.f, type(error).__name__, str(error).partition("\n")[0])
 
     # Timeouts and shutdown
 
