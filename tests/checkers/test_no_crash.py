@@ -106,6 +106,10 @@ def test_a_crash_loop_after_a_restart_is_no_pass() -> None:
     assert check(script.exit(12, expected=True)).verdict is Verdict.INCONCLUSIVE
 
 
+def test_colour_codes_are_removed_from_the_excerpt() -> None:
+    assert excerpt("\x1b[38;5;160mpanic: no\x1b[0m\n\x1b[0m\n") == (["panic: no"], "panic: no")
+
+
 def test_the_cause_stays_in_the_excerpt_despite_a_long_stack_dump() -> None:
     lines, cause = excerpt("started\npanic: index out of range\n" + "".join(f"\tframe {n}\n" for n in range(300)))
     assert (cause, lines[0], lines[-1], len(lines)) == ("panic: index out of range",) * 2 + ("\tframe 299", 21)

@@ -13,13 +13,15 @@ _CAUSE = re.compile(
 )
 """Matches a fatal error line, such as a panic or an uncaught exception, from a common runtime or logger."""
 
+_COLOUR = re.compile(r"\x1b\[[0-9;]*m")
+
 
 def excerpt(output: str) -> tuple[list[str], str]:
     """Returns the last lines of the output, and the line that most likely states the cause of the failure.
 
     A stack dump can push the cause out of the last lines. The lines then begin with the cause.
     """
-    text = output.encode("utf-8", "replace").decode()
+    text = _COLOUR.sub("", output.encode("utf-8", "replace").decode())
     lines = [line[:LINE_CHARS].rstrip() for line in text.splitlines() if line.strip()]
     if not lines:
         return [], ""
