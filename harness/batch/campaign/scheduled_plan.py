@@ -68,14 +68,8 @@ def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
     """Returns the plan for a seed. At least one of the target's claims covers the plan's workload and faults."""
     random, bounds = Streams(seed).stream("schedule"), menu.bounds
     workload, schedule = paired(menu, seed)
-    regimes = menu.regimes[workload]
-    nodes = bounds.nodes or random.choice(schedule.nodes)
-    regime = random.choice([one for one in regimes if schedule.fits(one)])
-    # A larger cluster costs more, so it is not enlarged for a fault that the schedule can do without.
-    usable = [family for family in regime if family != "membership" or nodes > STAYS]
-    faults = schedule.faults(usable if usable and schedule.fits(usable) else regime, random)
+    nodes, faults = _nodes_and_faults(menu, workload, schedule, random)
     families = {one.name for one in faults}
-    nodes = bounds.nodes or (STAYS + 2 if "membership" in families and nodes <= STAYS else nodes)
     is_timed = any(timed >= families for timed in menu.timed.get(workload, ()))
     scale_s = menu.recovery_s or random.choice(RECOVERIES_S)
     is_crowded = not is_timed and random.random() < schedule.crowds
@@ -88,12 +82,9 @@ def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
         swarm.cluster_options(menu.cluster, random, slow=not is_timed, prefers=schedule.prefers) if menu.cluster else {}
     )
     variant = random.choice(menu.variants) if menu.variants and random.random() < schedule.variants else {}
-    paces = [random.choice(schedule.family_paces.get(one.name, schedule.paces)) for one in faults]
-    intervals_s = [bounds.interval_s or min(scale_s * pace, timing["time"] / ROOM) for pace in paces]
     role = _role(menu, Streams(seed).stream("role"))
-    nemeses = [
-        _nemesis(menu, one, role, interval_s, random) for one, interval_s in zip(faults, intervals_s, strict=True)
-    ]
+    intervals_s = [_interval_s(menu, schedule, one, scale_s, timing["time"], random) for one in faults]
+    nemeses = [_nemesis(menu, one, role, each_s, random) for one, each_s in zip(faults, intervals_s, strict=True)]
     fields = {
         "target": PluginSpec(name=menu.target.name, options={**variant, **menu.target.options}),
         "cluster": PluginSpec(name=bounds.cluster, options=conditions),
@@ -105,6 +96,27 @@ def scheduled_plan(menu: SearchSpace, seed: int) -> Plan:
     if workload == COMMANDS:  # the target's own commands set the load, and their exits say nothing about recovery
         return Plan.build(fields | timing | {"workload": workload, "await_recovery": 0})
     return Plan.build(fields | timing | _load(menu, workload, rate, is_crowded, random))
+
+
+def _nodes_and_faults(
+    menu: SearchSpace, workload: str, schedule: Schedule, random: Random
+) -> tuple[int, list[PluginSpec]]:
+    """Chooses the number of nodes, and faults that fit both the schedule and one of the workload's claims."""
+    nodes = menu.bounds.nodes or random.choice(schedule.nodes)
+    regime = random.choice([one for one in menu.regimes[workload] if schedule.fits(one)])
+    # A larger cluster costs more, so it is not enlarged for a fault that the schedule can do without.
+    usable = [family for family in regime if family != "membership" or nodes > STAYS]
+    faults = schedule.faults(usable if usable and schedule.fits(usable) else regime, random)
+    is_too_small = nodes <= STAYS and any(one.name == "membership" for one in faults)
+    return menu.bounds.nodes or (STAYS + 2 if is_too_small else nodes), faults
+
+
+def _interval_s(
+    menu: SearchSpace, schedule: Schedule, fault: PluginSpec, scale_s: float, time_s: float, random: Random
+) -> float:
+    """Chooses the mean time between the events of one nemesis. `scale_s` is the system's recovery time."""
+    pace = random.choice(schedule.family_paces.get(fault.name, schedule.paces))
+    return menu.bounds.interval_s or min(scale_s * pace, time_s / ROOM)
 
 
 def _role(menu: SearchSpace, random: Random) -> str | None:
