@@ -10,6 +10,7 @@ import json
 import os
 import subprocess
 import sys
+import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NoReturn
@@ -19,6 +20,9 @@ from splitbrain.harness.clusters.linux.namespaces import die_with_parent
 from splitbrain.harness.contracts.errors import ClusterError
 
 LOG_LINES_SHOWN = 10
+
+POLL_S = 0.05
+"""The interval at which a waiting caller checks the supervisor. `Popen.wait` would start each wait with 0.5 ms."""
 
 _CONFIGURATION = "simulation.json"
 _REPORT = "report.json"
@@ -51,10 +55,11 @@ class Supervisor:
 
     def wait(self, timeout_s: float) -> bool:
         """Waits up to `timeout_s`, and returns whether the simulation has ended."""
-        try:
-            self._process.wait(timeout_s)
-        except subprocess.TimeoutExpired:
-            return False
+        deadline = time.monotonic() + timeout_s
+        while self._process.poll() is None:
+            if (left_s := deadline - time.monotonic()) <= 0:
+                return False
+            time.sleep(min(left_s, POLL_S))
         return True
 
     def report(self) -> dict[str, Any]:
