@@ -15,6 +15,7 @@ from benchmarks.mutation.first_violation import search
 from splitbrain.harness.batch.campaign.record import Run
 from splitbrain.harness.batch.published import catalog
 from splitbrain.harness.batch.selftest import APART
+from splitbrain.harness.contracts.faults import RESTARTS
 from splitbrain.harness.running.execution.installing import download
 from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -25,12 +26,14 @@ SMOKE_DEFECT = "pysyncobj-restart"
 def shows(bug: catalog.PublishedBug, experiment: Experiment, run: Run) -> bool:
     """Returns whether a run shows the bug's symptom and injected at least one fault that the bug needs.
 
-    A defect of a single node counts only in runs with a single node, and a defect of a cluster only in the others.
+    A defect that needs a restart counts only in runs with a restart. A defect of a single node counts only in runs with
+    a single node, and a defect of a cluster only in the others.
     """
     checkers = {claim.id: claim.expect.name for claim in experiment.target.claims}
     symptoms = {name for one in run.failures for name in (one.anomaly, checkers.get(one.claim))}
     plan = bug.plan_of(bug.broken, 0)
-    is_alike = (run.nodes == 1) == (plan.nodes == 1) and not set(plan.families).isdisjoint(run.applied)
+    needed = set(plan.families).intersection(RESTARTS) or set(plan.families)
+    is_alike = (run.nodes == 1) == (plan.nodes == 1) and not needed.isdisjoint(run.applied)
     return not symptoms.isdisjoint(bug.shows_as) and (is_alike or not plan.families)
 
 
