@@ -106,6 +106,11 @@ def test_a_crash_loop_after_a_restart_is_no_pass() -> None:
     assert check(script.exit(12, expected=True)).verdict is Verdict.INCONCLUSIVE
 
 
+def test_the_cause_of_a_java_exception_is_the_innermost_one() -> None:
+    log = "java.lang.RuntimeException: no server\n\tat a\nCaused by: java.io.IOException: old epoch\n\tat b\n"
+    assert excerpt(log)[1] == "Caused by: java.io.IOException: old epoch"
+
+
 def test_colour_codes_are_removed_from_the_excerpt() -> None:
     assert excerpt("\x1b[38;5;160mpanic: no\x1b[0m\n\x1b[0m\n") == (["panic: no"], "panic: no")
 

@@ -9,7 +9,7 @@ LINE_CHARS = 400
 
 _CAUSE = re.compile(
     r'^panic: |^fatal error: |panicked at |^Exception in thread |^[\w.]+(?:Error|Exception)\b|\bFATAL\b|"level":"(?:fa'
-    r'tal|panic)"|\b[Aa]ssertion\b.{0,200}\bfail'
+    r'tal|panic)"|\b[Aa]ssertion\b.{0,200}\bfail|^Caused by: '
 )
 """Matches a fatal error line, such as a panic or an uncaught exception, from a common runtime or logger."""
 
