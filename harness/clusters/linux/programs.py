@@ -15,6 +15,12 @@ PORT = 7000
 """The port on which the nodes of a bundled store listen."""
 
 
+def not_installed(target: str, missing: Sequence[str], packages: Sequence[str]) -> str:
+    """Returns the message for programs that a target needs but this machine lacks. `packages` may be empty."""
+    advice = f" (on Debian: apt-get install {' '.join(packages)})" if packages else ""
+    return f"{target} needs {', '.join(missing)} on this machine{advice}"
+
+
 def programs(service: Service, node: str, addresses: Mapping[str, str], *, data: str, python: str) -> list[Daemon]:
     """Returns the programs of one node. `data` and `python` are the paths of the data directory and the Python
     interpreter on the node. Raises `UsageError` for duplicate program names or for files outside the data directory."""

@@ -31,7 +31,7 @@ from splitbrain.harness.clusters.linux.agent.remote import Agent
 from splitbrain.harness.clusters.linux.client_programs import FOLDER as CLIENTS
 from splitbrain.harness.clusters.linux.disks import volume
 from splitbrain.harness.clusters.linux.identity import Identity
-from splitbrain.harness.clusters.linux.programs import check_on_host, programs
+from splitbrain.harness.clusters.linux.programs import check_on_host, not_installed, programs
 from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.clusters.process import topology
 from splitbrain.harness.clusters.process.launch import AgentProcess, end_orphan, environment
@@ -220,10 +220,7 @@ def _check_programs(target: str, service: Service) -> None:
         path = environment()["PATH"]
         missing = [program for program in service.programs if shutil.which(program, path=path) is None]
         if missing:
-            raise Unsupported(
-                f"{target} needs {', '.join(missing)} on this machine (on Debian: apt-get install "
-                f"{' '.join(service.packages)})"
-            )
+            raise Unsupported(not_installed(target, missing, service.packages))
 
 
 def _copy_logs(source: Path, directory: Path) -> None:

@@ -22,7 +22,7 @@ from splitbrain.harness.clusters.linux import dialing, logs, sdk_output
 from splitbrain.harness.clusters.linux.client_programs import FOLDER as CLIENTS
 from splitbrain.harness.clusters.linux.client_programs import ClientPrograms
 from splitbrain.harness.clusters.linux.files import DataFiles
-from splitbrain.harness.clusters.linux.programs import PORT, programs
+from splitbrain.harness.clusters.linux.programs import PORT, not_installed, programs
 from splitbrain.harness.clusters.supervised import folder, machine
 from splitbrain.harness.clusters.supervised.clocks import Clocks
 from splitbrain.harness.clusters.supervised.commands import Commands
@@ -271,10 +271,8 @@ def _path(target: Deployable) -> str:
         raise Unsupported(f"{target.name} defines no service that could run in the simulator")
     found = {program: shutil.which(program) or shutil.which(program, path=PATH) for program in service.programs}
     if missing := [program for program, place in found.items() if place is None]:
-        raise Unsupported(
-            f"{target.name} needs {', '.join(missing)} on this machine (on Debian: apt-get install "
-            f"{' '.join(service.packages)}); alternatively, use --cluster docker"
-        )
+        problem = not_installed(target.name, missing, service.packages)
+        raise Unsupported(f"{problem}; alternatively, use --cluster docker")
     usual = PATH.split(":")
     own = dict.fromkeys(str(Path(place).parent) for place in found.values() if place)
     return ":".join([*(place for place in own if place not in usual), *usual])

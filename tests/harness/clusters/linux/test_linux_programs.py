@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 import pytest
 
-from splitbrain.harness.clusters.linux.programs import programs
+from splitbrain.harness.clusters.linux.programs import not_installed, programs
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.target import CommandService, Daemon, NodeService
 
@@ -57,3 +57,8 @@ def test_programs_that_cannot_be_told_apart_or_are_none_are_refused() -> None:
         of(Daemon("a", ("x",), 1), Daemon("a", ("y",), 2))
     with pytest.raises(UsageError, match="defines no program for n2"):
         of()
+
+
+def test_a_missing_program_names_its_packages_only_if_the_target_lists_some() -> None:
+    assert not_installed("store", ["stored"], ()) == "store needs stored on this machine"
+    assert not_installed("store", ["stored"], ["a", "b"]).endswith("(on Debian: apt-get install a b)")
