@@ -91,7 +91,8 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
         yield f"\n## Evidence\n\n{lead}:\n"
         yield from fenced(list(operations), "text")
     yield "\n## Replay\n"
-    yield from fenced([f"splitbrain replay {shlex.quote(str(folder))}"], "sh")
+    quoted = shlex.quote(str(folder))
+    yield from fenced([f"splitbrain replay {quoted}", f"splitbrain export {quoted}  # for another machine"], "sh")
     yield "\nWithout that directory, save this plan as `plan.yaml` and run `splitbrain run --plan plan.yaml`:\n"
     fields = plan.model_dump(include={"workload", "nodes"}) | plan.model_dump(exclude_defaults=True)
     yield from fenced(yaml.safe_dump(fields, sort_keys=False, default_flow_style=None).splitlines(), "yaml")

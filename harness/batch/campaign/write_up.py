@@ -53,14 +53,20 @@ def write_up(finding: Finding, folder: RunFolder) -> Path:
 def _versions(plan: Plan) -> dict[str, str]:
     """Identifies the installed programs that a plan tests. A downloaded release needs no further identification."""
     target = resolve(plan).target
-    versions: dict[str, str] = {}
     if packages_of(plan, target):
-        return versions
+        return {}
+    versions: dict[str, str] = {}
+    owners = []
     for (kind, name), identity in fingerprint.parts_of([(plan.target.name, target)]).items():
         if identity and kind == fingerprint.PROGRAM:
-            versions[Path(name).name] = f"{debian_package(name) or 'as installed'} {identity}"
+            owners.append(debian_package(name))
+            versions[Path(name).name] = f"{owners[-1] or 'as installed'} {identity}"
         elif identity and name != "splitbrain":
             versions[name] = f"as installed, {identity}"
+    # The program may be only a runtime, such as Java. The system itself is then in another of the service's packages.
+    for package in getattr(getattr(target, "service", None), "packages", ()) if all(owners) else ():
+        if version := _dpkg_query("--show", "--showformat=${Version}", package):
+            versions.setdefault(package, version)
     return versions
 
 
