@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
+import yaml
 
 from splitbrain.harness.batch.published import catalog, pages
 from splitbrain.harness.batch.published.catalog import PublishedBug
 from splitbrain.harness.batch.published.reproduce import Reproduction, SeedResult, reproduce
 from splitbrain.harness.contracts.errors import PlanError, UnknownName
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning.plan import Plan
 
 BUG = """
 system: A store
@@ -94,6 +97,15 @@ def test_the_page_has_what_campaigns_found_in_current_versions() -> None:
         assert bool(one.finding) or not one.failed + one.errors, "each failure is explained"
         assert any(one.finding in line for line in lines)
         assert any(line.startswith(f"| {one.system} {one.version} {counts}") for line in lines)
+
+
+def test_every_finding_is_linked_and_has_a_valid_plan() -> None:
+    folder, summary = catalog.FINDINGS.parent, catalog.FINDINGS.read_text()
+    reports = {file.name: file.read_text() for file in folder.glob("*.md") if file != catalog.FINDINGS}
+    assert set(reports) == set(re.findall(r"\.\./bugs/findings/([\w-]+\.md)", summary))
+    embedded = [plan for text in reports.values() for plan in re.findall("```yaml\n(.*?)```", text, re.DOTALL)]
+    for text in (*embedded, *(file.read_text() for file in folder.glob("*.yaml"))):
+        assert Plan.build(yaml.safe_load(text)).nemeses
 
 
 def test_the_page_shows_a_control_only_where_one_was_made(tmp_path: Path) -> None:
