@@ -107,14 +107,15 @@ print("f=a8192" in found, "f=b8192" in found, any("," in one for one in found))
 #[test]
 fn the_reply_says_what_was_lost_and_kept() {
     let script = r#"
-start("write f 0 3 a; hold old; syncfs; rename old new; write g 0 1 a; fsync g; append f 0 5 b"); finish()
+start("write f 0 3 a; hold old; syncfs; hold h; rename old new; write g 0 1 a; fsync g; append f 0 5 b"); finish()
 print(do("power", node="n1", loses="all"))
 print(do("power", node="n1", loses="most"))
 "#;
     let expected =
         "{'bytes': 5, 'files': [{'file': 'f', 'kept_bytes': 0, 'lost_bytes': 5, 'size': 3, 'size_before': 8, \
-        'synced_size': 3, 'torn_pages': 0}], 'kept_bytes': 0, 'kept_names': 0, 'names': 1, 'reordered': True, \
-        'reverted': ['rename old to new'], 'torn_pages': 0}\n{'error': 'loses: expected some or all, found \"most\"'}";
+        'synced_size': 3, 'torn_pages': 0}], 'kept_bytes': 0, 'kept_names': 0, 'names': 2, 'reordered': True, \
+        'reverted': ['rename old to new', 'create h'], 'torn_pages': 0}\n\
+        {'error': 'loses: expected some or all, found \"most\"'}";
     check("reply", script, expected);
 }
 

@@ -130,6 +130,8 @@ fn describe(loss: &Loss) -> Value {
         })
     };
     let changed = loss.files.iter().filter(|file| file.lost + file.kept > 0 || file.sizes[1] != file.sizes[2]);
+    // A lost rename explains many failures, so it must not be crowded out by temporary files.
+    let (renames, others): (Vec<_>, Vec<_>) = loss.lost_names.iter().partition(|name| name.starts_with("rename "));
     json!({
         "bytes": total(|file| file.lost),
         "kept_bytes": total(|file| file.kept),
@@ -138,6 +140,6 @@ fn describe(loss: &Loss) -> Value {
         "kept_names": loss.kept_names,
         "reordered": loss.is_reordered,
         "files": Value::from_iter(changed.rev().take(DETAILS_MAX).map(file)),
-        "reverted": loss.lost_names[..loss.lost_names.len().min(DETAILS_MAX)],
+        "reverted": Value::from_iter(renames.into_iter().chain(others).take(DETAILS_MAX).cloned()),
     })
 }
