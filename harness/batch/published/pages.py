@@ -27,9 +27,9 @@ failed. An empty cell means that the control was run only a few times.
 """
 
 
-_CURRENT = """## Current versions
+_CURRENT = """## Default campaigns
 
-The table counts the results of `splitbrain campaign ARGUMENTS --seeds RUNS` in the simulator. `fail` means that a claim was violated, and `error` that a run could not be completed. A run is inconclusive if too little happened during one of its faults ([coverage](checkers.md#coverage)). Another build of a system gives different runs.
+The table counts the results of `splitbrain campaign ARGUMENTS --seeds RUNS` in the simulator. `fail` means that a claim was violated, and `error` that a run could not be completed. A run is inconclusive if too little happened during one of its faults ([coverage](checkers.md#coverage)). Another build of a system gives different runs. Systems without a version in `ARGUMENTS` were tested as installed or bundled, which is not always the newest release. The failures are described under [other findings](#other-findings).
 """  # noqa: E501
 
 
