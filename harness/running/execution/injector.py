@@ -27,7 +27,6 @@ from splitbrain.harness.contracts.renamed import renamed_arguments, renamed_attr
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.election import election
-from splitbrain.harness.running.execution.pacing import number_of
 from splitbrain.harness.running.execution.schedule import ELECTION, FAILOVER, FOLLOWERS, PRIMARIES
 
 PATIENCE_INTERVALS = 2.0
@@ -132,7 +131,8 @@ class FaultInjector:
         step, _, family = op.f.partition("-")
         assert family == self.nemesis.family, f"{op.f} is not for the nemesis {self.nemesis.family}"
         self.is_healing = step != "start"
-        self.last_number = max(self.last_number, number_of(op))
+        if (number := op.value["fault"].rpartition("-")[2]).isdecimal():  # a caller may choose other IDs
+            self.last_number = max(self.last_number, int(number))
         done = await (self._stop(op.value["fault"]) if self.is_healing else self._start(op.value))
         return {**op.value, **done}
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
@@ -11,8 +12,9 @@ import pytest
 
 from splitbrain.harness.batch.shrink import Limits, shrink
 from splitbrain.harness.contracts.faults import phases
-from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.execution.injector import FaultInjector
 from splitbrain.harness.running.planning import command_line
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -120,6 +122,12 @@ def test_a_rotation_that_leaves_no_time_to_serve_ends_when_the_extension_begins(
     assert not writes(outcome, outcome.faults[0]["end_ns"], 2 * 10**9)
     assert outcome.verdict is Verdict.PASS and 2 < load_s(outcome) < 10
     assert len({fault["id"] for fault in outcome.faults}) == len(outcome.faults)
+
+
+def test_an_injector_accepts_a_fault_id_without_a_number() -> None:
+    experiment = resolve(plan(nemeses=[OUTAGES]))
+    injector = FaultInjector(experiment.nemeses[0], None, experiment.target, None)
+    assert asyncio.run(injector.perform(Operation("stop-kill", value={"fault": "kill-mine"})))["nodes"] == {}
 
 
 def test_a_run_that_has_coverage_is_not_changed_by_the_extension(tmp_path: Path) -> None:
