@@ -13,6 +13,7 @@ import pytest
 from splitbrain.harness.batch.campaign.write_up import debian_package
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.reports.finding import _releases, write_finding
+from tests.tiers import unavailable
 
 STORED = Path(__file__).parents[1] / "stored" / "format1"
 LOSSY = ("crdt", "--bug", "forgets-removals", "--workload", "cart", "--nemesis", "partition", "--time", "3s")
@@ -62,8 +63,9 @@ def test_a_report_names_the_release_of_its_target(target: Any) -> None:
     assert _releases(Plan.build({"target": target})) == {"etcd": "3.6.14"}
 
 
-@pytest.mark.skipif(not shutil.which("dpkg-query"), reason="not a Debian system")
 def test_an_installed_program_is_named_by_its_package(tmp_path: Path) -> None:
+    if not shutil.which("dpkg-query"):
+        unavailable("not a Debian system")
     assert re.fullmatch(r"dpkg \d\S+", debian_package("dpkg-query"))
     assert re.fullmatch(r"sed \d\S+", debian_package("sed"))
     assert debian_package(shutil.copy(shutil.which("sed"), tmp_path)) is None
