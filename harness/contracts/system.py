@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Any, Literal
 
 ALL_FAULTS = "all"
 """The value in `SystemNode.spared` that exempts a node from every kind of fault."""
@@ -21,6 +21,9 @@ READY_S = 120.0
 
 NOT_FOUND, KILLED = 127, 137
 """The exit statuses for a program that was not found (127) and for a program killed by SIGKILL (137)."""
+
+UNLIMITED = -1
+"""The value in `Container.ulimits` that removes a limit."""
 
 Condition = Literal["started", "healthy", "completed"]
 """The state that a node must reach before the nodes that depend on it are started.
@@ -139,7 +142,13 @@ class Mount:
     """A directory or file that is mounted at the path `at` in a container.
 
     Mounts with the same `volume` share their contents, also between nodes. The volume starts as a copy of the host path
-    `source`, if any, and nothing is ever written to `source`. A `temporary` mount is in memory, like tmpfs.
+    `source`, if any, and nothing is ever written to `source`. A `temporary` mount is in memory, like tmpfs. Any other
+    empty volume is filled with the image's files at `at`, unless `no_copy` is true.
+
+    - `contents`: the text of a mount that is a single file, and has no `source`.
+    - `mode`, `owner`: the permissions, and the user and group IDs, of that file or of a temporary mount.
+    - `size`: the capacity of a temporary mount, in bytes.
+    - `secret`: whether the file must stay out of reports and exports.
     """
 
     at: str
@@ -147,6 +156,12 @@ class Mount:
     source: str | None = None
     read_only: bool = False
     temporary: bool = False
+    contents: str | None = None
+    mode: int | None = None
+    owner: tuple[int, int] = (0, 0)
+    size: int | None = None
+    no_copy: bool = False
+    secret: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,6 +173,13 @@ class Container:
 
     The node's programs are looked up in the image, and get exactly the environment that their `Daemon` lists. The node
     stops when one of its programs exits.
+
+    - `capabilities`, `dropped_capabilities`: changes to Docker's default capabilities, such as `NET_ADMIN` or `ALL`.
+    - `read_only`: whether only the mounts are writable.
+    - `shm_size`, `memory_limit`: the capacity of /dev/shm, and the memory limit of the control group, in bytes.
+    - `ulimits`: the soft and the hard limit of each resource, by Docker's name for it, such as `nofile`.
+    - `no_new_privileges`: whether set-user-ID programs run without their privileges.
+    - `engine_options`: more fields of the Docker API's `HostConfig`. Only the `docker` cluster applies them.
     """
 
     image: str
@@ -167,6 +189,13 @@ class Container:
     capabilities: tuple[str, ...] = ()
     groups: tuple[int, ...] = ()
     source: str = ""
+    dropped_capabilities: tuple[str, ...] = ()
+    read_only: bool = False
+    shm_size: int | None = None
+    memory_limit: int | None = None
+    ulimits: Mapping[str, tuple[int, int]] = field(default_factory=dict, hash=False)
+    no_new_privileges: bool = False
+    engine_options: Mapping[str, Any] = field(default_factory=dict, hash=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,7 +204,7 @@ class SystemNode:
 
     - `role`: the group of nodes that run the same software. Majorities are counted within each role.
     - `hostname`: the node's own host name. The default is `name`.
-    - `aliases`: more host names. All of `names` resolve to the node's address on every node and in clients.
+    - `aliases`: more host names, on all of the node's networks. Clients can use all of `names`.
     - `address`: a static IPv4 address. By default, the cluster chooses the address.
     - `container`: the node's image and mounts. By default, the node sees the files of the machine.
     - `after`: the nodes that must reach a condition before this node first starts.
@@ -185,6 +214,16 @@ class SystemNode:
     - `may_finish`: whether the programs may exit with 0 at any time. The node then stays stopped.
     - `spared`: the fault families that must not affect the node, or `ALL_FAULTS`.
     - `serves_clients`: whether the workload's clients are bound to this node.
+    - `networks`: the networks that the node is on, with its additional host names on each. A node has the same address
+      on all of them. It reaches only the nodes with which it has a network in common; clients reach every node. By
+      default, all nodes are on one network, whose name is empty. A node without networks has only its loopback device.
+    - `links`: host names that only this node resolves, with the nodes to which each refers.
+    - `extra_hosts`: more lines for the node's /etc/hosts, as pairs of a host name and an IPv4 or IPv6 address.
+    - `network_of`: the node whose network namespace this node uses, which is never a node that sets `network_of`. The
+      two share their address, ports, loopback device, host name and name resolution. This node's other network
+      settings have no effect.
+    - `stop_signal`, `stop_grace_s`: the number of the signal that asks the programs to exit, and the time after which
+      they are killed.
     """
 
     name: str
@@ -201,11 +240,22 @@ class SystemNode:
     may_finish: bool = False
     spared: frozenset[str] = frozenset()
     serves_clients: bool = True
+    networks: Mapping[str, tuple[str, ...]] = field(default_factory=lambda: {"": ()})
+    links: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    extra_hosts: tuple[tuple[str, str], ...] = ()
+    network_of: str | None = None
+    stop_signal: int = 15
+    stop_grace_s: float = 10.0
 
     @property
     def names(self) -> tuple[str, ...]:
-        """The host names that resolve to the node, beginning with its own host name."""
-        return tuple(dict.fromkeys((self.hostname or self.name, self.name, *self.aliases)))
+        """The node's host names on all of its networks, beginning with its own host name."""
+        return self.names_on(*self.networks)
+
+    def names_on(self, *networks: str) -> tuple[str, ...]:
+        """Returns the node's host names on some of its networks, beginning with its own host name."""
+        local = (name for network in networks for name in self.networks[network])
+        return tuple(dict.fromkeys((self.hostname or self.name, self.name, *self.aliases, *local)))
 
     def is_spared(self, family: str) -> bool:
         """Returns whether the node is exempt from the given kind of fault."""
@@ -279,3 +329,36 @@ class System:
 
     def host_names(self) -> dict[str, Sequence[str]]:
         return {node.name: node.names for node in self.nodes}
+
+    def network_owner(self, name: str) -> SystemNode:
+        """Returns the node whose network namespace the named node uses. That is usually the node itself."""
+        node = self.node(name)
+        return self.node(node.network_of) if node.network_of else node
+
+    def reachable_from(self, name: str) -> list[str]:
+        """Returns the nodes that the named node can reach without faults, including itself."""
+        owners = {node.name: node for node in self.nodes}
+        own = self.network_owner(name)
+        return [
+            node.name
+            for node in self.nodes
+            if (owner := owners[node.network_of or node.name]) is own or owner.networks.keys() & own.networks.keys()
+        ]
+
+    def names_seen_by(self, name: str) -> dict[str, list[str]]:
+        """Returns the host names that a name server resolves for the named node, with the nodes to which each refers.
+
+        As in Docker, `NAME.NETWORK` resolves too, and a name that several networks know has its meaning on the first.
+        The node's `extra_hosts` are not included. A node that sets `network_of` has no names of its own.
+        """
+        own = self.network_owner(name)
+        seen = {link: list(nodes) for link, nodes in own.links.items()}
+        for network in own.networks:
+            here: dict[str, list[str]] = {}
+            for node in self.nodes:
+                for host in node.names_on(network) if network in node.networks and not node.network_of else ():
+                    here.setdefault(host, []).append(node.name)
+            qualified = {f"{host}.{network}": nodes for host, nodes in here.items() if network}
+            for host, nodes in (qualified | here).items():
+                seen.setdefault(host, nodes)
+        return seen
