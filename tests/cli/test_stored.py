@@ -1,26 +1,36 @@
-"""What a release stored opens whole in every later one. `tests/stored/format1` was written by the first."""
+"""What a release stored opens whole in every later one.
+
+`tests/stored/format1` was written by the first release, and `tests/stored/aecc8a2` by that commit.
+"""
 
 from __future__ import annotations
 
 import json
+import re
 import shutil
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from splitbrain.harness.clusters.supervised import machine
 from splitbrain.reports.serve import gates
 from splitbrain.reports.serve.store import Store
+from tests import images
+from tests.supervised import needs_supervisor
 
 STORED = Path(__file__).parents[1] / "stored" / "format1"
+LATEST = STORED.with_name("aecc8a2")
 EVENTS = 1_322
-RUNS = 23
 
 
 @pytest.fixture
-def folder(splitbrain: Any) -> Path:
+def folder(splitbrain: Any, request: pytest.FixtureRequest) -> Path:
     """A copy to work in."""
-    return Path(shutil.copytree(STORED, splitbrain.folder, dirs_exist_ok=True))
+    return Path(shutil.copytree(getattr(request, "param", STORED), splitbrain.folder, dirs_exist_ok=True))
+
+
+of_each_release = pytest.mark.parametrize("folder", [STORED, LATEST], indirect=True, ids=lambda path: path.name)
 
 
 def run_of(folder: Path) -> str:
@@ -46,6 +56,7 @@ def test_its_history_is_whole_and_its_report_is_written(splitbrain: Any, folder:
     assert "multi-leader" in (folder / run / "report.html").read_text(encoding="utf-8")
 
 
+@of_each_release
 def test_a_campaign_goes_on_from_its_record(splitbrain: Any, folder: Path) -> None:
     record = folder / "campaigns" / "raft" / "campaign.jsonl"
     before = record.read_text()
@@ -54,12 +65,42 @@ def test_a_campaign_goes_on_from_its_record(splitbrain: Any, folder: Path) -> No
     after = record.read_text()
     assert after.startswith(before)
     seeds = [line["run"]["seed"] for line in map(json.loads, after.splitlines()) if "run" in line]
-    assert len(seeds) > RUNS
+    assert len(seeds) > sum("run" in json.loads(line) for line in before.splitlines()) > 0
     assert len(seeds) == len({*seeds}), "what was run before is not run again"
 
 
+@of_each_release
 def test_a_gate_knows_its_baseline_and_its_record(splitbrain: Any, folder: Path) -> None:
     done = splitbrain("gate", "claims.yaml", "--baseline", "known.yaml", "--jobs", "1", "--json")
     assert "lww-linearizable" in done.stdout, done.stderr
     (kept,) = gates.every(Store(folder))
     assert len(kept.cases) == 2
+
+
+def test_an_export_replays_to_the_same_history_and_verdict(splitbrain: Any) -> None:
+    """The run has partitions, kills, pauses, clock steps and power losses."""
+    replayed = splitbrain.json("replay", str(LATEST / "store.zip"))
+    assert (replayed["identical"], replayed["exit_code"]) == (True, 1)
+
+
+def test_a_run_of_a_compose_file_is_judged_and_reported_again(splitbrain: Any) -> None:
+    [stored] = LATEST.glob("runs/sample/*")
+    run = shutil.copytree(stored, splitbrain.folder / "run")
+    assert splitbrain.json("check", "run")["verdict"] == "pass"
+    assert splitbrain("report", "run").returncode == 0
+    assert "exit-codes" in (run / "report.html").read_text(encoding="utf-8")
+
+
+@needs_supervisor
+@pytest.mark.skipif(not machine.support().isolated, reason="nodes cannot have namespaces here")
+def test_the_plan_of_a_compose_file_still_runs(splitbrain: Any) -> None:
+    """The plan refers to a password in the compose file. The image is built from this machine's programs."""
+    folder = splitbrain.folder
+    shutil.copy(LATEST / "compose.yaml", folder)
+    layers = [images.programs("sh", "sleep")]
+    images.oci_archive(folder / "tiny.tar", *layers)
+    [stored] = LATEST.glob("runs/sample/*/plan.yaml")
+    plan = re.sub(r"sha256:\w+", images.digest(images.configuration(layers)), stored.read_text())
+    (folder / "plan.yaml").write_text(plan.replace("/srv/sample", str(folder)))
+    done = splitbrain("run", "--plan", "plan.yaml")
+    assert done.returncode == 0, done.stdout + done.stderr
