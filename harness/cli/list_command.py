@@ -46,6 +46,8 @@ def command(kind: str | None, name: str | None, as_json: bool, folder: Path | No
         _entry(kind, name, as_json)
     elif as_json:
         echo(json.dumps({each: plugins.names(each) for each in ([kind] if kind else _KINDS)}))
+    elif kind == "targets":
+        _targets()
     elif kind:
         from splitbrain.harness import reference
 
@@ -68,11 +70,28 @@ def _entry(kind: str, name: str, as_json: bool) -> None:
     from splitbrain.harness import reference
     from splitbrain.harness.reference import terminal
 
-    entry = reference.describe(kind, name)
+    entry = reference.describe(kind, _as_spelled(name, reference.names(kind)))
     if as_json:
         echo(json.dumps(entry.to_json(), default=str))
         return
     echo(terminal.text(entry, _width()))
+
+
+def _as_spelled(name: str, names: Iterable[str]) -> str:
+    """Returns the installed spelling of a name. Some plugins separate words with `-`, and others with `_`."""
+    matches = [each for each in names if each.replace("_", "-") == name.replace("_", "-")]
+    return matches[0] if len(matches) == 1 else name
+
+
+def _targets() -> None:
+    from splitbrain.harness import reference
+
+    names = reference.names("targets")
+    stores = [name for name in names if reference.is_teaching_store(name)]
+    echo("Real systems:")
+    _columns((name, reference.summary("targets", name)) for name in names if name not in stores)
+    echo("\nTeaching stores:")
+    _columns((name, reference.summary("targets", name)) for name in stores)
 
 
 def _bugs(target: str | None, as_json: bool) -> None:

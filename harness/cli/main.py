@@ -21,29 +21,39 @@ from splitbrain.harness.clusters.linux.interruption import repeat_lost_interrupt
 from splitbrain.harness.contracts.errors import HarnessError, SplitbrainError, UsageError
 from splitbrain.harness.contracts.suggestions import did_you_mean
 
-_COMMANDS = {
-    "run": "Test one target under faults and check its claims.",
-    "compare": "Test several targets under the same faults and compare them.",
-    "gate": "Check all claims in a file, for CI jobs.",
-    "campaign": "Test with new seeds and random faults for hours, for nightly jobs.",
-    "findings": "Shrink each distinct failure of a campaign, and report it in Markdown.",
-    "lint": "Check claims files for errors without running them.",
-    "check": "Check a finished run again, or any history file.",
-    "history": "Print the history of a run.",
-    "replay": "Replay a run and compare the histories.",
-    "export": "Write a run to one file that replays on another machine.",
-    "shrink": "Find a smaller run that fails in the same way.",
-    "maelstrom": "Run programs written for Maelstrom, unchanged.",
-    "new": "Generate a starter target file, server and client.",
-    "bugs": "List published bugs of real systems, and reproduce them.",
-    "selftest": "Check that planted bugs are found and that correct stores pass.",
-    "report": "Regenerate the report of a run.",
-    "serve": "Browse runs, gates and campaigns in a web browser.",
-    "list": "List installed targets, workloads, nemeses, checkers and clusters.",
-    "doctor": "Show which clusters and faults this machine supports.",
-    "clean": "Remove resources that crashed runs left on this machine.",
-    "completion": "Print a script for shell completion.",
+_GROUPS = {
+    "Test a system": {
+        "new": "Generate a starter target file, server and client.",
+        "run": "Test one target under faults and check its claims.",
+        "campaign": "Test with new seeds and random faults for hours, for nightly jobs.",
+        "gate": "Check all claims in a file, for CI jobs.",
+        "lint": "Check claims files for errors without running them.",
+        "compare": "Test several targets under the same faults and compare them.",
+        "maelstrom": "Run programs written for Maelstrom, unchanged.",
+    },
+    "Examine a run": {
+        "report": "Regenerate the report of a run.",
+        "serve": "Browse runs, gates and campaigns in a web browser.",
+        "history": "Print the history of a run.",
+        "check": "Check a finished run again, or any history file.",
+        "replay": "Replay a run and compare the histories.",
+        "shrink": "Find a smaller run that fails in the same way.",
+        "findings": "Shrink each distinct failure of a campaign, and report it in Markdown.",
+        "export": "Write a run to one file that replays on another machine.",
+    },
+    "Explore splitbrain": {
+        "list": "List installed targets, workloads, nemeses, checkers and clusters.",
+        "bugs": "List published bugs of real systems, and reproduce them.",
+        "selftest": "Check that planted bugs are found and that correct stores pass.",
+    },
+    "Maintain this machine": {
+        "doctor": "Show which clusters and faults this machine supports.",
+        "clean": "Remove resources that crashed runs left on this machine.",
+        "completion": "Print a script for shell completion.",
+    },
 }
+
+_COMMANDS = [name for group in _GROUPS.values() for name in group]
 
 _INTERRUPTED = 130
 
@@ -79,8 +89,10 @@ class _LazyGroup(click.Group):
         return command
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        with formatter.section("Commands"):
-            formatter.write_dl(list(_COMMANDS.items()))
+        width = max(map(len, _COMMANDS))
+        for title, commands in _GROUPS.items():
+            with formatter.section(title):
+                formatter.write_dl([(name.ljust(width), summary) for name, summary in commands.items()])
 
     def resolve_command(self, ctx: click.Context, args: list[str]) -> Any:
         """Looks up the subcommand, and rejects arguments that click would silently misinterpret."""
@@ -108,7 +120,8 @@ def cli() -> None:
     """Test distributed systems under faults.
 
     Runs concurrent clients against a cluster, injects faults, records every operation, and checks the recorded history
-    against the consistency and availability that the system claims.
+    against the consistency and availability that the system claims. The system under test, or target, is a compose
+    file, a target file, or a name from `splitbrain list targets`.
 
     \b
     Exit codes:

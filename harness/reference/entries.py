@@ -93,6 +93,14 @@ def summary(kind: str, name: str) -> str:
         return " ".join(str(problem).split())
 
 
+def is_teaching_store(name: str) -> bool:
+    """Returns whether a target is one of the stores that were written for splitbrain, and not a real system."""
+    try:
+        return _loaded("targets", name).__module__.startswith("splitbrain.targets.bundled.")
+    except HarnessError:
+        return False
+
+
 def describe(kind: str, name: str) -> Entry:
     """Returns the full description of a plugin.
 

@@ -55,3 +55,18 @@ def test_a_page_is_written_for_each_kind(splitbrain: Splitbrain, tmp_path: Path)
     assert done.returncode == 0, done.stderr
     written = sorted(file.name for file in (tmp_path / "new" / "pages").iterdir())
     assert written == ["checkers.md", "clusters.md", "nemeses.md", "targets.md", "workloads.md"]
+
+
+def test_real_systems_are_listed_apart_from_teaching_stores(splitbrain: Splitbrain) -> None:
+    real, teaching = (
+        {line.split()[0] for line in group.splitlines()[1:]}
+        for group in splitbrain("list", "targets").stdout.split("\n\n")
+    )
+    assert {"etcd", "postgresql"} <= real
+    assert {"raft", "shop"} <= teaching
+    assert sorted([*real, *teaching]) == sorted(plugins.names("targets"))
+
+
+def test_a_name_may_use_either_separator(splitbrain: Splitbrain) -> None:
+    assert splitbrain("list", "checkers", "lost-writes").stdout.startswith("lost_writes: ")
+    assert splitbrain("list", "targets", "multi_leader").stdout.startswith("multi-leader: ")
