@@ -1,7 +1,8 @@
 """Applies the layers of an image to a directory, without root and without writing outside that directory.
 
 A layer is untrusted. The directory of each entry is resolved inside the tree (see `paths`), and the entry itself is
-created without following a link. Owners, extended attributes, set-ID bits and device files are dropped.
+created without following a link. Extended attributes and device files are dropped. For owners and set-ID bits, see
+`owners`.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ import tarfile
 from pathlib import Path
 from typing import IO
 
+from splitbrain.harness.images import owners
 from splitbrain.harness.images.paths import inside
 
 WHITEOUT = ".wh."
@@ -21,7 +23,6 @@ WHITEOUT = ".wh."
 OPAQUE = ".wh..wh..opq"
 """The name of a special tar entry that clears its directory. It deletes all files that lower layers put there."""
 
-_MODE_BITS = 0o1777
 _TIME_S_MAX = 1 << 33
 _CHUNK_BYTES = 1 << 20
 
@@ -73,10 +74,10 @@ class Tree:
     def _create(self, archive: tarfile.TarFile, entry: tarfile.TarInfo, path: Path) -> None:
         time_s = int(min(max(entry.mtime, 0), _TIME_S_MAX))
         if entry.isdir():
-            if not _is_directory(path):
+            if not (existed := _is_directory(path)):
                 self._remove(path)
                 path.mkdir()
-            path.chmod(entry.mode & _MODE_BITS | 0o700)
+            owners.record(path, (entry.uid, entry.gid), entry.mode, always=existed)
             self._times[path] = time_s
             return
         self._remove(path)
@@ -88,13 +89,13 @@ class Tree:
             os.symlink(entry.linkname, path)  # noqa: PTH211 - `Path` would normalize the target
         elif entry.isfifo():
             os.mkfifo(path)
+            path.chmod(entry.mode & 0o777 | 0o400)
         elif entry.isreg() and (content := archive.extractfile(entry)):
             with path.open("xb") as file:
                 shutil.copyfileobj(content, file, _CHUNK_BYTES)
+            owners.record(path, (entry.uid, entry.gid), entry.mode)
         else:
             return
-        if not entry.issym():
-            path.chmod(entry.mode & _MODE_BITS | 0o400)
         os.utime(path, (time_s, time_s), follow_symlinks=False)
 
     def _directory(self, name: str) -> Path:

@@ -14,6 +14,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from splitbrain.harness.images import owners
 from splitbrain.harness.images.unpacking import Tree
 from tests.images import Entry, directory, entry, hard_link, layer, symlink
 from tests.tiers import examples
@@ -83,6 +84,12 @@ def test_the_result_is_usable_without_root_and_grants_no_privileges(tmp_path: Pa
         "implied/su": (0o755, 7),
     }
     assert {one.st_uid for one in found.values()} == {os.geteuid()}
+    assert {name: owners.recorded(root / name) for name in found} == {
+        "closed": ((0, 0), 0),
+        "closed/shadow": ((42, 0), 0),
+        "implied": ((0, 0), 0o755),
+        "implied/su": ((0, 0), 0o6755),
+    }
 
 
 @pytest.mark.parametrize(
