@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from splitbrain.harness.contracts.faults import RESTARTS, FaultSpan, Status
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status
 from splitbrain.harness.contracts.observations import EXIT, markers
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.answers import client_answers
@@ -86,18 +86,14 @@ def stopping_fault(node: str | None, at_ns: int, faults: Sequence[FaultSpan]) ->
     after file corruption.
     """
     for fault in faults:
-        kind = fault.draw.get("kind")
-        match fault.family:
-            case "disk" if kind != "slow":
-                until_ns = fault.end_ns
-            case "limits" if kind == "memory":
-                until_ns = fault.end_ns
-            case "membership":
-                until_ns = at_ns if fault.healed_at_ns is None else fault.healed_at_ns
-            case "corruption":
-                until_ns = at_ns
-            case _:
-                continue
+        if fault.has(Effect.DAMAGES):
+            until_ns = at_ns
+        elif fault.has(Effect.REMOVES):
+            until_ns = at_ns if fault.healed_at_ns is None else fault.healed_at_ns
+        elif fault.has(Effect.EXCUSES_EXIT):
+            until_ns = fault.end_ns
+        else:
+            continue
         if hits(fault, node) and fault.injected_at_ns <= at_ns <= until_ns + AFTERMATH_NS:
             return fault
     return None
@@ -144,6 +140,6 @@ def _failed_start(start: FailedStart) -> Failure:
 def _just_healed(one: Failure, faults: Sequence[FaultSpan]) -> FaultSpan | None:
     for fault in reversed(faults):
         is_recent = fault.end_ns <= one.at_ns <= (fault.healed_at_ns or fault.end_ns) + NOTICE_NS
-        if fault.family in RESTARTS and is_recent and hits(fault, one.node):
+        if fault.has(Effect.RESTARTS) and is_recent and hits(fault, one.node):
             return fault
     return None

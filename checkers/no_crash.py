@@ -22,11 +22,13 @@ from typing import TYPE_CHECKING, Annotated, Any
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
 from splitbrain.checkers.failures import Failure, failures, never_started, stopping_fault
 from splitbrain.checkers.findings import at
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.faults import RESTARTS, FaultSpan, Status, phases, spans
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, phases, spans
 from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART, NO_CRASH
 from splitbrain.harness.contracts.option_signatures import Takes, declared, list_of
+from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.verdict import Verdict
 
 if TYPE_CHECKING:
@@ -43,7 +45,13 @@ def _is_pattern(value: Any) -> bool:
         raise UsageError(f"invalid regular expression {value!r}: {problem}") from None
 
 
-_FAMILIES = list_of("fault families", lambda value: isinstance(value, str))
+def _is_family(value: Any) -> bool:
+    if isinstance(value, str) and value not in plugins.names("nemeses"):
+        raise UsageError(no_such("nemesis", value, plugins.names("nemeses")))
+    return isinstance(value, str)
+
+
+_FAMILIES = list_of("fault families", _is_family)
 _PATTERNS = list_of("regular expressions", _is_pattern)
 
 
@@ -101,7 +109,7 @@ class NoCrash:
                 return f"the claim does not cover {fault.id}"
         others = earlier
         if one.attempt_ns is not None:  # the fault that was being healed no longer explains anything
-            others = [fault for fault in earlier if fault is not one.after or fault.family == "corruption"]
+            others = [fault for fault in earlier if fault is not one.after or fault.has(Effect.DAMAGES)]
         if stopping := stopping_fault(one.node, one.at_ns, others):
             return f"{one.node} may stop because of {stopping.id}"
         if one.after is not None and one.attempt_ns is not None and (not one.exited or one.after.healed_at_ns):
@@ -116,10 +124,10 @@ def _may_isolate(fault: FaultSpan, since_ns: int) -> bool:
 
     Only the time after `since_ns` is considered.
     """
-    if fault.family == "corruption":
+    if fault.has(Effect.DAMAGES):
         return True
-    until_ns = fault.end_ns if fault.family in RESTARTS else fault.healed_at_ns
-    return fault.family != "clock" and (until_ns is None or until_ns > since_ns)
+    until_ns = fault.end_ns if fault.has(Effect.RESTARTS) else fault.healed_at_ns
+    return fault.description.effects != {Effect.SKEWS} and (until_ns is None or until_ns > since_ns)
 
 
 def _crash_loop(exits: Sequence[Failure], history: History) -> str:

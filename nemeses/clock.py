@@ -20,7 +20,7 @@ from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import Clocks, Cluster
-from splitbrain.harness.contracts.faults import Evidence, Fault, Injection, Status
+from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import resolve
@@ -49,6 +49,7 @@ class Clock(Targeted):
     """
 
     family: ClassVar[str] = "clock"
+    description = FaultDescription({Effect.SKEWS}, "Change the clock of {nodes}", "reset it", like=["clock"])
     usual_targets: ClassVar[Sequence[str]] = TARGETS
     needs: ClassVar[frozenset[str]] = frozenset({"clock"})
 

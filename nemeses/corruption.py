@@ -25,7 +25,7 @@ from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import Cluster, Disks
 from splitbrain.harness.contracts.cluster import Corruption as Damage
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
+from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.nemeses import down
 from splitbrain.nemeses.targeted import Targeted
@@ -49,6 +49,13 @@ class Corruption(Targeted):
     """
 
     family: ClassVar[str] = "corruption"
+    description = FaultDescription(
+        {Effect.RESTARTS, Effect.DAMAGES},
+        "Corrupt the files of {nodes}",
+        "restart",
+        like=["corruption"],
+        claimed_by_default=False,
+    )
     usual_targets: ClassVar[Sequence[str]] = ("minority",)
     needs: ClassVar[frozenset[str]] = frozenset({"corrupt", "kill"})
 

@@ -9,12 +9,13 @@ from __future__ import annotations
 import errno
 import random as _random
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Cluster, Disks, Impairment
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.faults import Evidence, Fault, Injection, Status
+from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.nemeses import down
 from splitbrain.nemeses.targeted import Targeted
@@ -33,6 +34,7 @@ class Disk(Targeted):
     """
 
     family: ClassVar[str] = "disk"
+    description = FaultDescription({Effect.IMPAIRS}, "Impair the disk of {nodes}", "repair it", like=["disk"])
 
     def __init__(
         self,
@@ -61,6 +63,11 @@ class Disk(Targeted):
         kind = self.kinds[random.randrange(len(self.kinds))]
         amounts: dict[str, dict[str, Any]] = {"slow": {"delay_ms": self.delay_ms}, "error": {"error": self.error}}
         return {"kind": kind} | amounts.get(kind, {}) | self.victims.draw(random)
+
+    def describe(self, draw: Mapping[str, Any]) -> FaultDescription:
+        """Allows a service to exit when its disk fails, but not when the disk is only slow."""
+        excuses = [Effect.EXCUSES_EXIT] if draw["kind"] != "slow" else []
+        return replace(self.description, effects=[*self.description.effects, *excuses])
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
         """Counts the affected nodes as down until the fault is healed, because a store may exit when its disk fails.

@@ -1,7 +1,7 @@
 """The option `when`, which sets whether a fault is injected on schedule or at the next leader election.
 
 Waiting for an election finds bugs that appear only during a change of leader. The wait begins at the scheduled time and
-lasts for at most twice the nemesis's `interval` (`harness.running.execution.schedule`).
+lasts for at most twice the nemesis's `interval` (`harness.running.execution.faults.schedule`).
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.contracts import options
-from splitbrain.harness.running.execution.schedule import ELECTION
+from splitbrain.harness.running.execution.faults.schedule import ELECTION
 
 MOMENTS = ("scheduled", ELECTION)
 

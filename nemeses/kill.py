@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from typing import ClassVar
 
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
+from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.nemeses import down
-from splitbrain.nemeses.stopping import Stopping
+from splitbrain.nemeses.stopping import VICTIMS, Stopping
 from splitbrain.nemeses.victims import resolve
 
 TARGETS = Stopping.usual_targets
@@ -22,6 +22,9 @@ class Kill(Stopping):
     """Crashes: the service on some nodes is killed, and restarted when the fault is healed."""
 
     family: ClassVar[str] = "kill"
+    description = FaultDescription(
+        {Effect.RESTARTS}, "Kill {nodes}", "restart", like=["kill"], variations={"targets": VICTIMS}
+    )
     needs = frozenset({"kill"})
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:

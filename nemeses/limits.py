@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import random as _random
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import Cluster, Limits
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.faults import Evidence, Fault, Injection, Status
+from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.units import size_bytes
 from splitbrain.nemeses import down
@@ -38,6 +39,9 @@ class Limit(Targeted):
     """
 
     family: ClassVar[str] = "limits"
+    description = FaultDescription(
+        {Effect.IMPAIRS}, "Limit the resources of {nodes}", "lift the limit", like=["limits"]
+    )
     usual_targets: ClassVar[Sequence[str]] = TARGETS
 
     def __init__(
@@ -61,6 +65,11 @@ class Limit(Targeted):
         amounts: Sequence[float] = self.memory if kind == "memory" else self.cpus
         amount = amounts[random.randrange(len(amounts))]
         return {"kind": kind, _AMOUNT[kind]: amount} | self.victims.draw(random)
+
+    def describe(self, draw: Mapping[str, Any]) -> FaultDescription:
+        """Allows a service to exit under a memory limit."""
+        excuses = [Effect.EXCUSES_EXIT] if draw["kind"] == "memory" else []
+        return replace(self.description, effects=[*self.description.effects, *excuses])
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
         """Counts a node as down if its memory is limited, because the kernel may kill the node's service.

@@ -20,7 +20,7 @@ from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import HarnessError, Unsupported
-from splitbrain.harness.contracts.faults import Evidence, Fault, Injection, Status
+from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.target import Membership, Target, optional
 from splitbrain.nemeses.targeted import Targeted
@@ -47,7 +47,9 @@ class Members(Targeted):
     """
 
     family: ClassVar[str] = "membership"
-    nodes_min: ClassVar[int] = LEAST + 1
+    description = FaultDescription(
+        {Effect.REMOVES}, "Remove {nodes} from the cluster", "add it again", like=["membership"], nodes_min=LEAST + 1
+    )
     usual_targets: ClassVar[Sequence[str]] = TARGETS
     needs: ClassVar[frozenset[str]] = frozenset()
 

@@ -14,7 +14,7 @@ from typing import Any, ClassVar
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import PACKETS, Cluster, Network, Shape
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
+from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.units import rate_kbit
 from splitbrain.nemeses.targeted import Targeted
@@ -40,7 +40,9 @@ class Packet(Targeted):
     """
 
     family: ClassVar[str] = "packet"
-    nodes_min: ClassVar[int] = 2
+    description = FaultDescription(
+        {Effect.DEGRADES}, "Disturb the packets that {nodes} sends", "stop", like=["packet"], nodes_min=2
+    )
     usual_targets: ClassVar[Sequence[str]] = TARGETS
 
     def __init__(

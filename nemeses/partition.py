@@ -9,9 +9,9 @@ from typing import Any, ClassVar
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import Cluster, Network
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
+from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.harness.contracts.nemesis import FaultImpact
-from splitbrain.harness.running.execution.schedule import FAILOVER, HANDOVER, PRIMARIES
+from splitbrain.harness.running.execution.faults.schedule import FAILOVER, HANDOVER, PRIMARIES
 from splitbrain.nemeses import fault_timing, grudges
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import SEED_BITS, Victims, require_nodes, resolve
@@ -48,6 +48,13 @@ class Partition:
     """
 
     family: ClassVar[str] = "partition"
+    description = FaultDescription(
+        {Effect.CUTS},
+        "Partition the network ({nodes})",
+        like=["partition"],
+        nodes_min=2,
+        variations={"grudges": DEFAULT},
+    )
 
     def __init__(
         self,
@@ -102,7 +109,7 @@ class Partition:
         The check fails if there are fewer than two nodes, if a requested grudge does not fit the cluster, or if
         `targets` would cut no link.
         """
-        require_nodes(self.family, 2, [*nodes, *self._others])
+        require_nodes(self.family, self.description.nodes_min, [*nodes, *self._others])
         for grudge in () if self._by_default else self.grudges:
             _drops(nodes, {"grudge": grudge, "seed": 0})
         if self.victims:

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts.cluster import Cluster, Processes
-from splitbrain.harness.contracts.faults import Evidence, Fault, Injection, Status
+from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.nemeses.stopping import Stopping
 from splitbrain.nemeses.victims import resolve
 
@@ -23,6 +23,13 @@ class Pause(Stopping):
     """Pauses: the service on some nodes is suspended and later resumed, as in a long garbage collection."""
 
     family: ClassVar[str] = "pause"
+    description = FaultDescription(
+        {Effect.PAUSES},
+        "Pause {nodes}",
+        "resume",
+        like=["pause"],
+        variations={"targets": ("one", "minority", "majority", "primaries")},
+    )
     needs = frozenset({"pause"})
 
     def __init__(

@@ -12,10 +12,10 @@ from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
+from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.harness.contracts.simulated_disks import SimulatedDisks
 from splitbrain.nemeses import down
-from splitbrain.nemeses.stopping import Stopping
+from splitbrain.nemeses.stopping import VICTIMS, Stopping
 from splitbrain.nemeses.victims import resolve
 
 TARGETS = Stopping.usual_targets
@@ -34,6 +34,9 @@ class Power(Stopping):
     """
 
     family: ClassVar[str] = "power"
+    description = FaultDescription(
+        {Effect.RESTARTS}, "Cut the power of {nodes}", "restart", like=["power"], variations={"targets": VICTIMS}
+    )
     needs = frozenset({"power-loss"})
 
     def __init__(

@@ -16,11 +16,14 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
 from splitbrain.harness.contracts.simulated_disks import AIMED_FAULTS, EVENTS, Aim, SimulatedDisks
-from splitbrain.harness.running.execution.schedule import ROTATION
+from splitbrain.harness.running.execution.faults.schedule import ROTATION
 from splitbrain.nemeses import fault_timing
 from splitbrain.nemeses.targeted import Targeted
 
 ANY = "any"
+
+VICTIMS = ("one", "minority", "majority", "all", "primaries", "followers")
+"""The values of `targets` that campaigns try for a fault that restarts nodes."""
 
 PATIENCE_S_MAX = 5.0
 """The maximum time that a fault waits for its trigger event. The option `interval` also limits the wait."""

@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.faults.description import description_of
 from splitbrain.harness.contracts.nemesis import AlwaysSkipped, FaultImpact
 from splitbrain.nemeses.victims import Victims, require_nodes, resolve
 
@@ -43,7 +44,7 @@ class Targeted:
     def check_nodes(self, nodes: Sequence[str]) -> None:
         """Raises `UsageError` if there are too few nodes, or if `targets` names an unknown node."""
         self.victims.check(nodes)
-        require_nodes(self.family, self.nodes_min, nodes, AlwaysSkipped)
+        require_nodes(self.family, max(self.nodes_min, description_of(self).nodes_min), nodes, AlwaysSkipped)
 
     async def setup(self, cluster: Cluster) -> None:
         """Raises `UsageError` if `targets` names a node that does not exist."""

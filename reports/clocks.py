@@ -15,13 +15,13 @@ from typing import Any
 
 from markupsafe import Markup
 
+from splitbrain.harness.contracts.faults import Effect
 from splitbrain.reports.backdrop import Backdrop
 from splitbrain.reports.charts import PALETTE, UNITS, Scale, chart, figure, label, stretched, swatch, tag
 from splitbrain.reports.data import FaultRecord
 from splitbrain.reports.figures import Figure, Table
 from splitbrain.reports.text import seconds, show
 
-FAMILY = "clock"
 NODES_MAX, FAULTS_MAX = 12, 400
 LANE, GAP = 46.0, 12.0
 MS_NS = 1e6
@@ -45,7 +45,7 @@ class Wrong:
 
 def wrongs(faults: Sequence[FaultRecord]) -> Iterator[Wrong]:
     """Yields the offsets measured during clock faults, skipping nodes without a measurement."""
-    for fault in [fault for fault in faults if fault.family == FAMILY and fault.applied][:FAULTS_MAX]:
+    for fault in [fault for fault in faults if fault.description.has(Effect.SKEWS) and fault.applied][:FAULTS_MAX]:
         for node, evidence in fault.nodes.items():
             from_ms = _number(evidence.measured, "offset_ms")
             if evidence.status == "applied" and from_ms is not None:
@@ -104,7 +104,7 @@ def clock_offsets(back: Backdrop, id: str = "clocks") -> Figure | None:
         "Clocks, by node",
         "Measured offset from true time, on a common logarithmic scale. A clock above the line is ahead.",
         svg,
-        [(swatch(back.pattern(FAMILY)), "clock offset")],
+        [(swatch(back.pattern(found[0].fault.family)), "clock offset")],
         Table(["fault", "node", "kind", "from", "to", "initial offset", "final offset"], rows),
     )
 
@@ -131,8 +131,8 @@ def _shape(one: Wrong, back: Backdrop, y: Scale) -> Markup:
     words = f"{show(one.fault.id, 60)}: {show(one.node, 40)} {one.from_ms:+,.3f} ms"
     if one.to_ms != one.from_ms:
         words += f", ending at {one.to_ms:+,.3f} ms"
-    colour = back.look(FAMILY)[0]
-    area = tag("path", d=outline, class_="area", fill=f"url(#{back.pattern(FAMILY)})")
+    colour = back.look(one.fault.family)[0]
+    area = tag("path", d=outline, class_="area", fill=f"url(#{back.pattern(one.fault.family)})")
     dashes = "4 3" if one.kind == "strobe" else None
     line = tag(
         "path",

@@ -17,6 +17,8 @@ from typing import TYPE_CHECKING, Any
 from splitbrain.harness import __version__
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import FaultDescription
+from splitbrain.harness.contracts.faults.description import implied
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import violations
 from splitbrain.harness.judging.messages import Heard
@@ -62,6 +64,7 @@ class FaultRecord:
     resolved: Mapping[str, Any] = field(default_factory=dict)
     nodes: Mapping[str, NodeEvidence] = field(default_factory=dict)
     why: str = ""
+    declared: FaultDescription | None = None
 
     @classmethod
     def of(cls, raw: Mapping[str, Any]) -> FaultRecord:
@@ -81,7 +84,13 @@ class FaultRecord:
             raw.get("resolved") or {},
             nodes,
             str(raw.get("why") or ""),
+            FaultDescription.recorded("", {}, raw["description"]) if "description" in raw else None,
         )
+
+    @property
+    def description(self) -> FaultDescription:
+        """The description that was recorded with the fault, or else the implied one."""
+        return self.declared or implied(self.family, self.draw if isinstance(self.draw, Mapping) else None)
 
     @property
     def hit(self) -> list[str]:

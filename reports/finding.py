@@ -30,19 +30,7 @@ from splitbrain.reports.text import clean, count
 FILE = "finding.md"
 FAULTS_MAX = 20
 
-_ACTIONS = {
-    "kill": ("Kill {}", "restart"),
-    "power": ("Cut the power of {}", "restart"),
-    "pause": ("Pause {}", "resume"),
-    "partition": ("Partition the network ({})", "heal it"),
-    "membership": ("Remove {} from the cluster", "add it again"),
-    "packet": ("Disturb the packets that {} sends", "stop"),
-    "clock": ("Change the clock of {}", "reset it"),
-    "disk": ("Impair the disk of {}", "repair it"),
-    "corruption": ("Corrupt the files of {}", "restart"),
-    "limits": ("Limit the resources of {}", "lift the limit"),
-}
-"""Maps each bundled fault family to two phrases, which describe injecting and healing the fault."""
+_FIELD = re.compile(r"\{(\w+)\}")
 
 _DESCRIBED = ("nodes", "drops", "elected", "aimed", "roles")
 """The fault parameters that the report describes in words. `_step` omits them when it lists the other parameters."""
@@ -117,15 +105,18 @@ def _setting(plan: Plan) -> str:
 
 def _step(fault: FaultRecord) -> str:
     """Describes a fault, as in `At 1.200 s: Kill n1, just after an election; restart at 2.000 s.`"""
-    action, undo = _ACTIONS.get(fault.family, (f"Inject {_code(fault.family)} into {{}}", "heal it"))
-    text = action.replace("{}", _escaped(whom(fault)))
+    action, undo = fault.description.action, _escaped(fault.description.undo)
+    fields = {name: _plain(value) for name, value in fault.resolved.items()} | {"nodes": whom(fault)}
+    text = _escaped(_FIELD.sub(lambda field: fields.get(field[1], field[0]), action))
+    text = text or f"Inject {_code(fault.family)} into {_escaped(whom(fault))}"
+    described = (*_DESCRIBED, *_FIELD.findall(action))
     if fault.resolved.get("elected"):
         text += ", just after an election"
     if aimed := fault.resolved.get("aimed"):
         text += f", {_escaped(str(aimed))}"
-    if details := {name: value for name, value in fault.resolved.items() if name not in _DESCRIBED}:
+    if details := {name: value for name, value in fault.resolved.items() if name not in described}:
         text += f", with {_code(_plain(details))}"
-    ended = "" if fault.end_ns is None else f"; {undo} at {fault.end_ns / 1e9:.3f} s"
+    ended = "" if fault.end_ns is None or not undo else f"; {undo} at {fault.end_ns / 1e9:.3f} s"
     return f"At {fault.start_ns / 1e9:.3f} s: {text}{ended}."
 
 

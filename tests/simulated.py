@@ -20,9 +20,9 @@ from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.running.execution.active_faults import InForce
-from splitbrain.harness.running.execution.injector import FaultInjector, healing
+from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
+from splitbrain.harness.running.execution.faults.schedule import schedule
 from splitbrain.harness.running.execution.interpreter import interpret
-from splitbrain.harness.running.execution.schedule import schedule
 from splitbrain.harness.running.execution.watchdog import WATCHDOG, Watchdog
 from splitbrain.workloads.register import Register
 

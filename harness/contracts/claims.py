@@ -6,6 +6,8 @@ workload invariant. A negated claim (`{not: linearizable}`) expects a violation.
 A claim applies to a run if the claim lists every nemesis of the run. For example, a guarantee under partitions and
 kills also covers runs with only partitions, and runs without faults. There is one exception. A negated claim that lists
 nemeses does not apply to a run without faults, because the expected violation needs those faults.
+
+A guarantee also covers the faults that declare themselves no harsher than the listed ones (`FaultDescription.like`).
 """
 
 from __future__ import annotations
@@ -15,6 +17,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults.description import covers
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,5 +73,8 @@ class Claim:
 
     def speaks_for(self, workload: str, nemeses: Collection[str]) -> bool:
         """Returns whether the claim applies to a run with the given workload and nemeses."""
-        tried = self.nemeses.issuperset(nemeses) and not (self.expect.negated and self.nemeses and not nemeses)
-        return self.workload == workload and tried
+        if self.workload != workload:
+            return False
+        if self.expect.negated:
+            return self.nemeses.issuperset(nemeses) and bool(nemeses or not self.nemeses)
+        return all(covers(self.nemeses, family) for family in nemeses)

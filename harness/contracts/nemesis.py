@@ -59,6 +59,9 @@ class Nemesis(Protocol):
     The registered object is called with the JSON options of the plan's entry. Every nemesis accepts the option
     `interval`, in seconds. Faults last that long on average, and so do the pauses between faults. Unknown or malformed
     options raise `UsageError`.
+
+    A nemesis should also have the class attribute `description`, a `FaultDescription`. If effects or wording depend on
+    a fault's parameters, the optional method `describe(draw)` returns the description of that fault.
     """
 
     family: ClassVar[str]
@@ -72,7 +75,10 @@ class Nemesis(Protocol):
     interval_s: float
 
     def draw(self, random: random.Random) -> Mapping[str, Any]:
-        """Generates the JSON parameters of the next fault. Must have no side effects other than advancing `random`."""
+        """Generates the JSON parameters of the next fault. Must have no side effects other than advancing `random`.
+
+        The parameter `when` selects the fault's timing (`harness.running.execution.faults.timing`).
+        """
         ...
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:

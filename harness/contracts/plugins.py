@@ -63,7 +63,9 @@ def _installed() -> dict[str, dict[str, EntryPoint]]:
     points = entry_points()
     for group in points.groups:
         if group.startswith("splitbrain."):
-            found[group.removeprefix("splitbrain.")] = {point.name: point for point in points.select(group=group)}
+            # A third party's plugin keeps its name when a later release bundles a plugin with the same name.
+            ranked = sorted(points.select(group=group), key=lambda point: not point.value.startswith("splitbrain."))
+            found[group.removeprefix("splitbrain.")] = {point.name: point for point in ranked}
     return found
 
 

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from itertools import compress
 from typing import Any
 
-from splitbrain.harness.contracts.faults import RESTARTS, FaultSpan, Status
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status
 from splitbrain.harness.contracts.observations import COMMAND
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging.answers import Answers
@@ -126,7 +126,7 @@ def _family(answers: Answers, spans: Sequence[FaultSpan]) -> FamilyCoverage:
     for span in spans:
         if not span.applied:
             continue
-        end_ns = _next_start(span, spans) if span.family in RESTARTS else span.end_ns
+        end_ns = _next_start(span, spans) if span.has(Effect.RESTARTS) else span.end_ns
         for row in (_overlapping if is_commands else Answers.between)(answers, span.start_ns, end_ns):
             if seen[row] < _ANSWERED:
                 inside = answers.outcome[row] == Type.OK and (is_commands or answers.completed_ns[row] <= end_ns)

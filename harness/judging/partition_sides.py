@@ -18,7 +18,8 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from splitbrain.harness.contracts.faults import CUTS, STOPS, FaultSpan, Status
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status
+from splitbrain.harness.contracts.faults.description import STOPPING
 from splitbrain.harness.contracts.nemesis import ROLES
 
 
@@ -73,14 +74,15 @@ def regime_at(timeline: Sequence[Regime], time_ns: int) -> Regime:
 
 def _sides(active: Sequence[FaultSpan], nodes: Sequence[str]) -> dict[str, Side]:
     if any(
-        span.status is Status.INDETERMINATE and not span.resolved and span.family in CUTS | STOPS for span in active
+        span.status is Status.INDETERMINATE and not span.resolved and span.has(Effect.CUTS, *STOPPING)
+        for span in active
     ):
         return dict.fromkeys(nodes, Side.UNKNOWN)
     down: set[str] = set()
     cut: set[tuple[str, str]] = set()
     for span in active:
         spared = {node for node, evidence in span.nodes.items() if evidence.status is Status.SKIPPED}
-        if span.family in STOPS:
+        if span.has(*STOPPING):
             down |= {*span.resolved.get("nodes", ()), *span.nodes} - spared
         for receiver, senders in span.resolved.get("drops", {}).items():
             if receiver not in spared:

@@ -8,14 +8,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.contracts.errors import NodeError
-from splitbrain.harness.contracts.faults import RESTARTS, FaultSpan, nemesis_ops
+from splitbrain.harness.contracts.faults import FaultSpan, nemesis_ops
+from splitbrain.harness.contracts.faults.description import STARTING
 from splitbrain.harness.contracts.operation import Type
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
-
-_RESTARTING = RESTARTS | {"disk", "limits"}
-"""The kinds of fault after which nodes are restarted from their existing data."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +33,7 @@ class FailedStart:
 
 def failed_starts(history: History, faults: Sequence[FaultSpan]) -> Iterator[FailedStart]:
     """Yields each failed attempt to restart a node, in history order."""
-    healed = {index: fault for fault in faults if fault.family in _RESTARTING for index in fault.ops}
+    healed = {index: fault for fault in faults if fault.has(*STARTING) for index in fault.ops}
     invoked_ns: dict[int | None, int] = {}
     for op in nemesis_ops(history) if healed else ():
         if op.type is Type.INVOKE:

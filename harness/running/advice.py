@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.units import format_duration
-from splitbrain.harness.running.execution.schedule import first_start_s
+from splitbrain.harness.running.execution.faults.schedule import first_start_s
 from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.planning.nemesis_packages import PACKAGES
 

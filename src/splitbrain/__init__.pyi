@@ -22,8 +22,10 @@ from splitbrain.harness.contracts.errors import NodeError as NodeError
 from splitbrain.harness.contracts.errors import SplitbrainError as SplitbrainError
 from splitbrain.harness.contracts.errors import Unsupported as Unsupported
 from splitbrain.harness.contracts.errors import UsageError as UsageError
+from splitbrain.harness.contracts.faults import Effect as Effect
 from splitbrain.harness.contracts.faults import Evidence as Evidence
 from splitbrain.harness.contracts.faults import Fault as Fault
+from splitbrain.harness.contracts.faults import FaultDescription as FaultDescription
 from splitbrain.harness.contracts.faults import Injection as Injection
 from splitbrain.harness.contracts.generators import Generator as Generator
 from splitbrain.harness.contracts.history import History as History

@@ -19,6 +19,14 @@ from rich.console import Console
 
 from splitbrain.harness.cli.show import console as console
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import Evidence
+from splitbrain.harness.contracts.faults.description import implied
+from splitbrain.harness.contracts.faults.effect_check import why_no_effect
+from splitbrain.harness.contracts.generators.context import Context
+from splitbrain.harness.contracts.generators.protocol import Answer, Generator, node
+from splitbrain.harness.contracts.nemesis import Nemesis
+from splitbrain.harness.contracts.randomness import Streams
+from splitbrain.harness.running.execution.faults.schedule import FAILOVER, HANDOVER, ROTATION, schedule, when_of
 from splitbrain.harness.running.planning import documents
 from splitbrain.harness.running.planning.plan import CONCURRENCY_MAX as CONCURRENCY_MAX
 from splitbrain.harness.running.planning.plan import NODES_MAX as NODES_MAX
@@ -36,11 +44,49 @@ BEGIN_S = 1_767_225_602
 STANDARD_FAULTS: Mapping[str, Mapping[str, Any]] = {"partition": {}, "kill": {"targets": "all"}}
 STANDARD_SHARE = 4
 TIMES_S = (20.0, 30.0)
+CUTS, SHAPES, SCARCITIES = frozenset({"partition"}), frozenset({"packet"}), frozenset({"limits"})
+RESTARTS = frozenset({"kill", "power", "corruption"})
+STOPS = RESTARTS | {"pause", "membership"}
+STAYS = 3
+NODES_MIN = {"membership": 4, "pause": 2, "partition": 2, "packet": 2}
+NOT_CLAIMED = ("corruption",)
+CLOCK_FAMILY = "clock"
 
 Lines = Console
 lines = console
 PlainPart = PluginSpec
 PlainPlan = Plan
+
+
+def why_never_bit(family: str, resolved: Mapping[str, Any], healed: Mapping[str, Evidence]) -> str:
+    return why_no_effect(implied(family), resolved, healed)
+
+
+def fails_over(nemesis: Nemesis, streams: Streams) -> bool:
+    return bool(when_of(nemesis, streams) == FAILOVER)
+
+
+def hands_over(nemesis: Nemesis, streams: Streams) -> bool:
+    return bool(when_of(nemesis, streams) == HANDOVER)
+
+
+def rotates(nemesis: Nemesis, streams: Streams) -> bool:
+    return bool(when_of(nemesis, streams) == ROTATION)
+
+
+@node
+class Schedule(Generator):
+    """The ordinary schedule of a nemesis, beginning with the pause before fault `number`."""
+
+    nemesis: Nemesis
+    streams: Streams
+    only: frozenset[str]
+    number: int
+    stage: str
+    due: int
+
+    def op(self, ctx: Context) -> Answer:
+        return schedule(self.nemesis, self.streams, self.only, first=self.number).op(ctx)
 
 
 def whole(name: str, value: object) -> int:

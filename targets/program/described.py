@@ -17,6 +17,7 @@ from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, StartsClients
 from splitbrain.harness.contracts.command_suite import WORKLOAD, CommandSuite
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
+from splitbrain.harness.contracts.faults.description import installed_description
 from splitbrain.harness.contracts.observations import NO_CRASH
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.service import system_of
@@ -40,12 +41,6 @@ from splitbrain.workloads.register import Register
 READY_S_MAX = 60.0
 ANSWER_S_MAX = 1.0
 POLL_S = 0.1
-
-NOT_CLAIMED = ("corruption",)
-"""The faults that claims exclude by default, because few programs are designed to survive these faults.
-
-A claim can cover these faults by listing them under `nemeses`.
-"""
 
 
 class Described:
@@ -214,7 +209,8 @@ class Described:
         """
         name = plugins.spelled("checkers", Expectation.parse(promise.expect).name)
         able = [one for one in self.workloads if name in (*plugins.load("workloads", one).expectations, NO_CRASH)]
-        faults = [name for name in plugins.names("nemeses") if name not in NOT_CLAIMED]
+        described = {name: installed_description(name) for name in plugins.names("nemeses")}
+        faults = [name for name, one in described.items() if one.claimed_by_default and not one.on_request]
         return [
             Claim.of(name, promise.expect, workload=workload, nemeses=promise.nemeses or faults)
             for workload in ([promise.workload] if promise.workload else able or self.workloads[:1])

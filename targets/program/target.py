@@ -17,7 +17,6 @@ from splitbrain.harness.contracts.target import CommandService, Daemon
 from splitbrain.harness.running.planning import documents
 from splitbrain.targets.program import templates
 from splitbrain.targets.program.described import ANSWER_S_MAX as ANSWER_S_MAX
-from splitbrain.targets.program.described import NOT_CLAIMED as NOT_CLAIMED
 from splitbrain.targets.program.described import POLL_S as POLL_S
 from splitbrain.targets.program.described import READY_S_MAX as READY_S_MAX
 from splitbrain.targets.program.described import Described

@@ -18,7 +18,8 @@ from zlib import crc32
 from splitbrain.harness.batch.campaign.message_counts import MessageCounts
 from splitbrain.harness.batch.campaign.observations import FAULTS_MAX, MOMENTS_MAX, TIME_MS_MAX, FaultAt, Observations
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.faults import STOPS, Status, family_of, phases
+from splitbrain.harness.contracts.faults import Status, family_of, phases
+from splitbrain.harness.contracts.faults.description import STOPPING, installed_description
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import assertions
 from splitbrain.harness.contracts.operation import Type
@@ -135,7 +136,7 @@ def _overlaps(faults: Sequence[FaultAt]) -> Iterator[str]:
         for other, other_ms, _ in faults[number + 1 :]:
             if other_ms < at_ms + lasts_ms and family_of(other) != family:
                 yield f"fault {family_of(other)} during {family}"
-    yield f"stops {_size(sum(family_of(id) in STOPS for id, _, _ in faults))}"
+    yield f"stops {_size(sum(installed_description(family_of(id)).has(*STOPPING) for id, _, _ in faults))}"
 
 
 def _logs(folder: Path) -> Iterator[str]:

@@ -8,7 +8,7 @@ from random import Random
 
 from splitbrain.harness.batch.campaign.observations import FAULTS_MAX, Derivation, FaultAt, Observations
 from splitbrain.harness.batch.campaign.random_plan import draw_or_try
-from splitbrain.harness.batch.campaign.search_space import NODES_MIN, SearchSpace
+from splitbrain.harness.batch.campaign.search_space import SearchSpace, nodes_min
 from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.running.planning.plan import FaultTime, Plan
 
@@ -28,7 +28,7 @@ SHORTLY_MS = (0, 1, 2, 5, 10, 20, 50, 100, 200)
 NUMBERS = 1000
 """The upper bound on the number in a fault id.
 
-That number determines the fault's parameters (`harness.running.execution.schedule`).
+That number determines the fault's parameters (`harness.running.execution.faults.schedule`).
 """
 
 
@@ -104,7 +104,7 @@ def made_of(menu: SearchSpace, varied: Derivation) -> Plan:
         for part in draw_or_try(menu, seed).nemeses:
             families = {one.name for one in (*nemeses, part)}
             fits = any(promised.issuperset(families) for promised in menu.promised[plan.workload.name])
-            roomy = plan.nodes >= NODES_MIN.get(part.name, 1)
+            roomy = plan.nodes >= nodes_min(part.name)
             if fits and roomy and len(families) > len(nemeses):
                 nemeses.append(part)
     load = None if varied.load == varied.seed else varied.load

@@ -20,7 +20,7 @@ from typing import Any
 
 from splitbrain.harness.batch.campaign.scheduled_plan import CLIENTS, EXTENSION, ROOM, TIME_S, scheduled_plan
 from splitbrain.harness.batch.campaign.schedules import FAMILIES_MAX
-from splitbrain.harness.batch.campaign.search_space import STAYS, SearchSpace
+from splitbrain.harness.batch.campaign.search_space import SearchSpace, nodes_min
 from splitbrain.harness.contracts.randomness import Streams, dealt
 from splitbrain.harness.contracts.target import Trial
 from splitbrain.harness.contracts.units import duration_s
@@ -177,7 +177,8 @@ def _interval(asked_s: float | None, time_s: float, random: Random) -> str:
 
 def _nodes(usual: int | None, families: Sequence[str], random: Random) -> int:
     possible = sorted({*NODES, usual or NODES[-1]})
-    return random.choice([nodes for nodes in possible if nodes > STAYS or "membership" not in families])
+    least = max(map(nodes_min, families), default=1)
+    return random.choice([nodes for nodes in possible if nodes >= least] or [least])
 
 
 def _rate(options: Mapping[str, Any], random: Random) -> Any:

@@ -13,7 +13,7 @@ from typing import Any
 
 from splitbrain.harness.batch.campaign.pairing import paired
 from splitbrain.harness.batch.campaign.schedules import Schedule
-from splitbrain.harness.batch.campaign.search_space import NODES_MIN, STAYS, SearchSpace
+from splitbrain.harness.batch.campaign.search_space import SearchSpace, nodes_min
 from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.nemesis import ROLES
 from splitbrain.harness.contracts.randomness import Streams
@@ -105,10 +105,10 @@ def _nodes_and_faults(
     nodes = menu.bounds.nodes or random.choice(schedule.nodes)
     regime = random.choice([one for one in menu.regimes[workload] if schedule.fits(one)])
     # A larger cluster costs more, so it is not enlarged for a fault that the schedule can do without.
-    usable = [family for family in regime if family != "membership" or nodes > STAYS]
+    usable = [family for family in regime if nodes_min(family) <= max(nodes, 2)]
     faults = schedule.faults(usable if usable and schedule.fits(usable) else regime, random)
-    is_too_small = nodes <= STAYS and any(one.name == "membership" for one in faults)
-    return menu.bounds.nodes or (STAYS + 2 if is_too_small else nodes), faults
+    least = max((nodes_min(one.name) for one in faults), default=1)
+    return menu.bounds.nodes or (nodes if nodes >= least else least | 1), faults
 
 
 def _interval_s(
@@ -132,7 +132,7 @@ def _nemesis(menu: SearchSpace, fault: PluginSpec, role: str | None, interval_s:
     options = fault.options | {"interval": f"{interval_s * 1000:g}ms"}
     if fault.name == "power" and menu.runs_programs and random.random() < SYNCED_SETUPS:
         options["sync_setup"] = True
-    if role and (menu.exposed(fault.name, role) or 0) >= NODES_MIN.get(fault.name, 1):
+    if role and (menu.exposed(fault.name, role) or 0) >= nodes_min(fault.name):
         options[ROLES] = [role]
     else:
         role = None

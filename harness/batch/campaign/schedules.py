@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from random import Random
 from typing import Any
 
+from splitbrain.harness.contracts.faults.description import installed_description
 from splitbrain.harness.contracts.workload import LOST_WRITES, STALE_READS
 from splitbrain.harness.running.planning.plan import PluginSpec
 from splitbrain.harness.running.planning.swarm import LATENCY, STALLS, SYNC, Condition
@@ -26,17 +27,6 @@ RATES = (20, 50, 100, 200)
 
 At the lowest rate, a new leader often has no entry of its own yet, and logs of different terms have similar lengths.
 """
-
-VICTIMS = ("one", "minority", "majority", "all", "primaries", "followers")
-GRUDGES = ("one", "halves", "majority", "ring", "bridge", "one_way", "primaries")
-
-_SWARMED = {
-    "kill": ("targets", VICTIMS),
-    "power": ("targets", VICTIMS),
-    "pause": ("targets", ("one", "minority", "majority", "primaries")),
-    "partition": ("grudges", GRUDGES),
-}
-"""Maps a fault family to one of its options and that option's possible values. Each run uses a random subset."""
 
 Alternatives = Sequence[PluginSpec]
 """Interchangeable nemeses in a fault schedule. Each run uses one of them."""
@@ -98,10 +88,8 @@ class Schedule:
 
 
 def _swarmed(family: str, random: Random) -> PluginSpec:
-    if family not in _SWARMED:
-        return _fault(family)
-    option, values = _SWARMED[family]
-    return _fault(family, **{option: random.sample(values, random.randint(1, len(values)))})
+    variations = installed_description(family).variations.items()
+    return _fault(family, **{name: random.sample(one, random.randint(1, len(one))) for name, one in variations})
 
 
 def _fault(family: str, **options: Any) -> PluginSpec:

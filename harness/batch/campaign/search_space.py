@@ -17,6 +17,7 @@ from splitbrain.harness.batch.campaign.schedules import SCHEDULES, SWARM, Schedu
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
+from splitbrain.harness.contracts.faults.description import Effect, covered, installed_description
 from splitbrain.harness.contracts.nemesis import MeetsTarget
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
@@ -25,16 +26,6 @@ from splitbrain.harness.contracts.target import Target, Trial, optional
 from splitbrain.harness.running.planning.experiment import cluster_class, make
 from splitbrain.harness.running.planning.nemesis_packages import ALL, PACKAGES
 from splitbrain.harness.running.planning.plan import PluginSpec
-
-STAYS = 3
-"""The number of nodes that the `membership` nemesis always keeps. That nemesis therefore needs a larger cluster."""
-
-NODES_MIN = {"membership": STAYS + 1, "pause": 2, "partition": 2, "packet": 2}
-"""The minimum cluster size for each fault family.
-
-On a smaller cluster every run is inconclusive: `membership` cannot remove a node, `pause` leaves no node to respond,
-and the network faults have no link to act on.
-"""
 
 TIMED = frozenset({"availability", "contained", "recovers", "converges", "catches-up", "staleness", "stale-reads"})
 """The checkers whose verdict depends on how fast the system is."""
@@ -106,7 +97,17 @@ class SearchSpace:
 
 
 def _exposed(system: System, family: str, role: str | None = None) -> int:
-    return sum(not node.is_spared(family) and role in (None, node.role) for node in system.nodes)
+    kinds = (family, *installed_description(family).like)
+    return sum(not any(map(node.is_spared, kinds)) and role in (None, node.role) for node in system.nodes)
+
+
+def nodes_min(family: str) -> int:
+    """Returns the size of the smallest cluster on which a run with the fault family can be conclusive.
+
+    A pause needs a second node that responds.
+    """
+    description = installed_description(family)
+    return max(description.nodes_min, 2 if description.has(Effect.PAUSES) else 1)
 
 
 def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
@@ -130,7 +131,8 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     system = system_of(target, names) if names else None
     if named is None and system:
         missing |= _too_few_nodes(target, system)
-    promised = {name: [one.nemeses for one in _claims(target, name)] for name in bounds.workloads or target.workloads}
+    claims = {name: _claims(target, name) for name in bounds.workloads or target.workloads}
+    promised = {name: [covered(one.nemeses, named or ()) for one in each] for name, each in claims.items()}
     regimes = {workload: found for workload, sets in promised.items() if (found := _regimes(sets, missing, named))}
     if not regimes:
         raise UsageError(
@@ -138,7 +140,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
             f"{', '.join(named or ()) or 'no faults'}: a campaign tests only what a target claims"
         )
     trials = optional(target, "trials")
-    if bounds.nodes == NODES_MIN["partition"]:
+    if bounds.nodes == 2:
         trials = tuple(map(_with_default_grudges, trials))
     cluster = cluster_class(PluginSpec(name=bounds.cluster), target)
     capabilities = cluster.probe()
@@ -153,7 +155,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         loads={workload: loads(target, workload) for workload in regimes},
         recovery_s=optional(target, "recovery_s") or None,
         revealing={workload: revealing(target, workload) for workload in regimes},
-        timed={name: [one.nemeses for one in _claims(target, name) if _is_timed(one)] for name in regimes},
+        timed={name: [covered(one.nemeses, named or ()) for one in claims[name] if _is_timed(one)] for name in regimes},
         variants=[one for one in optional(target, "variants") if _keeps_claims(target, asked, one)],
         cluster=cluster,
         schedules=[one.only(partial(_is_possible, capabilities)) for one in SCHEDULES if smallest <= min(one.nodes)],
@@ -228,7 +230,7 @@ def _missing(target: Target, cluster: str, named: Collection[str] | None) -> dic
     if reason := capabilities.get("available"):
         raise Unsupported(f"cluster {cluster} cannot be used here: {reason}")
     found = {}
-    for family in sorted({family for claim in target.claims for family in claim.nemeses} | set(named or ())):
+    for family in sorted(_claimed(target) | set(named or ())):
         nemesis = make("nemeses", PluginSpec(name=family))
         reasons = [
             why for need in sorted(nemesis.needs) if (why := capabilities.get(need, "it does not support this fault"))
@@ -243,13 +245,17 @@ def _missing(target: Target, cluster: str, named: Collection[str] | None) -> dic
     return found
 
 
+def _claimed(target: Target) -> set[str]:
+    return {family for listed in {claim.nemeses for claim in target.claims} for family in covered(listed)}
+
+
 def _too_few_nodes(target: Target, system: System) -> dict[str, str]:
     found = {}
-    for family in sorted({family for claim in target.claims for family in claim.nemeses}):
-        least, exposed = NODES_MIN.get(family, 1), _exposed(system, family)
+    for family in sorted(_claimed(target)):
+        least, exposed = nodes_min(family), _exposed(system, family)
         if len(system.nodes) < least:
             found[family] = f"it needs at least {least} nodes"
-        elif exposed < (least if family != "pause" else 1):  # a spared node can respond during a pause
+        elif exposed < installed_description(family).nodes_min:  # a spared node can respond during a pause
             found[family] = f"the target spares {len(system.nodes) - exposed} of its {len(system.nodes)} nodes"
     return found
 

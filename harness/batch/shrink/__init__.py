@@ -1,8 +1,8 @@
 """Shrinking, which searches for a smaller plan that still violates the same claim.
 
 The result shows which faults, duration, nodes and clients the failure needs. Every fault has its own random stream
-(`harness.running.execution.schedule`), so removing a fault does not change the parameters of the other faults. Later
-faults move only by the time that was spent injecting the removed fault.
+(`harness.running.execution.faults.schedule`), so removing a fault does not change the parameters of the other faults.
+Later faults move only by the time that was spent injecting the removed fault.
 
 Two alternatives were rejected. Removing single operations gives a different run, because a client's next operation
 depends on earlier responses; the checkers already report the few conflicting operations. Inferring the responsible

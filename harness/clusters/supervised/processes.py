@@ -56,6 +56,7 @@ class Processes:
         self.now: Callable[[], int] = time.monotonic_ns
         self._kills: Counter[str] = Counter()
         self._starts: Counter[str] = Counter()
+        self._launching: set[str] = set()
         self._started: dict[str, tuple[Node, Daemon]] = {}
         self._exits: list[Exit] = []
 
@@ -98,10 +99,16 @@ class Processes:
         starting: list[Node] = []
         for node in self._named(nodes):
             state = self.states()[node.name]
-            if state == STOPPED:
+            if node.name in self._launching:
+                evidence[node.name] = Evidence(Status.SKIPPED, why="the node was starting")
+            elif state == STOPPED:
                 starting.append(node)
             else:
                 evidence[node.name] = Evidence(Status.SKIPPED, why=f"the node was {state}")
+        # The launches begin in the loop's next iteration. Until then, another call would find the nodes stopped.
+        names = {node.name for node in starting}
+        self._launching |= names
+        asyncio.get_running_loop().call_soon(self._launching.difference_update, names)
         results = await asyncio.gather(*map(self._start, starting), return_exceptions=True)
         if unexpected := [one for one in results if isinstance(one, BaseException) and not isinstance(one, NodeError)]:
             raise unexpected[0]

@@ -5,39 +5,28 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from splitbrain.harness.contracts.faults.description import Effect, FaultDescription
 from splitbrain.harness.contracts.faults.evidence import Evidence
-
-CUTS = frozenset({"partition"})
-"""The kinds of fault that cut network links. The history lists the cut links in `resolved["drops"]`."""
-
-SHAPES = frozenset({"packet"})
-"""The kinds of fault that alter packets. Their evidence includes counters named `..._packets`."""
 
 _HAPPENED = {"loss": "lost_packets", "duplicate": "duplicated_packets", "reorder": "reordered_packets"}
 
-SCARCITIES = frozenset({"limits"})
-"""The kinds of fault that have an effect only if a service reaches a resource limit."""
-
 _SHORTAGE = frozenset({"throttled_ms", "limit_hits", "oom_kills"})
 
-STOPS = frozenset({"kill", "pause", "power", "corruption", "membership"})
-"""The kinds of fault that stop a node's service or remove the node from the cluster."""
 
-RESTARTS = frozenset({"kill", "power", "corruption"})
-"""The kinds of fault that make a service restart from the data on its disk."""
-
-
-def why_never_bit(family: str, resolved: Mapping[str, Any], healed: Mapping[str, Evidence]) -> str:
+def why_no_effect(description: FaultDescription, resolved: Mapping[str, Any], healed: Mapping[str, Evidence]) -> str:
     """Returns a message if the counters of a healed fault show that the fault had no effect.
 
     `healed` is the evidence that was collected when the fault was healed. Returns an empty string if the fault had an
     effect or the evidence has no counters.
     """
-    if family in CUTS and _dropped(healed) == 0:
+    if description.counter:
+        idle = _counted(healed, description.counter.__eq__) == 0
+        return f"no effect: the counter {description.counter} stayed at 0 while the fault was active" if idle else ""
+    if description.has(Effect.CUTS) and _dropped(healed) == 0:
         return "no effect: nothing was dropped while the fault was active"
-    if family in SHAPES and _shaped(healed, resolved.get("shape") or {}) == 0:
+    if description.has(Effect.DEGRADES) and _shaped(healed, resolved.get("shape") or {}) == 0:
         return "no effect: no packet was affected while the fault was active"
-    if family in SCARCITIES and _counted(healed, _SHORTAGE.__contains__) == 0:
+    if description.has(Effect.IMPAIRS) and _counted(healed, _SHORTAGE.__contains__) == 0:
         return "no effect: the limit was never reached while the fault was active"
     if _counted(healed, "affected_accesses".__eq__) == 0:
         return "no effect: no access to the disk was affected while the fault was active"

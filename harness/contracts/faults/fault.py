@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from splitbrain.harness.contracts.faults.description import Effect, FaultDescription, implied
 from splitbrain.harness.contracts.faults.evidence import Evidence, Status
 
 
@@ -27,11 +28,13 @@ class Fault:
 class Injection:
     """The result of injecting a fault: the affected nodes, and the evidence from each node.
 
-    `harness.contracts.faults` describes the format of `resolved`.
+    `harness.contracts.faults` describes the format of `resolved`. `description` replaces the nemesis's own, for a
+    fault whose effects are known only afterwards.
     """
 
     resolved: Mapping[str, Any]
     nodes: Mapping[str, Evidence]
+    description: FaultDescription | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +63,16 @@ class FaultSpan:
     status: Status
     why: str
     ops: tuple[int, ...]
+    declared: FaultDescription | None = None
+
+    @property
+    def description(self) -> FaultDescription:
+        """The description that was recorded with the fault, or else the implied one."""
+        return self.declared or implied(self.family, self.draw)
+
+    def has(self, *effects: Effect) -> bool:
+        """Returns whether the fault has any of the given effects."""
+        return self.description.has(*effects)
 
     @property
     def applied(self) -> bool:
@@ -75,6 +88,7 @@ class FaultSpan:
         return {
             "id": self.id,
             "family": self.family,
+            "description": self.description.to_json(),
             "status": self.status.value,
             "why": self.why,
             "injected_at_ns": self.injected_at_ns,

@@ -8,7 +8,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.contracts.errors import HistoryError
-from splitbrain.harness.contracts.faults.effect_check import why_never_bit
+from splitbrain.harness.contracts.faults.description import FaultDescription
+from splitbrain.harness.contracts.faults.effect_check import why_no_effect
 from splitbrain.harness.contracts.faults.evidence import Evidence, Status
 from splitbrain.harness.contracts.faults.fault import FaultSpan
 from splitbrain.harness.contracts.faults.marks import load_end_ns, nemesis_ops
@@ -49,7 +50,8 @@ def _invoked(drafts: dict[str, _Draft], step: str, family: str, fault: str, op: 
     if step == "start":
         if draft is not None:
             raise HistoryError(f"event {op.index}: fault {fault!r} is started a second time; fault ids must be unique")
-        drafts[fault] = _Draft(fault, family, op.time, _mapping(op, "draw"), ops=[op.index])
+        draw = _mapping(op, "draw")
+        drafts[fault] = _Draft(fault, family, op.time, draw, _description(op, family, draw), ops=[op.index])
     elif draft is not None:
         draft.end_ns = op.time if draft.end_ns is None else draft.end_ns
         draft.ops.append(op.index)
@@ -63,6 +65,7 @@ class _Draft:
     family: str
     injected_at_ns: int
     draw: Mapping[str, Any]
+    description: FaultDescription
     resolved: Mapping[str, Any] = field(default_factory=dict)
     start_ns: int | None = None
     end_ns: int | None = None
@@ -79,6 +82,8 @@ class _Draft:
         elif isinstance(op.value, Mapping) and "nodes" in op.value:
             self.resolved = _mapping(op, "resolved")
             self.injected = _evidence(op)
+            if "description" in op.value:
+                self.description = _description(op, self.family, self.draw)
         else:
             self.problems.append("the injection left no evidence")
 
@@ -111,6 +116,7 @@ class _Draft:
             status,
             "; ".join(filter(None, [why, *self.problems])),
             tuple(self.ops),
+            self.description,
         )
 
     def _judged(self) -> tuple[Status, str]:
@@ -118,8 +124,8 @@ class _Draft:
             return Status.INDETERMINATE, "" if self.problems else "the injection never completed"
         statuses = {one.status for one in self.injected.values()}
         if Status.APPLIED in statuses:
-            never_bit = why_never_bit(self.family, self.resolved, self.healed)
-            return (Status.INDETERMINATE, never_bit) if never_bit else (Status.APPLIED, "")
+            idle = why_no_effect(self.description, self.resolved, self.healed)
+            return (Status.INDETERMINATE, idle) if idle else (Status.APPLIED, "")
         reasons = sorted(f"{node}: {one.why or one.status.value}" for node, one in self.injected.items())
         status = Status.INDETERMINATE if statuses - {Status.SKIPPED} else Status.SKIPPED
         return status, ", ".join(reasons) or "no node was affected"
@@ -137,6 +143,13 @@ def _merged(start: Evidence, stop: Evidence | None) -> Evidence:
     for name, value in stop.measured.items():
         measured[name if measured.get(name, value) == value else f"healed_{name}"] = value
     return Evidence(start.status, measured, "; ".join(dict.fromkeys(filter(None, (start.why, stop.why)))))
+
+
+def _description(op: Operation, family: str, draw: Mapping[str, Any]) -> FaultDescription:
+    try:
+        return FaultDescription.recorded(family, draw, op.value.get("description"))
+    except ValueError as problem:
+        raise HistoryError(f"event {op.index}: {problem}") from problem
 
 
 def _evidence(op: Operation) -> dict[str, Evidence]:

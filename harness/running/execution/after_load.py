@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, Generator, node
-from splitbrain.harness.running.execution.injector import FaultInjector
+from splitbrain.harness.running.execution.faults.injector import FaultInjector
 
 
 @node

@@ -25,7 +25,7 @@ from splitbrain.harness.contracts.target import Replicated, WritesLogs
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.after_load import AfterLoad, IfConnected
 from splitbrain.harness.running.execution.background import background
-from splitbrain.harness.running.execution.injector import FaultInjector, healing
+from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
 from splitbrain.harness.running.execution.interpreter import interpret
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.execution.live_checks import Standings, Stop, Watch, until_violation

@@ -10,14 +10,12 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.extension import extended, has_coverage
-from splitbrain.harness.running.execution.failover import fails_over
-from splitbrain.harness.running.execution.handover import hands_over, quiet_in_handovers
-from splitbrain.harness.running.execution.injector import FaultInjector, healing
+from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
+from splitbrain.harness.running.execution.faults.pacing import paced
+from splitbrain.harness.running.execution.faults.schedule import schedule, when_of
+from splitbrain.harness.running.execution.faults.timed_faults import faults_of
+from splitbrain.harness.running.execution.faults.timing import timing_of
 from splitbrain.harness.running.execution.live_checks import Recorded
-from splitbrain.harness.running.execution.pacing import paced
-from splitbrain.harness.running.execution.rotation import rotates
-from splitbrain.harness.running.execution.schedule import schedule
-from splitbrain.harness.running.execution.timed_faults import faults_of
 from splitbrain.harness.running.execution.traffic import InferredLeaders
 from splitbrain.harness.running.planning.aiming import Aimed
 from splitbrain.harness.running.planning.experiment import Experiment
@@ -36,8 +34,8 @@ def load_of(experiment: Experiment, injectors: Sequence[FaultInjector], recorded
     plan, streams = experiment.plan, experiment.streams
     faults = [_faults(experiment, injector) for injector in injectors]
     operations = clients(experiment.workload.generator())
-    if [one for one in injectors if hands_over(one.nemesis, streams)]:
-        operations = quiet_in_handovers(operations)
+    for injector in injectors:
+        operations = timing_of(when_of(injector.nemesis, streams)).load(operations)
     load = any(operations, *faults)
     keys = getattr(experiment.workload, "keys_to_write", 0)
 
@@ -56,7 +54,7 @@ def _faults(experiment: Experiment, injector: FaultInjector) -> Generator:
     plan, streams, nemesis = experiment.plan, experiment.streams, injector.nemesis
     peers = _peers(experiment, nemesis)
     planned = faults_of(nemesis, streams, plan.faults, plan.fault_times, plan.await_recovery, peers)
-    if plan.fault_times or not plan.extend or not (fails_over(nemesis, streams) or rotates(nemesis, streams)):
+    if plan.fault_times or not plan.extend or not timing_of(when_of(nemesis, streams)).never_heals_all:
         return planned
 
     def ordinary(_: object) -> Generator:

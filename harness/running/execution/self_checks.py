@@ -18,7 +18,7 @@ from splitbrain.harness.running.execution.commands.launcher import Launcher
 from splitbrain.harness.running.execution.commands.runner import Runner
 from splitbrain.harness.running.execution.commands.selection import select
 from splitbrain.harness.running.execution.exits import ExitObserver
-from splitbrain.harness.running.execution.injector import FaultInjector, healing
+from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.execution.sdk_messages import POLL_S, SdkObserver
 from splitbrain.harness.running.execution.watchdog import LOOK_S, WATCHDOG

@@ -14,6 +14,7 @@ from typing import Any, cast
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
+from splitbrain.harness.contracts.faults.description import description_of
 from splitbrain.harness.contracts.nemesis import (
     ROLES,
     ChecksNodes,
@@ -38,7 +39,8 @@ def aimed(nemesis: Nemesis, system: System, options: Mapping[str, Any]) -> Nemes
     """
     family = nemesis.family
     spared = _named(system, family, SPARE, options.get(SPARE) or [])
-    allowed = [node.name for node in system.nodes if not node.is_spared(family) and node.name not in spared]
+    kinds = (family, *description_of(nemesis).like)
+    allowed = [node.name for node in system.nodes if not any(map(node.is_spared, kinds)) and node.name not in spared]
     wanted = _named(system, family, ROLES, options[ROLES]) if options.get(ROLES) else allowed
     nodes = [name for name in allowed if name in wanted]
     if nodes == system.names and len(system.roles) == 1:

@@ -21,7 +21,7 @@ from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, HasKind
 from splitbrain.harness.contracts.command_suite import HasCommandSuite
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults import family_of
-from splitbrain.harness.contracts.faults.effect_check import STOPS
+from splitbrain.harness.contracts.faults.description import STOPPING, description_of
 from splitbrain.harness.contracts.nemesis import AlwaysSkipped, ChecksNodes, MeetsTarget, Nemesis
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.service import system_of
@@ -319,7 +319,9 @@ def check_nodes(experiment: Experiment) -> None:
 def _check_nemesis(nemesis: Nemesis, plan: Plan) -> None:
     if isinstance(nemesis, ChecksNodes):
         nemesis.check_nodes(plan.node_names)
-    if plan.keep_quorum and plan.nodes < 3 and nemesis.family in STOPS:
+    elif plan.nodes < (least := description_of(nemesis).nodes_min):
+        raise AlwaysSkipped(f"{nemesis.family} needs at least {least} nodes, but this cluster has {plan.nodes}")
+    if plan.keep_quorum and plan.nodes < 3 and description_of(nemesis).has(*STOPPING):
         raise AlwaysSkipped(
             f"{nemesis.family} with keep_quorum needs at least 3 nodes, but this cluster has {plan.nodes}: "
             "every fault would be skipped"

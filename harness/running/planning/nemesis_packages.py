@@ -5,8 +5,8 @@
 
 The options of a package apply to each member, unless the plan has a separate entry for that member. `all` selects every
 installed family that the cluster and the target support. If the plan has no expectations, `all` selects only the
-families that the target's claims cover. The stored plan lists the individual families, so that the run can be replayed
-on another machine.
+families that the target's claims cover. A family that is injected only on request is selected only if a claim lists it.
+The stored plan lists the individual families, so that the run can be replayed on another machine.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from typing import Any
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import UnknownName, Unsupported, UsageError
+from splitbrain.harness.contracts.faults.description import covered, installed_description
 from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget, TooFewNodes
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import no_such
@@ -61,12 +62,12 @@ def expand(plan: Plan, target: Target, cluster: type[Cluster], make: Make) -> Pl
 
 def _possible(part: PluginSpec, plan: Plan, target: Target, cluster: type[Cluster], make: Make) -> list[str]:
     capabilities = cluster.probe()
-    claimed = {
-        family for claim in target.claims if claim.speaks_for(plan.workload.name, ()) for family in claim.nemeses
-    }
+    claims = [claim for claim in target.claims if claim.speaks_for(plan.workload.name, ())]
+    claimed = {family for claim in claims for family in covered(claim.nemeses)}
     found = []
     for name in plugins.names("nemeses"):
-        if not plan.expect and name not in claimed:
+        description = installed_description(name)
+        if plan.nodes < description.nodes_min or (name not in claimed and (description.on_request or not plan.expect)):
             continue
         made = make("nemeses", part.model_copy(update={"name": name}))
         nemesis = aimed(made, system_of(target, plan.node_names), part.options)

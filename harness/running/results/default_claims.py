@@ -14,8 +14,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.faults import nemesis_ops, phases, spans
+from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import (
     ASSERTION,
@@ -79,8 +81,10 @@ def _defaults(experiment: Experiment, history: History) -> list[Claim]:
 def _expectation(name: str, experiment: Experiment) -> Any:
     options: dict[str, Any] = {}
     if name == NO_CRASH:
-        if not (tolerated := _tolerated(experiment.target)).issuperset(experiment.plan.families):
-            options["faults"] = sorted(tolerated)
+        tolerated = _tolerated(experiment.target)
+        tolerated |= {family for family in experiment.plan.families if covers(tolerated, family)}
+        if not tolerated.issuperset(experiment.plan.families):
+            options["faults"] = sorted(tolerated.intersection(plugins.names("nemeses")))
         if expected := optional(experiment.target, "expected_exits"):
             options["expected"] = list(expected)
     return {name: options} if options else name

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from splitbrain.harness.contracts.faults import FaultSpan, Status, nemesis_ops, spans
-from splitbrain.harness.contracts.faults.effect_check import RESTARTS
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, nemesis_ops, spans
+from splitbrain.harness.contracts.faults.description import STARTING
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.common_errors import error_text
@@ -25,10 +25,9 @@ RELAPSE_NS = 5_000_000_000
 
 SHOWN_MAX = 3
 
-_STARTS_NODES = RESTARTS | {"disk"}
-_DISTURBS_NODES = _STARTS_NODES | {"pause", "limits"}
-_NEEDS_THE_NODE = _STARTS_NODES | {"pause", "limits", "clock"}
-"""The fault families that are healed by acting on a node's processes, for example by restarting them.
+_DISTURBS_NODES = (*STARTING, Effect.PAUSES)
+_NEEDS_THE_NODE = (*_DISTURBS_NODES, Effect.SKEWS)
+"""The effects that are healed by acting on a node's processes, for example by restarting them.
 
 Such a heal cannot be confirmed while another fault affects the node.
 """
@@ -60,11 +59,11 @@ def _unhealed(events: Sequence[Operation], faults: Sequence[FaultSpan], crashed:
             continue
         if op.error is not None:
             yield f"{fault.id} could not be healed: {error_text(op.error)}"
-        others = [other for other in faults if other is not fault or other.family == "corruption"]
+        others = [other for other in faults if other is not fault or other.has(Effect.DAMAGES)]
         for node, evidence in _evidence(op).items():
             unconfirmed.pop((fault.id, node), None)
             is_down = node in crashed or _is_disturbed(node, fault.end_ns, op.time, others)
-            excused = fault.family in _NEEDS_THE_NODE and is_down
+            excused = fault.has(*_NEEDS_THE_NODE) and is_down
             if evidence.get("status") == Status.INDETERMINATE and not excused:
                 unconfirmed[fault.id, node] = evidence.get("why") or "no reason was recorded"
     for (id, node), why in unconfirmed.items():
@@ -75,6 +74,7 @@ def _stayed_down(events: Sequence[Operation], faults: Sequence[FaultSpan]) -> It
     """Describes each node that stayed down: it crashed right after a heal, or the watchdog failed to restart it."""
     started: dict[str, Operation] = {}
     down: dict[str, str] = {}
+    starting = {index: fault for fault in faults if fault.has(*STARTING) for index in fault.ops}
     for op in events:
         node = op.value.get("node")
         if op.f == CRASH and isinstance(node, str) and node in started:
@@ -84,18 +84,20 @@ def _stayed_down(events: Sequence[Operation], faults: Sequence[FaultSpan]) -> It
                 down[node] = f"it crashed right after {heal.value.get('fault')} was healed"
         elif op.f == RESTART and op.error is not None and isinstance(node, str):
             down[node] = error_text(op.error)
-        elif op.f == RESTART or op.f.removeprefix("stop-") in _STARTS_NODES:
+        elif op.f == RESTART or (op.f.startswith("stop-") and op.index in starting):
             for name, evidence in _evidence(op).items():
-                if _shows_start(op, evidence):
+                if _shows_start(starting.get(op.index), evidence):
                     down.pop(name, None)
                     started[name] = op
     for node, why in down.items():
         yield f"{node} did not come back: {why}"
 
 
-def _shows_start(op: Operation, evidence: Mapping[str, Any]) -> bool:
+def _shows_start(healed: FaultSpan | None, evidence: Mapping[str, Any]) -> bool:
     applied = evidence.get("status") == Status.APPLIED
-    return applied and (op.f != "stop-disk" or "started_again" in (evidence.get("measured") or ()))
+    return applied and (
+        healed is None or healed.has(Effect.RESTARTS) or "started_again" in (evidence.get("measured") or ())
+    )
 
 
 def _is_disturbed(node: str, from_ns: int, to_ns: int, faults: Sequence[FaultSpan]) -> bool:
@@ -104,10 +106,10 @@ def _is_disturbed(node: str, from_ns: int, to_ns: int, faults: Sequence[FaultSpa
     Even a healed corruption fault counts, because the damage is permanent.
     """
     return any(
-        fault.family in _DISTURBS_NODES
+        fault.has(*_DISTURBS_NODES)
         and node in fault.resolved.get("nodes", fault.nodes)
         and fault.injected_at_ns <= to_ns
-        and (fault.family == "corruption" or fault.healed_at_ns is None or fault.healed_at_ns > from_ns)
+        and (fault.has(Effect.DAMAGES) or fault.healed_at_ns is None or fault.healed_at_ns > from_ns)
         for fault in faults
     )
 

@@ -14,7 +14,7 @@ from splitbrain.harness.batch.shrink import Limits, shrink
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution.injector import FaultInjector
+from splitbrain.harness.running.execution.faults.injector import FaultInjector
 from splitbrain.harness.running.planning import command_line
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan

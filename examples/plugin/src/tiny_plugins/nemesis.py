@@ -4,13 +4,16 @@ from collections.abc import Mapping, Sequence
 from random import Random
 from typing import Any
 
-from splitbrain import Cluster, Evidence, Fault, FaultImpact, Injection
+from splitbrain import Cluster, Effect, Evidence, Fault, FaultDescription, FaultImpact, Injection
 
 
 class ClockHop:
     """Sets one node's clock a second ahead. Works on any cluster with the `clocks` capability."""
 
     family = "tiny-clock"
+    description = FaultDescription(
+        {Effect.SKEWS}, "Set the clock of {nodes} a second ahead", "reset it", like=["clock"]
+    )
     needs = frozenset({"clock"})
 
     def __init__(self, *, interval: float = 2.0) -> None:

@@ -9,13 +9,13 @@ fault is generated. A substitute would depend on the other active faults, and fa
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.contracts.cluster import PACKETS, Cluster
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.faults import Evidence, Fault, Status
+from splitbrain.harness.contracts.faults.description import Effect, description_of
 from splitbrain.harness.contracts.generators import any as any_of
 from splitbrain.harness.contracts.generators import concat, synchronize
 from splitbrain.harness.contracts.generators import nemesis as on_nemesis
@@ -26,14 +26,7 @@ from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.renamed import renamed_arguments, renamed_attributes
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.running.execution.active_faults import InForce
-from splitbrain.harness.running.execution.election import election
-from splitbrain.harness.running.execution.schedule import ELECTION, FAILOVER, FOLLOWERS, PRIMARIES
-
-PATIENCE_INTERVALS = 2.0
-"""The number of fault intervals to wait for a leader election. After that, the fault is injected anyway."""
-
-PATIENCE_S_MAX = 60.0
-"""The maximum wait for a leader election. It must be below the two-minute timeout of nemesis operations."""
+from splitbrain.harness.running.execution.faults.timing import Scene, timing_of
 
 _NETWORK = frozenset({"partition", "reject", *PACKETS})
 
@@ -99,11 +92,9 @@ class FaultInjector:
     ) -> None:
         self.nemesis = nemesis
         self._cluster = cluster
-        self._leaders = leaders or (lambda: target.primaries(cluster))
-        self._recovery_s = recovery_s
+        self._scene = Scene(leaders or (lambda: target.primaries(cluster)), nemesis.interval_s, recovery_s)
         self._account = in_force
         self._faults: dict[str, Fault] = {}
-        self._deposed: Sequence[str] = ()
         self.last_number = 0
         """The highest number of a fault that was started."""
         self.is_healing = False
@@ -112,7 +103,8 @@ class FaultInjector:
     @property
     def affects_network(self) -> bool:
         """Whether the nemesis cuts or degrades the links between nodes."""
-        return not _NETWORK.isdisjoint(self.nemesis.needs)
+        is_declared = description_of(self.nemesis).has(Effect.CUTS, Effect.DEGRADES)
+        return is_declared or not _NETWORK.isdisjoint(self.nemesis.needs)
 
     @property
     def in_force(self) -> tuple[Fault, ...]:
@@ -156,19 +148,7 @@ class FaultInjector:
 
     async def _start(self, value: Mapping[str, Any]) -> dict[str, Any]:
         draw, since = dict(value["draw"]), self._account.changes
-        aim: dict[str, Any] = {}
-        if ELECTION in draw.values() or "reign_s" in draw:
-            least_s = self._recovery_s if "reign_s" in draw else 0  # only a handover is certain to cause an election
-            patience_s = min(max(PATIENCE_INTERVALS * self.nemesis.interval_s, least_s), PATIENCE_S_MAX)
-            aim["elected"] = await election(self._leaders, patience_s)
-        if "reign_s" in draw and aim["elected"]:
-            await asyncio.sleep(draw["reign_s"])
-            draw[PRIMARIES] = aim["elected"]
-        elif PRIMARIES in draw.values() or FOLLOWERS in draw.values():
-            # If a series has not caused a failover, another fault on the same leader would only prolong the outage.
-            excluded = self._deposed if "reign_s" in draw or FAILOVER in draw.values() else ()
-            draw[PRIMARIES] = [node for node in await self._leaders() if node not in excluded]
-        self._deposed = draw.get(PRIMARIES) or self._deposed
+        aim = await timing_of(draw.get("when")).wait(self._scene, draw)
         fault = Fault(value["fault"], self.nemesis.family, draw)
         toll = self.nemesis.toll(self._account.nodes, draw)
         if why := await self._account.enter(fault.id, toll, since):
@@ -176,7 +156,8 @@ class FaultInjector:
             return {"resolved": {}, "nodes": _plain(spared)}
         self._faults[fault.id] = fault
         injection = await self.nemesis.inject(self._cluster, fault)
-        return {"resolved": {**injection.resolved, **aim}, "nodes": _plain(injection.nodes)}
+        described = {"description": injection.description.to_json()} if injection.description else {}
+        return {**described, "resolved": {**injection.resolved, **aim}, "nodes": _plain(injection.nodes)}
 
     async def _stop(self, id: str) -> dict[str, Any]:
         fault = self._faults.get(id)
@@ -186,7 +167,7 @@ class FaultInjector:
         confirmed = all(one.status is not Status.INDETERMINATE for one in evidence.values())
         if confirmed:
             self._account.leave(id)
-        if confirmed or not (self.affects_network or fault.family == "membership"):
+        if confirmed or not (self.affects_network or description_of(self.nemesis, fault.draw).has(Effect.REMOVES)):
             del self._faults[id]  # otherwise the heal is retried after the load
         return {"nodes": _plain(evidence)}
 

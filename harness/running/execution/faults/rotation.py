@@ -17,20 +17,15 @@ from splitbrain.harness.contracts.generators.protocol import Generator
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.randomness import Streams
-from splitbrain.harness.running.execution.pacing import number_of, paced
-from splitbrain.harness.running.execution.schedule import ROTATION, draw_of
-from splitbrain.harness.running.execution.series import Step, series
+from splitbrain.harness.running.execution.faults.pacing import number_of, paced
+from splitbrain.harness.running.execution.faults.schedule import draw_of
+from splitbrain.harness.running.execution.faults.series import Step, series
 
 GRACE_S = 0.1
 """The delay between the two faults of a round.
 
 During this delay, the running nodes process the last messages from the nodes that were stopped.
 """
-
-
-def rotates(nemesis: Nemesis, streams: Streams) -> bool:
-    """Returns whether a nemesis uses the rotation schedule, in which each round runs a different majority of nodes."""
-    return ROTATION in draw_of(nemesis, streams, 2).values()
 
 
 def rotation(
@@ -63,7 +58,7 @@ def rotation(
             Step(GRACE_S, first),
         ]
 
-    rounds = series(nemesis.family, steps_of, only)
+    rounds = series(nemesis.family, steps_of, only, nemesis)
     return paced(rounds, nemesis, patience_s, _ends_round) if patience_s else rounds
 
 

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from splitbrain.harness.contracts.faults import RESTARTS
+from splitbrain.harness.contracts.faults.description import Effect, description_of
 from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
 from splitbrain.harness.contracts.nemesis import Nemesis
@@ -48,7 +48,7 @@ def number_of(op: Operation) -> int:
 def _in_pairs(nemesis: Nemesis, op: Operation) -> bool:
     is_first = number_of(op) % 2 == 1
     if op.f.startswith("start"):
-        return is_first and nemesis.family not in RESTARTS
+        return is_first and not description_of(nemesis, op.value["draw"]).has(Effect.RESTARTS)
     return not is_first or AIMED_FAULTS in nemesis.needs
 
 

@@ -18,17 +18,12 @@ from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, Ge
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.randomness import Streams
-from splitbrain.harness.running.execution.pacing import number_of, paced
-from splitbrain.harness.running.execution.schedule import HANDOVER, draw_of
-from splitbrain.harness.running.execution.series import Step, series
+from splitbrain.harness.running.execution.faults.pacing import number_of, paced
+from splitbrain.harness.running.execution.faults.schedule import draw_of
+from splitbrain.harness.running.execution.faults.series import Step, series
 
 SERIES = 3
 """The number of consecutive faults that each target a new leader."""
-
-
-def hands_over(nemesis: Nemesis, streams: Streams) -> bool:
-    """Returns whether a nemesis uses the handover schedule, in which three faults in a row each target a new leader."""
-    return HANDOVER in draw_of(nemesis, streams, 2).values()
 
 
 def quiet_in_handovers(load: Generator) -> Generator:
@@ -59,7 +54,7 @@ def handovers(nemesis: Nemesis, streams: Streams, only: Collection[str] = (), pa
             Step((1 if patience_s else 4) * interval_s, third),  # time to repair the logs, and to serve clients
         )
 
-    endless = series(nemesis.family, steps_of, only)
+    endless = series(nemesis.family, steps_of, only, nemesis)
     return paced(endless, nemesis, patience_s, _heals_second) if patience_s else endless
 
 

@@ -13,14 +13,9 @@ from splitbrain.harness.contracts.generators.protocol import Generator
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.randomness import Streams
-from splitbrain.harness.running.execution.pacing import number_of, paced
-from splitbrain.harness.running.execution.schedule import FAILOVER, draw_of
-from splitbrain.harness.running.execution.series import Step, series
-
-
-def fails_over(nemesis: Nemesis, streams: Streams) -> bool:
-    """Returns whether a nemesis forces one failover after another."""
-    return FAILOVER in draw_of(nemesis, streams, 2).values()
+from splitbrain.harness.running.execution.faults.pacing import number_of, paced
+from splitbrain.harness.running.execution.faults.schedule import draw_of
+from splitbrain.harness.running.execution.faults.series import Step, series
 
 
 def failovers(nemesis: Nemesis, streams: Streams, only: Collection[str] = (), patience_s: float = 0) -> Generator:
@@ -35,7 +30,7 @@ def failovers(nemesis: Nemesis, streams: Streams, only: Collection[str] = (), pa
         leads_s = nemesis.interval_s * streams.stream(f"failover/{nemesis.family}/{number}").uniform(0, 2)
         return [Step(leads_s, number, draw_of(nemesis, streams, number)), *([Step(0, previous)] if previous else ())]
 
-    rounds = series(nemesis.family, steps_of, only)
+    rounds = series(nemesis.family, steps_of, only, nemesis)
     return paced(rounds, nemesis, patience_s, _ends_round) if patience_s else rounds
 
 
