@@ -27,37 +27,80 @@ _VARIABLE = re.compile(r"\$\{(\w+)(?::-[^{}]*)?\}")
 _OPERATOR = re.compile(r"^(?:\d*[<>]|[|&;]|#$)|[;&|]$|&&|\|\||^[^=]*[^-=]>")
 _SEPARATOR = re.compile(r"[^=]*?[;|](.+)")
 _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
-_BUILTIN = re.compile(r"cd|exec|export|source|set|unset|ulimit|umask|trap|eval|if|for|while|until|[.{!]|\(.*")
+_BUILTIN = re.compile(r"cd|exec|exit|export|source|set|unset|ulimit|umask|trap|eval|if|for|while|until|[.{!]|\(.*")
 _PREPARATION = re.compile(r"mkdir|cp|mv|rm|ln|touch|chmod|chown|echo|sleep")
+_TAKE_OPERATORS = frozenset(("-exec", "-execdir", "expr", "tr", "tmux"))
 _CLASS_PATH = ("-cp", "-classpath", "--class-path")
 
 _SHELL = re.compile(r"(?:a|ba|da|k|mk|z|fi)?sh|su|runuser|flock|script")
+_POSIX_SHELL = re.compile(r"(?:a|ba|da|k|mk|z)?sh")
 _INTERPRETER = re.compile(r"(?:python|perl|ruby|node|php)[\d.]*")
 _SCRIPT_OPTION = re.compile(r"-[a-zA-Z]*[cer]|--command|--eval")
 
 
 def split(line: str, folder: Path | None) -> list[str]:
-    """Splits the command `line` into words. `folder` is the directory of the target file.
+    """Splits the command `line` into words. Raises ValueError with a suggested correction if it needs a shell.
 
-    Raises ValueError with a suggested correction if the command needs a shell. If `folder` is None, this check is
-    skipped.
+    `folder` is the directory of the target file, or None if the command does not use this machine's files.
     """
     line = _QUOTED.sub(lambda quoted: "" if quoted[0] == "\\\n" else quoted[0], line).strip()
     words = shlex.split(line)
-    if folder is None or not words:
+    if not words:
         return words
-    typed = _WORD.findall(line)
+    typed = list(_WORD.finditer(line))
     if assignment := _ASSIGNMENT.fullmatch(words[0]):
-        instead = f"write environment: {{{assignment[1]}: {json.dumps(assignment[2])}}}"
-        raise ValueError(f"{typed[0]!r} is shell syntax, but no shell runs the command: {instead}")
-    for place, word in enumerate(typed):
+        instead = f"environment: {{{assignment[1]}: {json.dumps(assignment[2])}}}" if folder else f"env {line}"
+        raise ValueError(f"{typed[0][0]!r} is shell syntax, but no shell runs the command: write {instead}")
+    for place, found in enumerate(typed):
+        word, before = found[0], words[:place]
         starts_script = place == 0 and (_BUILTIN.fullmatch(word) or ("\n" in line and _PREPARATION.fullmatch(word)))
-        if starts_script or _needs_shell(word, words[:place], folder):
+        if starts_script or _needs_shell(word, before, folder):
             raise ValueError(
                 f"{word!r} is shell syntax, but no shell runs the command: write {_in_shell(line, folder)}, or put "
                 "the word in single quotes to pass it as it is"
             )
+        if line[: found.start()].endswith("\n") and _starts_command(word, before, folder):
+            raise ValueError(
+                f"the line that begins with {word!r} is another command, but no shell runs the lines: write "
+                f"{_in_shell(line, folder, '-ec')}, or indent the line to pass it as arguments"
+            )
+    _check_script_is_whole(words)
     return words
+
+
+def check_list(words: Sequence[str]) -> None:
+    """Raises ValueError if a command that is written as a list joins several commands, as only a shell can."""
+    for place, word in enumerate(words[1:], 1):
+        is_value = words[place - 1].startswith("-") or not _TAKE_OPERATORS.isdisjoint(words[:place])
+        if word in ("&&", "||") or (word in ("|", ";", "&") and not is_value):
+            script = " ".join(one if one in ("&&", "||", "|", ";", "&") else shlex.quote(one) for one in words)
+            raise ValueError(
+                f"{word!r} is shell syntax, but no shell runs the command: write {_in_shell(script, None)}, or write "
+                "the command as one string, with the word in single quotes to pass it as it is"
+            )
+    _check_script_is_whole(words)
+
+
+def _check_script_is_whole(words: Sequence[str]) -> None:
+    """Raises ValueError for a command such as `sh -c test -e file`, in which the shell ignores the last words."""
+    for place, word in enumerate(words[:-1]):
+        is_shell = place >= 2 and _POSIX_SHELL.fullmatch(PurePath(words[place - 2]).name)
+        if is_shell and re.fullmatch(r"-[a-z]*c", words[place - 1]) and re.fullmatch(r"[\w./][\w./-]*", word):
+            instead = shlex.join([*words[:place], shlex.join(words[place:])])
+            raise ValueError(f"the shell runs only {word!r}, and ignores the words after it: write {instead}")
+
+
+def _starts_command(word: str, before: Sequence[str], folder: Path | None) -> bool:
+    """Returns whether `word`, which begins a line, names a program and is not an argument of the words `before`."""
+    previous = PurePath(before[-1]).name
+    is_value = previous.startswith("-") and "=" not in previous and not word.startswith("./") and "/" in word
+    if is_value or previous == "--" or _INTERPRETER.fullmatch(previous) or _SHELL.fullmatch(previous):
+        return False
+    if word == before[0] or _BUILTIN.fullmatch(word) or _INTERPRETER.fullmatch(word):
+        return True
+    if "/" not in word:
+        return (folder is None and bool(re.fullmatch(r"[a-z][\w-]*", word))) or shutil.which(word) is not None
+    return word.startswith(("./", "/")) if folder is None else shutil.which(folder / word) is not None
 
 
 def with_scripts_escaped(words: Sequence[str]) -> tuple[str, ...]:
@@ -80,7 +123,7 @@ def check_variables(text: str) -> None:
             raise ValueError(f"${{{name}}} is shell syntax, but no shell expands it: write {{{name.lower()}}}")
 
 
-def _needs_shell(word: str, before: Sequence[str], folder: Path) -> bool:
+def _needs_shell(word: str, before: Sequence[str], folder: Path | None) -> bool:
     """Returns whether `word` contains syntax that only a shell can interpret.
 
     `word` still has its quotes. `before` holds the preceding words of the command.
@@ -91,19 +134,26 @@ def _needs_shell(word: str, before: Sequence[str], folder: Path) -> bool:
     bare = _QUOTED.sub("_", word)
     if _OPERATOR.search(bare) or bare == "~" or bare.startswith("~/"):
         return True
-    if (separated := _SEPARATOR.fullmatch(bare)) and (separated[1].startswith("./") or shutil.which(separated[1])):
+    if (separated := _SEPARATOR.fullmatch(bare)) and _is_program(separated[1], folder):
         return True
     is_class_path = bool(before) and before[-1] in _CLASS_PATH
     return not is_class_path and _is_glob(bare, folder)
 
 
-def _is_glob(word: str, folder: Path) -> bool:
+def _is_program(word: str, folder: Path | None) -> bool:
+    is_path = word.startswith("./") or (folder is None and word.startswith("/"))
+    return is_path or bool(_BUILTIN.fullmatch(word) or shutil.which(word))
+
+
+def _is_glob(word: str, folder: Path | None) -> bool:
     if word == "*" or not re.search(r"[*?]|\[.+\]", word):
         return False
     return word.startswith(("./", "../", "{data}/", "{folder}/")) or bool(_matches(word, folder))
 
 
-def _matches(pattern: str, folder: Path) -> list[Path]:
+def _matches(pattern: str, folder: Path | None) -> list[Path]:
+    if folder is None:
+        return []
     return [folder / name for name in glob.glob(pattern, root_dir=folder)]  # noqa: PTH207  (it may be absolute)
 
 
@@ -119,7 +169,7 @@ def is_script(before: Sequence[str]) -> bool:
     return any(map(_SHELL.fullmatch, names)) or bool(_INTERPRETER.fullmatch(program))
 
 
-def _in_shell(line: str, folder: Path) -> str:
+def _in_shell(line: str, folder: Path | None, option: str = "-c") -> str:
     """Returns the YAML for a command that runs `line` in a shell.
 
     The names of files in `folder` get the prefix `{folder}/`, because the shell runs in another directory.
@@ -132,4 +182,4 @@ def _in_shell(line: str, folder: Path) -> str:
         return prefix + word.removeprefix("./") if is_local else word
 
     script = re.sub(r"(?<![^\s;|&(`])[\w.*?/\[\]-]+(?![^\s;|&<>)`])", located, line)
-    return f"[sh, -c, {json.dumps(script, ensure_ascii=False)}]"
+    return f"[sh, {option}, {json.dumps(script, ensure_ascii=False)}]"

@@ -28,6 +28,10 @@ CLIENT = (*ONE, "workload", "nodes", "folder")
 FOLDER = "folder"
 """The placeholder for the directory of the target file."""
 
+AS_TYPED = "as_typed"
+"""The key of the validation context that is true if a user wrote the fields. In a stored plan, all commands are lists,
+which no longer show the words that were quoted."""
+
 
 def invalid(location: Location, message: str) -> ValidationError:
     """Returns the error for a field that conflicts with other fields.
@@ -63,6 +67,8 @@ def _words(raw: object, info: ValidationInfo) -> object:
     folder = folder_of(info)
     if isinstance(raw, str):
         raw = command_line.split(raw, folder)
+    elif isinstance(raw, list) and info.context and info.context.get(AS_TYPED):
+        command_line.check_list([str(word) for word in raw])
     if folder is None or not isinstance(raw, list) or not all(isinstance(word, str | int | float) for word in raw):
         return raw
     words = [str(word).replace(f"{{{FOLDER}}}", str(folder)) for word in raw]

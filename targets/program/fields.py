@@ -19,11 +19,8 @@ from splitbrain.harness.contracts.system import ALL_FAULTS
 from splitbrain.harness.running.planning.documents import Location
 from splitbrain.harness.running.planning.plugin_types import EXPECTATION
 from splitbrain.targets.program import result_paths, start_dates, templates
-from splitbrain.targets.program.field_types import CLIENT as CLIENT
-from splitbrain.targets.program.field_types import FOLDER as FOLDER
-from splitbrain.targets.program.field_types import NODE as NODE
-from splitbrain.targets.program.field_types import ONE as ONE
 from splitbrain.targets.program.field_types import (
+    AS_TYPED,
     ClientWords,
     Count,
     FileBeside,
@@ -37,6 +34,10 @@ from splitbrain.targets.program.field_types import (
     folder_of,
     invalid,
 )
+from splitbrain.targets.program.field_types import CLIENT as CLIENT
+from splitbrain.targets.program.field_types import FOLDER as FOLDER
+from splitbrain.targets.program.field_types import NODE as NODE
+from splitbrain.targets.program.field_types import ONE as ONE
 from splitbrain.targets.program.field_types import Path_ as Path_
 from splitbrain.targets.program.field_types import Text as Text
 from splitbrain.targets.program.field_types import Words as Words
@@ -225,6 +226,14 @@ def _expectation(raw: Any) -> Any:
     return raw
 
 
+def _claimed(names: list[str], info: ValidationInfo) -> list[str]:
+    """Rejects a mistyped fault, with which no run would check the claim. A stored plan may name a missing plugin."""
+    known = plugins.names("nemeses")
+    if info.context and info.context.get(AS_TYPED) and (unknown := [name for name in names if name not in known]):
+        raise ValueError(no_such("nemesis", unknown[0], known))
+    return names
+
+
 class Promise(Strict):
     """An entry in the `claims` list of a target file.
 
@@ -233,7 +242,7 @@ class Promise(Strict):
 
     expect: Annotated[EXPECTATION, AfterValidator(_expectation)]
     workload: Annotated[str, AfterValidator(_check_workload)] | None = None
-    nemeses: list[str] | None = None
+    nemeses: Annotated[list[str], AfterValidator(_claimed)] | None = None
 
 
 class Leader(Strict):

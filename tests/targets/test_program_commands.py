@@ -100,3 +100,34 @@ def test_a_script_keeps_the_variables_of_the_node_and_other_names_are_secrets(mo
     assert made.files == {"start.sh": "kv ${PORT} 8080 top-secret"}
     assert made.argv[1] == made.env["KEY"] == "top-secret"
     assert "top-secret" not in Path("plan.yaml").read_text()
+
+
+@pytest.mark.parametrize(
+    ("command", "advice"),
+    [
+        (["kv", "a b", "&&", "kv"], """[sh, -c, "kv 'a b' && kv"]"""),
+        (["kv", "|", "grep", "x"], "[sh, -c, "),
+        ("true;exit 1", "[sh, -c, "),
+        ("./kv --load\n./kv --check", "[sh, -ec, "),
+        ("kv\ntest -e file", "[sh, -ec, "),
+        ("sh -c test -e file", "sh -c 'test -e file'"),
+        (["bash", "-ec", "./kv", "--strict"], "bash -ec './kv --strict'"),
+    ],
+)
+@pytest.mark.parametrize("field", ["test", "setup", "health", "ready"])
+def test_a_command_whose_end_would_never_run_is_refused(field: str, command: Any, advice: str) -> None:
+    value = {"health": command, "ready": {"command": command}}.get(field, [{"command": command}])
+    with pytest.raises(UsageError, match=rf"store.yaml:1: {field}.*{re.escape(advice)}"):
+        daemon(command="kv", **{field: value})
+
+
+@pytest.mark.parametrize(
+    "command", [["cut", "-d", "|"], ["find", "-exec", "x", ";"], ["sh", "-c", "echo $0", "a"], ["sh", "-c", "$0", "a"]]
+)
+def test_a_list_may_hold_literal_operators(command: list[str]) -> None:
+    assert list(daemon(command=command).argv) == command
+
+
+def test_a_claim_with_a_mistyped_fault_is_refused() -> None:
+    with pytest.raises(UsageError, match=r"store.yaml:1: claims.*did you mean partition"):
+        daemon(command="kv", claims=[{"expect": "linearizable", "nemeses": ["partiton"]}])

@@ -166,7 +166,8 @@ def _checked(fields: Mapping[str, Any], folder: Path, document: Document | None)
     model = plugins.load("definitions", PROGRAM).fields
     folder = (folder / str(fields.get("folder") or "")).resolve()
     try:
-        checked = model.model_validate({**fields, "folder": str(folder)}, context={"folder": folder})
+        context = {"folder": folder, "as_typed": "folder" not in fields}  # a stored plan always names the folder
+        checked = model.model_validate({**fields, "folder": str(folder)}, context=context)
     except ValidationError as problem:
         raise documents.explain(problem, document, model) from None
     dumped = _with_numerals(checked.model_dump(mode="json", exclude_unset=True), fields)
