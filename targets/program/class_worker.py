@@ -1,9 +1,9 @@
 """A worker that runs a Python class as a client: `python3 -m splitbrain.targets.program.class_worker FILE:CLASS`.
 
 One worker process serves all clients, using the JSON line protocol of `line_client`. For each client, the worker
-creates an instance of the class with a host and a port as arguments, and with all nodes if the class has the parameter
-`nodes`. An operation calls the instance's method that has the operation's name. Blocking methods run on a separate
-thread per client.
+creates an instance of the class with a host and a port as arguments. It also passes `nodes` and `workload` if the
+constructor has such parameters. An operation calls the instance's method that has the operation's name. Blocking
+methods run on a separate thread per client.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ class Working:
         """Performs one operation and returns the response."""
         if self._made is None:
             try:
-                made = await self._call(_with_nodes(self._make, request), request["host"], request["port"])
+                made = await self._call(_with_context(self._make, request), request["host"], request["port"])
                 if hasattr(made, "open"):
                     await self._call(made.open)
                 self._made = made
@@ -100,11 +100,12 @@ class Working:
         return await asyncio.get_running_loop().run_in_executor(self._thread, function, *arguments)
 
 
-def _with_nodes(make: Callable[..., Any], request: Mapping[str, Any]) -> Callable[..., Any]:
-    """Passes the list of nodes to the constructor of the user's class, if that constructor has a parameter `nodes`."""
+def _with_context(make: Callable[..., Any], request: Mapping[str, Any]) -> Callable[..., Any]:
+    """Passes the nodes and the workload's name to the constructor of the user's class, if it has such parameters."""
     with suppress(ValueError, TypeError):  # a class that is written in C may have no signature
-        if "nodes" in inspect.signature(make).parameters:
-            return partial(make, nodes=[Node(**node) for node in request["nodes"]])
+        wanted = inspect.signature(make).parameters
+        nodes = {"nodes": [Node(**node) for node in request["nodes"]]} if "nodes" in wanted else {}
+        return partial(make, **nodes, **({"workload": request["workload"]} if "workload" in wanted else {}))
     return make
 
 

@@ -18,6 +18,9 @@ from splitbrain.targets.program.result_paths import Absent, reject_html, text_at
 from splitbrain.targets.program.result_paths import result as result
 from splitbrain.targets.request_errors import Malformed, Unanswered, failure
 
+_ABSENT = (404, 410)
+_TRY_LATER = (408, 425, 429)
+
 
 class HttpClient:
     """An HTTP client with one connection to one node. `requests` maps each operation name to the request to send."""
@@ -61,9 +64,10 @@ class HttpClient:
         except Unanswered as problem:
             raise failure(problem, "http", lambda refusal: False, harmless=harmless) from problem
         if case and case.outcome == "refused":
-            raise self._refusal(op, answer, case.result)
+            is_about_the_key = answer.status < 500 and answer.status not in _TRY_LATER
+            raise self._refusal(op, answer, case.result, trusts_constant=is_about_the_key)
         if case is None and answer.status in request.refused:
-            raise self._refusal(op, answer, request.refused[answer.status])
+            raise self._refusal(op, answer, request.refused[answer.status], trusts_constant=answer.status in _ABSENT)
         error = {"type": "http", "status": answer.status, "text": answer.excerpt}
         raise Failed(error) if harmless else Indeterminate(error)
 
@@ -75,14 +79,15 @@ class HttpClient:
         self._results.acknowledged(op)
         return completed(self._workload, op, None)
 
-    def _refusal(self, op: Operation, answer: Answer, path: Any) -> Failed:
+    def _refusal(self, op: Operation, answer: Answer, path: Any, *, trusts_constant: bool = False) -> Failed:
         """Returns the `Failed` error for a refused request.
 
         If the response has a valid value at `path`, the error reports it as the key's current value. Checkers treat
-        that value as the result of a read.
+        that value as the result of a read. A constant in place of the path is not read from the response, so it counts
+        only if `trusts_constant` is true. In `503: null`, the null only says that there is nothing to extract.
         """
         error = {"type": "refused", "status": answer.status}
-        if path != "body":
+        if path != "body" and (isinstance(path, str) or trusts_constant):
             with suppress(Unanswered):
                 return Failed({**error, "current": self._results.read(op, answer, path)})
         return Failed({**error, "text": answer.excerpt})

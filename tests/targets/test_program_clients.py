@@ -26,7 +26,9 @@ from tests.targets.scripted_http import ScriptedServer
 READ = Request(request="GET /kv/{key}", done={200: "body.value", 404: None})
 WRITE = Request(request="PUT /kv/{key}", body={"to": "{value}"}, done={201: "body"}, refused={409: "body", 503: "body"})
 DELETE = Request(request="DELETE /kv/{key}", done=[200, 204, 404])
-CAS = Request(request="POST /kv/{key}?from={from}", body="{to}", refused={409: "body.found"})
+CAS = Request(
+    request="POST /kv/{key}?from={from}", body="{to}", refused={409: "body.found", 404: None, 503: None, 429: 0}
+)
 ECHO = "import sys, json\nfor line in sys.stdin:\n    op = json.loads(line)\n    "
 
 
@@ -86,6 +88,13 @@ def test_a_refused_compare_and_set_says_what_it_found() -> None:
     refused, heard = asked(Operation("cas", 1, [4, 5]), 'HTTP/1.1 409 No\nContent-Length: 11\n\n{"found":6}')
     assert refused.error["current"] == 6
     assert heard[0].startswith(b"POST /kv/1?from=4 ") and heard[0].endswith(b"\r\n\r\n5")
+
+
+@pytest.mark.parametrize(("status", "is_read"), [(404, True), (503, False), (429, False)])
+def test_a_constant_is_the_current_value_only_if_the_key_is_absent(status: int, is_read: bool) -> None:
+    refused, _ = asked(Operation("cas", 1, [4, 5]), f"HTTP/1.1 {status} No\nContent-Length: 4\n\nbusy")
+    assert isinstance(refused, Failed)
+    assert ("current" in refused.error) == is_read
 
 
 def test_a_body_is_sent_as_it_was_typed(tmp_path: Path) -> None:
@@ -254,3 +263,27 @@ def test_a_cluster_that_starts_no_programs_says_what_to_use_instead() -> None:
     target = Program("x", {"command": ["x"], "client": {"command": ["y"]}})
     with pytest.raises(Unsupported, match=r"cluster ssh cannot start a client program .*: use HTTP requests"):
         target.client("read-write", Elsewhere(), "n1")
+
+
+REFUSED = """
+from splitbrain import Failed
+
+class Client:
+    def __init__(self, host, port, workload):
+        self.workload = workload
+    def read(self, key):
+        return self.workload
+    def write(self, key, value):
+        try:
+            raise ConnectionRefusedError("refused")
+        except ConnectionRefusedError:
+            if value == 1:
+                raise Failed("nothing was sent") from None
+            raise
+"""
+
+
+def test_a_class_learns_its_workload_and_decides_what_a_refused_connection_means(here: Here) -> None:
+    client = {"python": f"{script(here, REFUSED)[1]}:Client", "workloads": ["register"]}
+    read, known, unknown = play(here, client, Operation("read", 5), *(Operation("write", 1, n) for n in (1, 2)))
+    assert (read, known, unknown[0]) == ("register", (Failed, "nothing was sent"), Indeterminate)
