@@ -10,7 +10,10 @@ answers nothing within the limit. This rule applies only if the load continues w
 expires. If a node received no request in time, the heal is not measured.
 
 Without `within`, the claim is violated if a node received requests after the last heal and never answered. Final reads
-count as such requests.
+count as such requests. With `within`, the same holds once such a request was sent after the limit had expired.
+
+A node that is down at the end of the run violates the claim, whether or not it has clients: it could not restart after
+a fault, or it exited after a fault and was not started again. A fault that was never healed prevents a pass.
 """
 
 from __future__ import annotations
@@ -19,13 +22,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
+from splitbrain.checkers.failures import Failure, failures, stopping_fault
+from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.faults import FaultSpan, Status, load_end_ns, spans
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, load_end_ns, spans
+from splitbrain.harness.contracts.observations import NO_RECOVERY
 from splitbrain.harness.contracts.option_signatures import DURATION, Takes, declared
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.answers import NO_NODE, OPEN, Answers, client_answers
+from splitbrain.harness.running.execution.watchdog import crashes
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -73,11 +80,15 @@ class Recovery:
             "worst_node": worst.node if worst else None,
             "worst_faults": list(worst.stretch.faults) if worst else [],
         }
-        anomalies = [self._anomaly(one) for one in recoveries if one.broken]
+        dead = _down_at_the_end(history, faults, answers)
+        anomalies = [_dead(one) for one in dead.values()]
+        anomalies += [self._anomaly(one) for one in recoveries if one.broken and one.node not in dead]
         if anomalies:
             return Result(Verdict.FAIL, "recovers", anomalies, stats, anomalies[0].message)
         if worst is None:
             return Result(Verdict.INCONCLUSIVE, "recovers", (), stats, _nothing(recoveries))
+        if unhealed := [span.id for span in faults if span.healed_at_ns is None]:
+            return Result(Verdict.INCONCLUSIVE, "recovers", (), stats, f"{unhealed[0]} was never healed")
         slowest = f"the slowest took {worst.seconds:.3f} s (node {worst.node})"
         why = f"{len(measured)} of {len(recoveries)} heals were measured, {slowest}"
         return Result(Verdict.PASS, "recovers", (), stats, why)
@@ -86,7 +97,38 @@ class Recovery:
         answered = "was not seen to answer again" if one.seconds is None else f"answered only after {one.seconds:.3f} s"
         limit = "" if self.within_s is None else f"; required: within {self.within_s:g} s"
         message = f"after {', '.join(one.stretch.faults)} was healed, node {one.node} {answered}{limit}"
-        return Anomaly("no-recovery", message, one.ops, details=one.to_json())
+        return Anomaly(NO_RECOVERY, message, one.ops, details=one.to_json())
+
+
+def _down_at_the_end(history: History, faults: Sequence[FaultSpan], answers: Answers) -> dict[str, Failure]:
+    """Returns the last failure of each node that failed after a fault had begun, and showed no sign of life since."""
+    began_ns = min((span.injected_at_ns for span in faults), default=None)
+    last = {one.node: one for one in failures(history, faults) if began_ns is not None and one.at_ns >= began_ns}
+    down = {node: one for node, one in last.items() if not one.expected}
+    if not down:
+        return {}
+    alive = [(crash.node, crash.up_ns) for crash in crashes(history)]
+    alive += [(node, span.healed_at_ns) for node, one in down.items() for span in faults if _restarts(span, one)]
+    served = (row for row in range(len(answers)) if answers.served[row] and answers.node[row] != NO_NODE)
+    alive += {answers.nodes[answers.node[row]]: answers.invoked_ns[row] for row in served}.items()
+    revived = {node for node, at_ns in alive if node in down and at_ns is not None and at_ns > down[node].at_ns}
+    return {node: one for node, one in down.items() if node not in revived}
+
+
+def _restarts(fault: FaultSpan, one: Failure) -> bool:
+    """Returns whether healing `fault` starts the node of a failure. A start that led to the failure does not count."""
+    if fault is one.after and one.attempt_ns is None:
+        return False
+    is_hit = one.node in fault.resolved.get("nodes", fault.nodes)
+    return (is_hit and fault.has(Effect.RESTARTS)) or stopping_fault(one.node, one.at_ns, [fault]) is not None
+
+
+def _dead(one: Failure) -> Anomaly:
+    how = f"could not restart after {one.after.id}" if one.after else f"exited at {at(one.at_ns)}"
+    details = {"node": one.node, "faults": [one.after.id] if one.after else [], "down": True}
+    return Anomaly(
+        NO_RECOVERY, f"node {one.node} {how}, and stayed down", (one.event,) * (one.event >= 0), None, details
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,12 +215,10 @@ def _node(answers: Answers, node: str, rows: Sequence[int], stretch: Stretch, wi
     if first is not None and (within_ns is None or first - stretch.healed_ns <= within_ns):
         return _Recovery(stretch, seconds, node)
     unanswered = [row for row in rows if not answers.served[row]]
-    if within_ns is None:
-        silent = len(unanswered) == len(rows) and any(answers.completed_ns[row] != OPEN for row in rows)
-        broken = stretch.last and silent
-    else:
-        watched = stretch.end_ns - stretch.healed_ns >= within_ns
-        broken = watched and any(answers.invoked_ns[row] <= stretch.healed_ns + within_ns // 2 for row in asked)
+    overdue = (row for row in rows if answers.invoked_ns[row] >= stretch.healed_ns + (within_ns or 0))
+    broken = stretch.last and unanswered == rows and any(answers.completed_ns[row] != OPEN for row in overdue)
+    if within_ns is not None and stretch.end_ns - stretch.healed_ns >= within_ns:
+        broken |= any(answers.invoked_ns[row] <= stretch.healed_ns + within_ns // 2 for row in asked)
     if broken:
         ops = tuple(answers.index[row] for row in (unanswered or asked)[:WITNESSES_MAX])
         return _Recovery(stretch, seconds, node, broken=True, ops=ops)

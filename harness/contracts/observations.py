@@ -42,6 +42,9 @@ A target may disable them. Each claim has the name of its checker.
 CRASH, FAILED_RESTART = "crash", "failed-restart"
 """The anomaly types that the `no-crash` checker reports."""
 
+NO_RECOVERY = "no-recovery"
+"""The anomaly type of `recovers`. The detail `down` is true if the node was not running at the end."""
+
 MUST_BE_HIT = ("always", "sometimes", "reachable", COMMAND)
 """The kinds of property that must be hit. One hit in any run of a campaign or gate is enough."""
 

@@ -195,7 +195,7 @@ def assess(
     """Judges the recorded history of a run. Raises `HistoryError` if the history is invalid.
 
     `unhealed` is the error of the last attempt to heal the faults. That error is ignored if a claim reports a node
-    crash.
+    crash, or if the history shows an earlier attempt that failed.
     """
     history = History.read(folder.history) if folder.history.exists() else None
     if history is None or len(history) == 0:
@@ -206,7 +206,8 @@ def assess(
     unfaithful = [simulated.unfaithful()] if simulated and simulated.unsupported else []
     claims, notes = ([], []) if unfaithful else default_claims.judge(experiment, history, folder.logs)
     crashed = default_claims.crashed_nodes(claims)
-    problem = _joined(problem or (None if crashed else unhealed), *heal_failures(history, crashed), *unfaithful)
+    failures = heal_failures(history, crashed)
+    problem = _joined(problem or (None if crashed or failures else unhealed), *failures, *unfaithful)
     notes += [caveat] if simulated and (caveat := simulated.caveat()) else []
     counts: Mapping[str, Any] = {}
     with explaining("the run has no statistics", notes.append):

@@ -10,6 +10,8 @@ from splitbrain.checkers.recovery import Recovery, stretches
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
 from tests.histories import FAIL, INFO, Script, ns, skipped
 
@@ -146,3 +148,40 @@ def test_stretches_are_the_moments_without_faults_after_the_first(faults: list[t
         later = any(one <= at for one, _ in faults)
         inside = [stretch for stretch in free if stretch.healed_ns <= ns(at) < stretch.end_ns]
         assert len(inside) == (later and not held)
+
+
+def exited(script: Script, node: str, at: float, *, expected: bool = False) -> History:
+    value = {"program": "kv", "status": 1, "at_ns": ns(at), "expected": expected}
+    marker = Operation("exit", None, value, -9, Type.INVOKE, ns(at), node)
+    script.events.append((marker, marker._replace(type=INFO)))
+    return script.history()
+
+
+@pytest.mark.parametrize("node", ["n1", "without-clients"])
+@pytest.mark.parametrize("options", [{}, {"within": "5s"}])
+def test_a_node_that_answers_and_then_dies_has_not_recovered(node: str, options: dict[str, str]) -> None:
+    script = Script().fault("pause-1", 10, 20, ["n1"]).phase("heal", 40).steady(0, 30, NODES)
+    result = Recovery(**options).check(exited(script, node, 35), budget=Budget())
+    assert (result.verdict, result.why) == (Verdict.FAIL, f"node {node} exited at 35.000 s, and stayed down")
+
+
+@pytest.mark.parametrize("revival", ["policy", "answer", "restart"])
+def test_a_node_that_came_back_after_an_exit_has_recovered(revival: str) -> None:
+    script = Script().fault("pause-1", 10, 20, ["n1"]).phase("heal", 40).steady(0, 40, NODES)
+    if revival == "restart":
+        script.fault("kill-1", 30, 32, ["db"])
+    history = exited(script, "n1" if revival == "answer" else "db", 25, expected=revival == "policy")
+    assert Recovery().check(history, budget=Budget()).verdict is Verdict.PASS
+
+
+def test_earlier_heals_do_not_excuse_a_node_that_is_silent_after_the_last() -> None:
+    script = Script().fault("kill-1", 10, 12, ["n1"]).fault("kill-2", 30, 41, ["n1"]).phase("heal", 40)
+    script.steady(0, 30, NODES).steady(50, 51, ["n2", "n3"]).steady(50, 51, ["n1"], FAIL)
+    assert check(script, within="5s").verdict is Verdict.FAIL
+    assert check(script, within="15s").verdict is Verdict.PASS, "the node was not asked after the limit"
+
+
+def test_a_fault_that_was_never_healed_prevents_a_pass() -> None:
+    script = Script().fault("kill-1", 10, 12, ["n1"]).fault("kill-2", 30, None, ["n1"]).phase("heal", 40)
+    result = check(script.steady(0, 30, NODES))
+    assert (result.verdict, result.why) == (Verdict.INCONCLUSIVE, "kill-2 was never healed")

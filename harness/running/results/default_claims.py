@@ -4,7 +4,8 @@ A default claim gets a verdict only if the run recorded a relevant event, such a
 earlier release has no such record, so it still passes. A target drops a default claim by naming it in `dropped_claims`,
 or replaces it by making its own claim with the same checker.
 
-A plan that lists its own expectations is judged only on those. A violated default claim then becomes a note.
+A plan that lists its own expectations is judged only on those. A violated default claim then becomes a note. An
+error of a default claim, such as a system that never started, remains an error.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.faults import nemesis_ops, phases, spans
 from splitbrain.harness.contracts.faults.description import covers
@@ -29,6 +31,7 @@ from splitbrain.harness.contracts.observations import (
     EXIT_CODES,
     FAILED_RESTART,
     NO_CRASH,
+    NO_RECOVERY,
     SDK,
 )
 from splitbrain.harness.contracts.target import Target, optional
@@ -48,18 +51,25 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
     if not experiment.plan.expect:
         return verdicts, []
     own = len(experiment.claims)
+    # A failed start that no expectation reports is a harness failure, whose message already quotes the log.
+    quoted = {one.node for one in failed_starts(history, spans(history))} - crashed_nodes(verdicts[:own])
     notes = [
-        f"{one.id} was violated, but is not among the plan's expectations: {one.anomalies[0].message}"
+        f"{one.id} was violated, but is not among the plan's expectations"
+        + ("" if one.id == NO_CRASH and crashed_nodes([one]) <= quoted else f": {one.anomalies[0].message}")
         for one in verdicts[own:]
         if one.verdict is Verdict.FAIL
     ]
-    return verdicts[:own], notes
+    return [*verdicts[:own], *(one for one in verdicts[own:] if one.verdict is Verdict.ERROR)], notes
 
 
 def crashed_nodes(verdicts: Sequence[ClaimVerdict]) -> set[str]:
     """Returns the nodes whose crashes appear in `verdicts`. The harness does not report these crashes again."""
-    anomalies = (one for verdict in verdicts for one in verdict.anomalies if one.type in (CRASH, FAILED_RESTART))
-    return {one.details["node"] for one in anomalies if "node" in one.details}
+    anomalies = (one for verdict in verdicts for one in verdict.anomalies if "node" in one.details)
+    return {one.details["node"] for one in anomalies if one.type in (CRASH, FAILED_RESTART) or _stayed_down(one)}
+
+
+def _stayed_down(anomaly: Anomaly) -> bool:
+    return anomaly.type == NO_RECOVERY and bool(anomaly.details.get("down"))
 
 
 def _defaults(experiment: Experiment, history: History) -> list[Claim]:

@@ -10,7 +10,7 @@ from random import Random
 from typing import Any, Protocol
 
 from splitbrain.harness.contracts.client import Client, SyncClient
-from splitbrain.harness.contracts.errors import HarnessError, RecordingError
+from splitbrain.harness.contracts.errors import HarnessError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators.context import NEVER, Context, Crew, pick
 from splitbrain.harness.contracts.generators.protocol import NOTHING, Generator
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -268,7 +268,8 @@ class Scheduler:
     def nemesis_failed(self, op: Operation, error: BaseException) -> None:
         """Logs an exception that a nemesis raised, and stores the exception for the report."""
         self._tally.nemesis_errors.append((op, error))
-        _log.warning("%s failed: %s: %s", op.f, type(error).__name__, str(error).partition("\n")[0])
+        if not (isinstance(error, NodeError) and op.f.startswith("stop-")):  # the verdict reports a failed restart
+            _log.warning("%s failed: %s: %s", op.f, type(error).__name__, str(error).partition("\n")[0])
 
     # Timeouts and shutdown
 
