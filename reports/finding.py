@@ -14,8 +14,10 @@ from pathlib import Path
 import yaml
 
 from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.command_suite import WORKLOAD
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable
+from splitbrain.harness.contracts.observations import commands
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.witness import quoted_log, witness
 from splitbrain.harness.running.planning import plan_file
@@ -64,7 +66,7 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
     yield "## Versions\n"
     for name, version in {**_releases(plan), **versions, "splitbrain": run.version}.items():
         yield f"- {_code(name)}: {_escaped(version)}"
-    yield f"\n## What happened\n\n{_setting(plan)}\n"
+    yield f"\n## What happened\n\n{_setting(plan, run)}\n"
     faults = sorted((fault for fault in run.faults if fault.status != "skipped"), key=lambda fault: fault.start_ns)
     for number, fault in enumerate(faults[:FAULTS_MAX], 1):
         yield f"{number}. {_step(fault)}"
@@ -95,12 +97,17 @@ def _releases(plan: Plan) -> dict[str, str]:
     return ({name: version} if version else {}) | {package.package: package.version for package in plan.packages}
 
 
-def _setting(plan: Plan) -> str:
+def _setting(plan: Plan, run: RunData) -> str:
     where = "in the simulator" if plan.cluster.name == "sim" else f"on the cluster {_code(plan.cluster.name)}"
-    return (
-        f"{count(plan.concurrency, 'client')} ran the workload {_code(plan.workload.name)} against "
-        f"{count(plan.nodes, 'node')} {where}. Times are counted from the start of the load."
-    )
+    nodes = f"{count(plan.nodes, 'node')} {where}"
+    names = list(dict.fromkeys(_code(str(invoked.key)) for invoked, _ in commands(run.history)))
+    tests = f"test command{'s' * (len(names) > 1)} {', '.join(names)}"
+    if plan.workload.name != WORKLOAD:
+        load = f"{count(plan.concurrency, 'client')} ran the workload {_code(plan.workload.name)} against {nodes}"
+        load += f", followed by the {tests}" if names else ""
+    else:
+        load = f"The {tests} ran against {nodes}" if names else f"{nodes} ran without a test command"
+    return f"{load}. Times are counted from the start of the load."
 
 
 def _step(fault: FaultRecord) -> str:

@@ -160,7 +160,7 @@ class Scorecard:
         hunts, found = sum(row.hunts for row in self.bugs), sum(row.found for row in self.bugs)
         what = "planted bugs were found" if hunts == len(self.bugs) else f"searches for {len(self.bugs)} bugs succeeded"
         parts = [f"{found} of {hunts} {what}"] if hunts else []
-        if runs := self.runs():
+        if runs := self.runs() - self.runs(Verdict.ERROR):
             blamed, unsure = self.runs(Verdict.FAIL), self.runs(Verdict.INCONCLUSIVE)
             parts.append(
                 f"{blamed or 'no'} false alarm{'' if blamed == 1 else 's'} in {runs:,} runs of correct stores, "

@@ -16,6 +16,7 @@ from splitbrain.harness.batch.campaign.guide import Blind, Guided
 from splitbrain.harness.batch.campaign.random_plan import draw
 from splitbrain.harness.batch.campaign.record import Recorder
 from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.batch.campaign.unchecked import Unplanned
 from splitbrain.harness.batch.gate.judged_run import Keep
 from splitbrain.harness.cli import campaign_table
 from splitbrain.harness.cli.campaign_progress import CampaignProgress
@@ -55,12 +56,14 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         first = next(before.seeds(given["from_seed"]))
         call = {"at_s": round(time.time(), 3), "targets": list(targets), "bounds": menus[0].bounds.to_json()}
         from_seed = given["from_seed"] if given["from_seed"] is not None else first
-        recorder.append({"call": {**call, "from_seed": from_seed}})
+        unplanned = Unplanned(menus, before.runs, len(before.calls))
+        recorder.append({"call": {**call, "from_seed": from_seed, "claims": unplanned.required}})
         done = {run.seed for run in before.runs}
         choice = Blind(menus) if given["blind"] else Guided(menus, from_seed, done, before.seen)
         try:
             with CampaignProgress(name, runs_max, budget_s) as progress:
-                runner.run_campaign(menus, before.seeds(from_seed), recorder, settings, progress.watch, choice)
+                seeds, last = before.seeds(from_seed), None if given["blind"] else unplanned
+                runner.run_campaign(menus, seeds, recorder, settings, progress.watch, choice, last)
         except (KeyboardInterrupt, HarnessError) as stop:
             ending = stop
         record = recorder.read()

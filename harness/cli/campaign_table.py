@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from rich.console import Console
 
 EARLIER_MAX = 20
+_UNCHECKED_MAX = 30
 
 
 def show_answer(found: dict[str, Any], runs_root: Path) -> None:
@@ -36,6 +37,7 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
     if found["claims"]:
         _claims(out, found)
     _coverage(out, found)
+    _unchecked(out, found["unchecked"])
     show.never_hit(out, found["never_hit"])
     _sum(out, found)
 
@@ -62,13 +64,16 @@ def _named(failure: dict[str, Any]) -> str:
 
 
 def _claims(out: Console, found: dict[str, Any]) -> None:
-    table = show.table("verdict", "target", "claim", "runs", "clean", "violated", "inconclusive", "confidence")
+    table = show.table(
+        "verdict", "target", "claim", "runs", "clean", "violated", "inconclusive", "errors", "confidence"
+    )
     for claim in found["claims"]:
         table.add_row(
             show.verdict(claim["verdict"]) if claim["verdict"] else "-",
             show.plain(claim["target"]),
             show.plain(claim["claim"]),
-            *(str(claim[name]) for name in ("runs", "clean", "violated", "unanswered")),
+            *(str(claim[name]) for name in ("runs", "clean", "violated")),
+            *map(str, (claim["unanswered"] - claim["errors"], claim["errors"])),
             show.plain(claim["sure"]),
         )
     out.print(table)
@@ -89,6 +94,14 @@ def _coverage(out: Console, found: dict[str, Any]) -> None:
         out.print(f"not tried  {show.plain(one['target'])}: {show.plain(one['family'])}: {show.plain(one['why'])}")
 
 
+def _unchecked(out: Console, claims: list[dict[str, str]]) -> None:
+    for one in claims[:_UNCHECKED_MAX]:
+        target, claim, workload = (show.plain(one[name]) for name in ("target", "claim", "workload"))
+        out.print(f"not checked  {target}: {claim}: no run had the workload {workload} and only faults that it covers")
+    if len(claims) > _UNCHECKED_MAX:
+        out.print(f"not checked  {len(claims) - _UNCHECKED_MAX} more claims, which --json lists")
+
+
 def _sum(out: Console, found: dict[str, Any]) -> None:
     verdicts = ", ".join(
         f"{found['verdicts'][one.value]} {one.value}" for one in reversed(Verdict) if found["verdicts"][one.value]
@@ -96,6 +109,8 @@ def _sum(out: Console, found: dict[str, Any]) -> None:
     seen = [failure for failure in found["failures"] if failure["here"]]
     new = sum(failure["new"] for failure in seen)
     failures = f"; {len(seen)} distinct failure{'s' if len(seen) != 1 else ''}, {new} new" if seen else ""
+    if left := len(found["unchecked"]):
+        failures += f"; {left} claim{'s' if left != 1 else ''} not checked: continue the campaign"
     total = found["total"]
     before = f"; {_runs(total['runs'])} in {total['calls']} invocations" if total["calls"] > 1 else ""
     torn = f"; {found['torn']} lines of the record could not be read" if found["torn"] else ""

@@ -79,7 +79,8 @@ def command(
     limits = shrinking.Limits(tries, duration_s(budget), repeats)
     # Parallel runs on a real cluster would disturb each other.
     jobs = 1 if is_real else processors()
-    with ShrinkProgress(limits) as progress, shrinking.tries(progress.tell, jobs) as failing:
+    errors: list[str] = []
+    with ShrinkProgress(limits) as progress, shrinking.tries(progress.tell, jobs, errors) as failing:
         smallest = shrinking.shrink(plan, failing, limits, clients)
     outcome, failed = _confirmed(smallest, repeats, runs_root)
     if not failed:
@@ -90,11 +91,18 @@ def command(
             f"(the verdict of {outcome.folder.path} is {outcome.verdict}){advice}"
         )
     if as_json:
-        echo(json.dumps(outcome.to_json() | {"shrunk": _document(plan, smallest, limits, failed)}))
+        echo(
+            json.dumps(
+                outcome.to_json() | {"shrunk": _document(plan, smallest, limits, failed) | {"errors": len(errors)}}
+            )
+        )
     else:
         show.outcome(outcome)
         for line in _lines(plan, smallest, limits, failed):
             echo(f"  {line}")
+        if errors:
+            first = show.bare(errors[0].partition("\n")[0])
+            echo(f"  {len(errors)} of the tries ended with an error, so a smaller run may exist; the first: {first}")
     replay_for_messages(outcome)
     return outcome.verdict.exit_code
 

@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from splitbrain.harness.batch.campaign.findings import document, findings, verdict
+from splitbrain.harness.batch.campaign.findings import document, findings, unchecked_in, verdict
 from splitbrain.harness.batch.campaign.record import FILE, FOLDER, Record, Run, lines
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.renamed import renamed_attributes
@@ -167,8 +167,6 @@ def _calls(record: Record) -> list[CallFacts]:
         mine = runs.get(place, [])
         count = Counter(run.verdict.value for run in mine)
         new = sum(call == place for call in first.values())
-        facts = CallFacts(
-            record.calls[place].at_s, verdict(mine, place).value, len(mine), count, len(seen.get(place, ())), new
-        )
-        found.append(facts)
+        worst = verdict(mine, place, unchecked_in(record, place))
+        found.append(CallFacts(record.calls[place].at_s, worst.value, len(mine), count, len(seen.get(place, ())), new))
     return found

@@ -39,8 +39,8 @@ class Trend:
 
     @property
     def kept(self) -> int:
-        """The number of runs in which the claim held."""
-        return sum(claim.verdict == "pass" for _, claim in self.points)
+        """The number of runs in which the claim held, not counting runs that the harness did not complete."""
+        return sum(claim.verdict == "pass" and not run.problem for run, claim in self.points)
 
     @property
     def broken(self) -> int:

@@ -46,9 +46,11 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     given: dict[str, Any] = dict(document.value)
     if "test" in given:
         given["test"] = given["test"] or []
-    chosen = settings.validated(Settings, {key: one for key, one in given.items() if key != "client"}, document)
+    chosen = settings.validated(
+        Settings, {key: one for key, one in given.items() if key != "client"}, document, as_typed=True
+    )
     on_host = {key: one for key, one in given.items() if key == "client"}
-    client = settings.validated(TestFields, on_host, document, folder=folder)
+    client = settings.validated(TestFields, on_host, document, folder=folder, as_typed=True)
     _check_names(chosen, project, document)
     images = service_images.of(project, chosen.images, folder)
     services = planning.planned(project, images, chosen.one_shot)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -65,7 +66,7 @@ class Described:
         has_client = "client" in fields.model_fields_set or (has_api and not has_load)
         self.workloads: Sequence[str] = (*fields.client.served * has_client, *[WORKLOAD] * (has_load or not has_client))
         self.dropped_claims = fields.drop_claims
-        self.claims: Sequence[Claim] = [claim for promise in self._promises() for claim in self._claims(promise)]
+        self.claims: Sequence[Claim] = _distinct(one for promise in self._promises() for one in self._claims(promise))
         self.trials: Sequence[Trial] = ()
         self.bugs: Sequence[Bug] = ()
         self.membership = None
@@ -277,3 +278,12 @@ class Described:
         if question.equals is not None:
             return node if reported == question.equals else None
         return node if reported in ("true", "1", "leader") else reported
+
+
+def _distinct(claims: Iterable[Claim]) -> list[Claim]:
+    """Numbers the claims of a workload that have the same checker, so that one verdict cannot replace another."""
+    counts, found = Counter[tuple[str, str]](), []
+    for claim in claims:
+        counts[key := (claim.workload, claim.id)] += 1
+        found.append(replace(claim, id=f"{claim.id}-{counts[key]}") if counts[key] > 1 else claim)
+    return found

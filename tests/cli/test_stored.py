@@ -61,7 +61,9 @@ def test_a_campaign_goes_on_from_its_record(splitbrain: Any, folder: Path) -> No
     record = folder / "campaigns" / "raft" / "campaign.jsonl"
     before = record.read_text()
     done = splitbrain("campaign", "raft", "--runs", str(folder), "--seeds", "1", "--json")
-    assert done.returncode == 0, done.stderr
+    found = json.loads(done.stdout)
+    assert (done.returncode, found["verdicts"]["pass"]) == (3, 1), done.stderr
+    assert found["unchecked"], "a few runs cannot check all claims of raft"
     after = record.read_text()
     assert after.startswith(before)
     seeds = [line["run"]["seed"] for line in map(json.loads, after.splitlines()) if "run" in line]

@@ -7,9 +7,10 @@ faults (`harness.batch.gate.answer.fingerprint`). A *call* is one invocation of 
     runs, verdicts           counts for this call;   total: counts for the whole record
     failures[]    fingerprint, target, claim, workload, anomaly, message, times, here (times in this call), new (first
                   seen in this call), first_seed, last_at_s, nemeses, command, run, first_run, smallest_run (paths)
-    claims[]      target, claim, runs, clean, excused (clean runs that add no confidence), violated, unanswered, here
-                  (runs of this call), verdict (of this call), bound (null once violated), sure (the confidence as a
-                  sentence)
+    claims[]      target, claim, runs, clean, excused (clean runs that add no confidence), violated, unanswered
+                  (inconclusive runs and errors), errors, here (runs of this call), verdict (of this call), bound (null
+                  once violated), sure (the confidence as a sentence)
+    unchecked[]   claims that no run has checked, and that prevent a pass: target, workload, claim
     limits[]      target, claim, runs, shown
     problems[]    harness errors in this call: seed, target, why, run
     coverage      workloads {name: runs}, faults {family: {runs, applied}}, nodes {number: runs}, mixes (distinct)
@@ -28,7 +29,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from splitbrain.harness.batch.campaign.reached import never_hit
-from splitbrain.harness.batch.campaign.record import FORMAT, Failure, Record, Run
+from splitbrain.harness.batch.campaign.record import FORMAT, ClaimKey, Failure, Record, Run
+from splitbrain.harness.batch.campaign.unchecked import unchecked
 from splitbrain.harness.batch.gate.confidence import bound, sentence
 from splitbrain.harness.contracts.observations import NO_CRASH
 from splitbrain.harness.contracts.verdict import Verdict
@@ -118,6 +120,7 @@ class ClaimSummary:
             "excused": self.excused,
             "violated": violated,
             "unanswered": runs - clean - violated,
+            "errors": self.count[Verdict.ERROR],
             "here": self.here.total(),
             "verdict": self.verdict.value if self.here else None,
             "bound": None if violated else round(bound(clean - self.excused), 6),
@@ -132,9 +135,9 @@ def promises(runs: Iterable[Run], call: int) -> list[ClaimSummary]:
     exited = {run.target for run in runs if NO_CRASH in run.claims}
     for run in runs:
         # A run has a verdict on `no-crash` only if a node exited. In any other run that was judged, the claim held.
-        is_judged = run.verdict in (Verdict.PASS, Verdict.FAIL)
-        implied = {NO_CRASH: Verdict.PASS if is_judged else Verdict.INCONCLUSIVE} if run.target in exited else {}
-        for claim, verdict in {**implied, **run.claims}.items():
+        held = Verdict.ERROR if run.is_broken else Verdict.PASS if run.verdict is Verdict.FAIL else run.verdict
+        implied = {NO_CRASH: held} if run.target in exited else {}
+        for claim, verdict in {**implied, **run.verdicts}.items():
             promise = found.setdefault((run.target, claim), ClaimSummary(run.target, claim))
             promise.count[verdict] += 1
             promise.excused += verdict is Verdict.PASS and claim in run.excused
@@ -162,7 +165,8 @@ def document(
     `missing` has an entry for each target. The entry maps each fault family that could not be tested to the reason.
     """
     here = [run for run in record.runs if run.call == call]
-    worst = verdict(here, call)
+    left = unchecked_in(record, call)
+    worst = verdict(here, call, left)
     found = [finding.to_json(call) for finding in findings(record.runs)]
     found.sort(key=lambda one: (not one["here"], not one["new"], -one["times"]))
     return {
@@ -177,6 +181,7 @@ def document(
         "total": _counted(record.runs) | {"calls": len(record.calls)},
         "failures": found,
         "claims": [promise.to_json() for promise in promises(record.runs, call)],
+        "unchecked": [{"target": target, "workload": workload, "claim": claim} for target, workload, claim in left],
         "limits": _limits(record.runs),
         "problems": [
             {"seed": run.seed, "target": run.target, "why": run.problem, "run": run.folder}
@@ -193,14 +198,20 @@ def document(
     }
 
 
-def verdict(here: Sequence[Run], call: int) -> Verdict:
+def unchecked_in(record: Record, call: int) -> list[ClaimKey]:
+    """Returns the claims that were still unchecked at the end of one invocation of the command."""
+    return unchecked(record.calls[call].claims, record.runs, call) if call < len(record.calls) else []
+
+
+def verdict(here: Sequence[Run], call: int, left: Sequence[ClaimKey] = ()) -> Verdict:
     """Returns the overall verdict for the runs of one invocation of the command.
 
     A claim passes if at least one run passed and all other runs were inconclusive. A harness failure in any run
-    prevents a pass.
+    prevents a pass, and so does an unchecked claim in `left`.
     """
-    broken = [Verdict.ERROR for run in here if run.verdict is Verdict.ERROR]
-    return Verdict.worst([*broken, *(promise.verdict for promise in promises(here, call))])
+    decisive = [run.verdict for run in here if run.verdict in (Verdict.FAIL, Verdict.ERROR)]
+    missing = [Verdict.INCONCLUSIVE] if left else []
+    return Verdict.worst([*decisive, *missing, *(promise.verdict for promise in promises(here, call))])
 
 
 def _counted(runs: Sequence[Run]) -> dict[str, Any]:
@@ -213,7 +224,7 @@ def _limits(runs: Iterable[Run]) -> list[dict[str, Any]]:
     shown: Counter[tuple[str, str]] = Counter()
     for run in runs:
         for claim, seen in run.limits.items():
-            tried[run.target, claim] += 1
+            tried[run.target, claim] += seen or not run.is_broken
             shown[run.target, claim] += seen
     return [
         {"target": target, "claim": claim, "runs": tried[target, claim], "shown": shown[target, claim]}

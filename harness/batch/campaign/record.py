@@ -1,7 +1,7 @@
 """The record of a campaign, `campaigns/<name>/campaign.jsonl`: one line per run, append-only.
 
     {"format": 1, "campaign": "nightly"}                 the first line
-    {"call": {"at", "targets", "from_seed", "bounds"}}   the start of an invocation of the command
+    {"call": {"at", "targets", "from_seed", "bounds"}}   the start of an invocation; `claims` lists what it must check
     {"run": {"seed", "target", ...}}                     a finished run; `seen` guides later runs
 
 Each line is appended with a single system call and synced to disk. A killed controller therefore loses only the runs in
@@ -37,6 +37,9 @@ LINE_BYTES_MAX = 1 << 18
 ITEMS_MAX = 256
 CHARS_MAX = 2_000
 RUNS_MAX = 1_000_000
+
+ClaimKey = tuple[str, str, str]
+"""The target, the workload and the ID of a claim."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +93,17 @@ class Run:
     properties: tuple[Property, ...] = ()
     excused: tuple[str, ...] = ()
 
+    @property
+    def is_broken(self) -> bool:
+        """Whether the harness or a checker failed. Such a run shows violations, but is no evidence for a claim."""
+        return bool(self.problem) or self.verdict is Verdict.ERROR
+
+    @property
+    def verdicts(self) -> dict[str, Verdict]:
+        """The verdicts that count for the campaign. In a broken run, each claim that was not violated has an error."""
+        floor = Verdict.ERROR if self.is_broken else Verdict.PASS
+        return {claim: Verdict.worst([verdict, floor]) for claim, verdict in self.claims.items()}
+
     def to_json(self) -> dict[str, Any]:
         """Returns the run as a JSON object.
 
@@ -129,10 +143,13 @@ class Run:
 
 @dataclass(frozen=True, slots=True)
 class Call:
+    """An invocation of the command. It cannot pass unless each of `claims` has been checked."""
+
     at_s: float
     targets: tuple[str, ...]
     from_seed: int
     bounds: Mapping[str, Any] = field(default_factory=dict)
+    claims: tuple[ClaimKey, ...] = ()
 
     @classmethod
     def from_json(cls, raw: Any) -> Call | None:
@@ -144,8 +161,9 @@ class Call:
                 _strings(raw["targets"]),
                 _integer(raw["from_seed"]),
                 bounds if isinstance(bounds, dict) else {},
+                tuple((_string(one[0]), _string(one[1]), _string(one[2])) for one in raw.get("claims", ())),
             )
-        except (KeyError, TypeError, ValueError, AttributeError):
+        except (LookupError, TypeError, ValueError, AttributeError):
             return None
 
 

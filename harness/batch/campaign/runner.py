@@ -12,6 +12,7 @@ from splitbrain.harness.batch.campaign.observations import Derivation, Observati
 from splitbrain.harness.batch.campaign.reached import Reached
 from splitbrain.harness.batch.campaign.record import CHARS_MAX, Failure, Recorder, Run
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.batch.campaign.unchecked import Unplanned
 from splitbrain.harness.batch.gate import judged_run
 from splitbrain.harness.batch.gate.answer import fingerprint
 from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Keep, Violation
@@ -27,6 +28,9 @@ ERRORS_MAX = 5
 MESSAGE_CHARS_MAX = 1_000
 """The length limit for a violation's message. Messages can quote very large values. The run's report has more detail.
 """
+
+_CLOSING_SHARE = 0.2
+"""The last part of a campaign's runs or time. It is spent on the claims that no plan has covered, if there are any."""
 
 Watch = Callable[[Sequence[Run], Sequence[Plan]], object]
 """A callback that reports a campaign's progress. It receives the runs finished so far and the plans now running."""
@@ -59,6 +63,8 @@ class StartedRun:
     seed: int
     plan: Plan
     varied: Derivation | None
+    is_searched: bool = True
+    """False if the plan is not from the search, which therefore does not learn from the run."""
 
 
 def run_campaign(
@@ -68,12 +74,14 @@ def run_campaign(
     settings: Settings,
     watch: Watch,
     choice: Choice | None = None,
+    unplanned: Unplanned | None = None,
 ) -> None:
     """Executes runs until the run limit or the time budget is reached.
 
-    Seeds are assigned to the targets in turn. `choice` generates the plans, at random by default. An interrupt stops
-    the runs in progress and is re-raised; finished runs are already in the record. Raises `HarnessError` after
-    `ERRORS_MAX` consecutive harness failures, and `RecordingError` if the record cannot be written.
+    Seeds are assigned to the targets in turn. `choice` generates the plans, at random by default. The last runs check
+    the claims that remain in `unplanned`. An interrupt stops the runs in progress and is re-raised; finished runs are
+    already in the record. Raises `HarnessError` after `ERRORS_MAX` consecutive harness failures, and `RecordingError`
+    if the record cannot be written.
     """
     search: Choice = choice or Blind(menus)
     seed = next(seeds)
@@ -86,15 +94,21 @@ def run_campaign(
 
         def begin_next() -> bool:
             nonlocal seed
-            if len(ended) + workers.busy >= settings.runs_max:
+            if (runs_left := settings.runs_max - len(ended) - workers.busy) <= 0:
                 return False
             if any(begun.seed < search.needs(seed) for begun in workers.tags):
                 return False
-            plan, varied = search.plan(seed)
+            if unplanned and _is_closing(settings, runs_left, deadline - time.monotonic(), len(unplanned)):
+                started = StartedRun(seed, unplanned.plan(seed), None, is_searched=False)
+            else:
+                started = StartedRun(seed, *search.plan(seed))
+            plan = started.plan
             if time.monotonic() + _takes_s(plan) >= deadline:
                 return False
+            if unplanned:
+                unplanned.started(plan)
             workers.begin(
-                StartedRun(seed, plan, varied),
+                started,
                 judged_run.run_and_judge,
                 plan,
                 [],
@@ -115,6 +129,11 @@ def run_campaign(
             errors = errors + 1 if run.verdict is Verdict.ERROR else 0
             if errors >= ERRORS_MAX:
                 raise HarnessError(f"the harness failed in {errors} runs in a row; last error: {run.problem}")
+
+
+def _is_closing(settings: Settings, runs_left: float, left_s: float, claims: int) -> bool:
+    """Returns whether the next run must check one of the `claims` that no plan has covered."""
+    return runs_left <= min(claims, _CLOSING_SHARE * settings.runs_max) or left_s < _CLOSING_SHARE * settings.budget_s
 
 
 def _takes_s(plan: Plan) -> float:
@@ -139,7 +158,7 @@ def _run(done: Done, runs_root: Path) -> Run:
         applied=found.applied,
         nodes=plan.nodes,
         verdict=Verdict.worst([*verdicts, *([Verdict.FAIL] if failures else [])]),
-        claims={judged.claim: judged.verdict for judged in promised},
+        claims={one.claim: Verdict.worst(j.verdict for j in promised if j.claim == one.claim) for one in promised},
         limits={judged.claim: judged.verdict is Verdict.PASS for judged in found.judged if judged.negated},
         failures=failures,
         problem=(found.problem or _unjudged(promised))[:MESSAGE_CHARS_MAX],
@@ -154,7 +173,7 @@ def _run(done: Done, runs_root: Path) -> Run:
 
 def _seen(done: Done) -> Observations | None:
     found: JudgedRun | None = done.result
-    return found.seen.of(done.tag.varied) if found and found.seen else None
+    return found.seen.of(done.tag.varied) if found and found.seen and done.tag.is_searched else None
 
 
 def _unjudged(promised: Sequence[Judged]) -> str:

@@ -15,7 +15,7 @@ A case that expects `assertions` is inconclusive if a required assertion is neve
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import date
 
 from splitbrain.harness.batch.gate.baseline import Accepted
@@ -81,6 +81,8 @@ class CaseStatus:
         self.ops += trial.ops
         self.wall_s += trial.wall_s
         self.properties.add(*trial.properties)
+        if not trial.problem and (broken := [one for one in trial.judged if one.verdict is Verdict.ERROR]):
+            trial = replace(trial, problem=broken[0].why)
         if judged and judged.verdict is Verdict.FAIL:
             self._note_failure(trial, judged)
         elif judged is None or judged.verdict is Verdict.ERROR or trial.problem:

@@ -67,12 +67,14 @@ class Reproduction:
     def verdict(self) -> Verdict:
         """The verdict of the reproduction.
 
-        The verdict is a pass if the bug occurred and the fixed version violated no claim. The verdict is inconclusive
-        if one of the two versions had only inconclusive runs and errors.
+        The verdict is a pass if the bug occurred and the fixed version violated no claim. It is an error if a run of
+        the fixed version ended with an error. It is inconclusive if a version had no run that passed or failed.
         """
         is_unrepaired = any(one.verdict is Verdict.FAIL for one in self.repaired)
         if is_unrepaired or (self.found is None and not all(map(_undecided, self.broken))):
             return Verdict.FAIL
+        if any(one.verdict is Verdict.ERROR for one in self.repaired):
+            return Verdict.ERROR
         undecided = self.found is None or (self.repaired and all(map(_undecided, self.repaired)))
         return Verdict.INCONCLUSIVE if undecided else Verdict.PASS
 
@@ -147,7 +149,7 @@ def _run(bug: PublishedBug, release: Release, seed: int, runs: Path) -> SeedResu
     # A violation of a default claim, such as a crash, usually comes from an unrelated defect.
     if not shown and (other := next((one for one in run.judged if one.claim not in expected and one.sightings), None)):
         own = [one.verdict for one in run.judged if one.claim in expected]
-        verdict = Verdict.worst([*own, Verdict.INCONCLUSIVE])
+        verdict = Verdict.worst([*own, Verdict.ERROR if run.problem else Verdict.INCONCLUSIVE])
         return SeedResult(seed, verdict, None, other.sightings[0].message, run.folder, run.wall_s)
     verdict = Verdict.worst([*(one.verdict for one in run.judged), *([Verdict.ERROR] if run.problem else [])])
     return SeedResult(seed, verdict, shown, run.problem or _why_undecided(run), run.folder, run.wall_s)

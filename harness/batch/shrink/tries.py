@@ -54,10 +54,11 @@ def _violated(folder: RunFolder) -> Mapping[str, Any]:
 
 
 @contextmanager
-def tries(tell: Callable[[Plan], object], jobs: int) -> Iterator[Failing]:
+def tries(tell: Callable[[Plan], object], jobs: int, errors: list[str] | None = None) -> Iterator[Failing]:
     """Yields a function that runs candidate plans in `jobs` worker processes. A worker always cleans up after a run.
 
-    `tell` receives each plan before the plan runs. An attempt's exception, such as `WorkerDied`, is re-raised.
+    `tell` receives each plan before the plan runs. An attempt's exception, such as `WorkerDied`, is re-raised. The
+    reason for each run that ends with an error is appended to `errors`: such a run does not show that its plan passes.
     """
     with WorkerPool(jobs) as workers:
 
@@ -66,13 +67,15 @@ def tries(tell: Callable[[Plan], object], jobs: int) -> Iterator[Failing]:
             while batch := list(islice(waiting, jobs)):
                 for place, plan in enumerate(batch):
                     tell(plan)
-                    workers.begin(place, failed, plan)
+                    workers.begin(place, _attempt, plan)
                 injected: dict[int, Sequence[str] | None] = {}
                 while len(injected) < len(batch):
                     for done in workers.done():
                         if done.failure is not None:
                             raise done.failure
-                        injected[done.tag] = done.result
+                        injected[done.tag], problem = done.result
+                        if problem and errors is not None:
+                            errors.append(problem)
                 for place, plan in enumerate(batch):
                     if (faults := injected[place]) is not None:
                         return plan, faults
@@ -86,13 +89,18 @@ def failed(plan: Plan) -> Sequence[str] | None:
 
     Returns the ids of the injected faults if the run violates a claim. Returns None otherwise.
     """
+    return _attempt(plan)[0]
+
+
+def _attempt(plan: Plan) -> tuple[Sequence[str] | None, str]:
+    """Returns the result of `failed`, and the reason if the run ended with an error."""
     with tempfile.TemporaryDirectory(prefix="splitbrain-shrink-") as place:
         try:
             experiment = resolve(plan)
             check_nodes(experiment)
             outcome = attempt(experiment, RunFolder.create(Path(place), plan.target.name, plan.seed))
         except UsageError:  # the plan became too small: more replicas than nodes, or no node to isolate
-            return None
+            return None, ""
     if outcome.problem or outcome.verdict is not Verdict.FAIL:
-        return None
-    return [span["id"] for span in outcome.faults if span["status"] != Status.SKIPPED]
+        return None, outcome.problem or next((one.why for one in outcome.claims if one.verdict is Verdict.ERROR), "")
+    return [span["id"] for span in outcome.faults if span["status"] != Status.SKIPPED], ""

@@ -44,7 +44,10 @@ def heal_failures(history: History, crashed: Collection[str] = ()) -> list[str]:
     starts = list(failed_starts(history, faults))
     reported = {one.event for one in starts} - {one.event for one in starts if one.node not in crashed}
     events = [op for op in events if op.index not in reported and str(op.value.get("node")) not in crashed]
-    found = list(dict.fromkeys([*_unhealed(events, faults, crashed), *_stayed_down(events, faults)]))
+    distinct: dict[str, str] = {}
+    for message in (*_unhealed(events, faults, crashed), *_stayed_down(events, faults)):
+        distinct.setdefault(message.partition("\n")[0], message)  # each attempt quotes a different end of the log
+    found = list(distinct.values())
     more = len(found) - SHOWN_MAX
     return found[:SHOWN_MAX] + ([f"{more} more failures to heal"] if more > 0 else [])
 

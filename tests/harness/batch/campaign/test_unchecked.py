@@ -1,0 +1,54 @@
+"""A campaign passes only on evidence: every claim was checked, and a run with an error counts for none."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from splitbrain.harness.batch.campaign.findings import document
+from splitbrain.harness.batch.campaign.record import Call, Record, Run
+from splitbrain.harness.batch.campaign.search_space import Bounds, menu
+from splitbrain.harness.batch.campaign.unchecked import Unplanned
+from splitbrain.harness.running.planning.plan import PluginSpec
+from tests.harness.batch.campaign.runs import ERROR, FAIL, PASS, ran
+
+HELD, DATA = ("raft", "register", "held"), ("raft", "register", "data")
+
+
+def result(*runs: Run, claims: tuple[tuple[str, str, str], ...] = ()) -> dict[str, Any]:
+    call = Call.from_json(json.loads(json.dumps({"at_s": 1, "targets": ["raft"], "from_seed": 1, "claims": claims})))
+    assert call is not None
+    return document("x", Record((call,) * (runs[-1].call + 1), runs), runs[-1].call, 1.0)
+
+
+def test_a_claim_that_no_run_checked_is_named_and_prevents_a_pass() -> None:
+    found = result(*map(ran, range(10)), ran(workload="set", claims={"data": PASS}), claims=(HELD, DATA))
+    assert (found["verdict"], found["exit_code"]) == ("inconclusive", 3)
+    assert found["unchecked"] == [{"target": "raft", "workload": "register", "claim": "data"}]
+
+
+def test_only_a_pass_of_an_earlier_invocation_counts_as_a_check() -> None:
+    for earlier, verdict in ((PASS, "pass"), (FAIL, "inconclusive"), (ERROR, "inconclusive")):
+        runs = ran(1, earlier, claims={"data": earlier}), ran(2, call=1)
+        assert result(*runs, claims=(HELD, DATA))["verdict"] == verdict
+
+
+def test_a_run_with_an_error_is_not_clean_and_adds_no_confidence() -> None:
+    broken = ran(2, ERROR, claims={"held": PASS}, limits={"limit": False})
+    failed_too = ran(3, FAIL, claims={"held": PASS, "other": FAIL}, problem="no disk")
+    found = result(ran(1, claims={"held": PASS, "no-crash": PASS}), broken, failed_too)
+    counts = {one["claim"]: (one["clean"], one["errors"], one["bound"]) for one in found["claims"]}
+    assert counts == {"held": (1, 2, 0.95), "no-crash": (1, 2, 0.95), "other": (0, 0, None)}
+    assert found["limits"][0]["runs"] == 0
+
+
+def test_there_is_a_plan_for_every_claim_within_the_bounds() -> None:
+    unplanned = Unplanned([menu(PluginSpec.of("multi-leader"), Bounds())])
+    for seed in range(len(unplanned.required)):
+        if left := len(unplanned):
+            unplanned.started(unplanned.plan(seed))
+            assert len(unplanned) < left
+    assert unplanned.required and not unplanned
+    narrow = Unplanned([menu(PluginSpec.of("multi-leader"), Bounds(workloads=("timeline",), families=("kill",)))])
+    assert {workload for _, workload, _ in narrow.required} == {"timeline"}
+    assert "multi-leader-timeline-available" not in {claim for _, _, claim in narrow.required}
