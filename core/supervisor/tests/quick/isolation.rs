@@ -1,6 +1,9 @@
 //! Tests of the separation of nodes from the host, from each other and from the harness.
-use crate::support::{compile, is_possible, python, skip, Folder, Simulation};
+use crate::support::{compile, is_possible, needed, python, skip, Folder, Simulation};
 use serde_json::{json, Value};
+use std::fs::Permissions;
+use std::os::unix::fs::{symlink, MetadataExt, PermissionsExt};
+use std::process::Command;
 
 fn is_isolated() -> bool {
     let is_isolated = splitbrain_supervisor::support().is_ok_and(|support| support.is_isolated);
@@ -14,6 +17,21 @@ fn is_isolated() -> bool {
 fn nodes(mut fields: Value) -> Value {
     (fields["name"], fields["address"]) = (json!("n1"), json!("10.0.0.1"));
     json!([fields, {"name": "harness", "address": "10.0.0.4", "harness": true}])
+}
+
+/// Returns the fields of a node whose image holds only the host's `/usr` and the `mounts`.
+fn image_node(folder: &Folder, mounts: Value) -> Value {
+    for directory in ["layer/usr", "upper", "work"] {
+        std::fs::create_dir_all(folder.path(directory)).expect("the directory should be writable");
+    }
+    for name in ["bin", "lib", "lib64"] {
+        symlink(format!("usr/{name}"), folder.path(&format!("layer/{name}"))).expect("a new link");
+    }
+    let usr = json!({"at": "/usr", "from": "/usr", "read_only": true});
+    json!({
+        "image": {"layers": [folder.path("layer")], "upper": folder.path("upper"), "work": folder.path("work")},
+        "mounts": Value::from_iter([&usr].into_iter().chain(mounts.as_array().into_iter().flatten()).cloned()),
+    })
 }
 
 #[test]
@@ -71,23 +89,12 @@ fn an_image_is_the_root_and_its_links_stay_inside() {
         return;
     }
     let folder = Folder::new("isolation-image");
-    for directory in ["layer/usr", "upper", "work", "volume", "host"] {
-        std::fs::create_dir_all(folder.path(directory)).expect("the directory should be writable");
-    }
-    let link = |target: &str, name: &str| std::os::unix::fs::symlink(target, folder.path(name)).expect("a new link");
-    for name in ["bin", "lib", "lib64"] {
-        link(&format!("usr/{name}"), &format!("layer/{name}"));
+    let node = image_node(&folder, json!([{"at": "/escape/volume", "from": folder.path("volume")}]));
+    for directory in [folder.path("volume"), folder.path("host"), folder.path("layer") + &folder.path("host")] {
+        std::fs::create_dir_all(directory).expect("the directory should be writable");
     }
     // On the host, this link leads to the directory `host`.
-    link(&folder.path("host"), "layer/escape");
-    std::fs::create_dir_all(folder.path("layer") + &folder.path("host")).expect("the directory should be writable");
-    let node = json!({
-        "image": {"layers": [folder.path("layer")], "upper": folder.path("upper"), "work": folder.path("work")},
-        "mounts": [
-            {"at": "/usr", "from": "/usr", "read_only": true},
-            {"at": "/escape/volume", "from": folder.path("volume")},
-        ],
-    });
+    symlink(folder.path("host"), folder.path("layer/escape")).expect("a new link");
     let script = "echo 1 >/new; echo 2 >/escape/volume/file; test -e /etc/passwd || test -w /usr/bin || echo alone";
     let (report, text) = Simulation::of(&folder, 1, &["sh", "-c", script]).with("nodes", nodes(node)).run();
     assert_eq!(text, "alone\n", "{report}");
@@ -125,4 +132,50 @@ fn a_simulation_runs_under_the_default_profile_of_docker() {
     assert_eq!(text, "kept\n01\n", "{report}");
     let leaks = report["chance"].to_string();
     assert!(leaks.contains("namespaces are unavailable") && leaks.contains("address space"), "{leaks}");
+}
+
+/// Runs the supervisor in a private mount namespace. There, `/dev` holds device files of the test's own, so a failure
+/// of the test cannot harm this machine.
+const WITH_STAND_INS: &str = r#"#!/bin/sh
+exec unshare --mount sh -ec 'mount --bind "$0" /dev; exec "$@"' "$(dirname "$0")/dev" "$@"
+"#;
+
+#[test]
+fn a_node_cannot_change_the_device_files_of_the_host() {
+    let python = "/usr/bin/python3";
+    if !is_isolated() || needed("unshare").is_none() {
+        return;
+    } else if !std::path::Path::new(python).exists() {
+        return skip("the system has no Python");
+    }
+    let folder = Folder::new("isolation-devices");
+    let node = image_node(&folder, json!([]));
+    let (devices, wrapper) = ([folder.path("dev/null"), folder.path("dev/zero")], folder.path("wrapper"));
+    std::fs::create_dir(folder.path("dev")).expect("the directory should be writable");
+    std::fs::write(&wrapper, WITH_STAND_INS).expect("the directory should be writable");
+    std::fs::set_permissions(&wrapper, Permissions::from_mode(0o755)).expect("the file should be ours");
+    // The two devices are swapped, so that the program can tell them from the real ones.
+    for (path, minor) in devices.iter().zip(["5", "3"]) {
+        if !Command::new("mknod").args([path, "c", "1", minor]).status().is_ok_and(|status| status.success()) {
+            return skip("only root can create device files");
+        }
+    }
+    let state = || devices.each_ref().map(|path| std::fs::metadata(path).map(|it| (it.ctime(), it.ctime_nsec())).ok());
+    let before = state();
+    let script = r#"
+import os
+zero = os.open("/dev/zero", os.O_RDWR)
+assert (os.read(zero, 1), os.read(0, 1), open("/dev/null").read(1)) == (b"", b"\0", "\0"), "these are real devices"
+files = ["/dev/null", "/dev/zero", zero, f"/proc/self/fd/{zero}", 0, "/dev/stdin"]
+changes = [(os.chmod, 0o600), (os.chown, 7, 7), (os.utime, (1, 1)), (os.setxattr, "system.posix_acl_access", b"")]
+for file in files:
+    for change, *arguments in changes:
+        try: change(file, *arguments)
+        except OSError: pass
+print(len(files))
+"#;
+    let program = json!({"name": "main", "node": "n1", "user": 0, "argv": [python, "-BSc", script]});
+    let simulation = Simulation::of(&folder, 1, &["unused"]).with("nodes", nodes(node));
+    let (report, text) = simulation.with("programs", json!([program])).run_under(&wrapper);
+    assert_eq!((text.as_str(), state()), ("6\n", before), "{}", report["ended"]);
 }

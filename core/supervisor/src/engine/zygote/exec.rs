@@ -26,7 +26,6 @@ pub(super) unsafe fn run(launch: &Launch, init: c_int) -> ! {
         words[i + usize::from(i >= launch.arguments)] = next();
     }
     signal(SIGCHLD, SIG_DFL);
-    dup2(open(c"/dev/null".as_ptr(), O_RDWR), 0);
     if *log != 0 {
         let output = open(log, O_WRONLY | O_CREAT | O_APPEND, 0o644);
         dup2(output, 1);
@@ -35,6 +34,9 @@ pub(super) unsafe fn run(launch: &Launch, init: c_int) -> ! {
     if init != 0 && setns(init, CLONE_NEWNS | CLONE_NEWIPC) != 0 {
         fail(c"cannot enter the namespaces of the node for", executable);
     }
+    // This must be the node's /dev/null. Through a descriptor for the host's, a program could change the host's file.
+    close(0);
+    dup2(open(c"/dev/null".as_ptr(), O_RDWR), 0);
     syscall(SYS_close_range, 3, u32::MAX, 0);
     make_directories(directory);
     if chdir(directory) != 0 {

@@ -98,7 +98,8 @@ impl View {
         }
         self.add("/dev", new(c"tmpfs", "mode=755")?)?;
         for device in DEVICES {
-            self.add(device, host(Path::new(device), false)?)?.is_optional = true;
+            // A read-only mount lets programs use a device, but not change the host's file.
+            self.add(device, host(Path::new(device), true)?)?.is_optional = true;
         }
         self.add("/dev/shm", new(c"tmpfs", TEMPORARY)?)?;
         self.add("/dev/pts", new(c"devpts", "ptmxmode=666")?)?.is_optional = true;

@@ -10,6 +10,7 @@ use std::ffi::CString;
 use std::fs::File;
 use std::io::Error;
 use std::os::unix::ffi::OsStringExt;
+use std::os::unix::fs::FileTypeExt;
 
 impl Engine {
     pub(super) fn file_time(&self, node: usize) -> Time {
@@ -49,10 +50,15 @@ impl Engine {
         let given = [spec(accessed), spec(modified)];
         let given = if address == 0 { std::ptr::null() } else { given.as_ptr() };
         // SAFETY: `link` is null-terminated, and `given` is null or points to two times.
-        if unsafe { utimensat(AT_FDCWD, link.as_ptr(), given, 0) } != 0 {
-            return Err(errno(Error::last_os_error()));
+        let error = (unsafe { utimensat(AT_FDCWD, link.as_ptr(), given, 0) } != 0).then(Error::last_os_error);
+        let data = file.metadata().map_err(errno)?;
+        match error.map(errno) {
+            // The devices are the host's, and are mounted read-only for that reason alone.
+            Some(EROFS) if data.file_type().is_char_device() => {}
+            Some(error) => return Err(error),
+            None => {}
         }
-        let times = &mut self.files.inodes.of(&file.metadata().map_err(errno)?).times;
+        let times = &mut self.files.inodes.of(&data).times;
         (times.accessed, times.modified) = (accessed.or(times.accessed), modified.or(times.modified));
         times.changed = Some(now);
         Ok(Return(0))

@@ -46,7 +46,7 @@ impl Engine {
             Found::Real => return None,
             Found::Missing => Err(ENOENT),
             Found::Directory if is_read => Err(EACCES),
-            Found::Directory => sys::open(c"/", O_PATH).map_err(sys::errno),
+            Found::Directory => self.root(c.node).open("/", O_PATH).map_err(sys::errno),
             Found::Text(_) if flags & O_DIRECTORY != 0 => Err(ENOTDIR),
             Found::Text(_) if flags & O_ACCMODE != O_RDONLY => Err(EACCES),
             Found::Text(text) => {
