@@ -14,6 +14,7 @@ from typing import Any
 from splitbrain.harness.clusters.linux import logs, sdk_output
 from splitbrain.harness.clusters.linux.logs import TAIL_BYTES as TAIL_BYTES
 from splitbrain.harness.clusters.supervised.control import ADDRESS
+from splitbrain.harness.clusters.supervised.topology import network_settings
 from splitbrain.harness.contracts.errors import ClusterError, Unsupported
 from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.contracts.target import Daemon
@@ -49,7 +50,7 @@ def addresses_of(system: System) -> dict[str, str]:
         if (address := node.address or next(free, None)) is None:
             raise Unsupported(f"the subnet {system.subnet} has no address left for {node.name}")
         found[node.name] = address
-    return found
+    return {node.name: found[node.network_of or node.name] for node in system.nodes}
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,12 +78,12 @@ class Node:
     @classmethod
     def all_of(cls, home: Path, system: System) -> list[Node]:
         """Creates the nodes of a system, without their daemons. Raises `Unsupported`."""
-        where = addresses_of(system)
+        where, settings = addresses_of(system), network_settings(system)
         return [
             replace(
                 cls.of(home, node.name, where[node.name]),
                 described=node,
-                settings={"hostname": node.names[0], "aliases": node.names[1:]} if len(node.names) > 1 else {},
+                settings=settings[node.name],
             )
             for node in system.nodes
         ]

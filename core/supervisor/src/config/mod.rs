@@ -1,7 +1,9 @@
 //! Parsing and validation of the JSON configuration. The crate documentation describes its fields.
 mod mounts;
+mod network;
 
 pub use mounts::{Image, Mount, MountSource};
+pub use network::Network;
 use serde_json::Value;
 use std::net::Ipv4Addr;
 
@@ -63,6 +65,7 @@ pub struct Node {
     pub address: u32,
     pub hostname: String,
     pub aliases: Vec<String>,
+    pub network: Network,
     /// The directories that make up the node's disk, as the node sees them. Empty if the disk is not simulated.
     pub disk: Vec<String>,
     pub stalls: bool,
@@ -140,7 +143,9 @@ impl Config {
         }
         for (i, node) in self.nodes.iter().enumerate() {
             let others = &self.nodes[..i];
-            if others.iter().any(|other| other.name == node.name || other.address == node.address) {
+            let owns = |node: &Node| node.network.namespace_of.is_none();
+            let collides = |other: &Node| other.address == node.address && owns(other) && owns(node);
+            if others.iter().any(|other| other.name == node.name || collides(other)) {
                 return Err(format!("nodes: {} has the same name or address as another node", node.name));
             }
             if node.address == self.control.0 {
@@ -208,6 +213,7 @@ impl Node {
             address: address.into(),
             hostname: value["hostname"].as_str().unwrap_or(&name).into(),
             aliases: texts(value, "aliases")?,
+            network: Network::read(&value["network"])?,
             disk,
             stalls: value["stalls"] == true,
             is_harness: value["harness"] == true,

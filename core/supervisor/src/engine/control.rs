@@ -44,6 +44,10 @@ impl Engine {
             }
             "shape" => self.break_links(command, Effect::Shape(shape(command)?)),
             "mend" => self.mend(command),
+            "dependencies" | "disrupt" | "restore" | "intercept" | "intercepted" | "release" => {
+                let links = if command["links"].is_null() { vec![] } else { self.links(command)? };
+                self.world.dependency_command(command, &links)
+            }
             "clock" => self.set_clock(command),
             "lines" => self.lines(),
             "stop" => {
@@ -177,13 +181,16 @@ impl Engine {
         Ok(json!({}))
     }
 
-    fn break_links(&mut self, command: &Value, effect: Effect) -> Reply {
+    fn links(&self, command: &Value) -> Result<Vec<Link>, String> {
         let links = command["links"].as_array().ok_or("links: expected an array of node pairs")?;
         let link = |pair: &Value| match pair.as_array().map(Vec::as_slice) {
             Some([from, to]) => Ok((self.node(from)?, self.node(to)?)),
             _ => Err("links: expected a pair of nodes".to_string()),
         };
-        let links: Vec<Link> = links.iter().map(link).collect::<Result<_, _>>()?;
+        links.iter().map(link).collect()
+    }
+    fn break_links(&mut self, command: &Value, effect: Effect) -> Reply {
+        let links = self.links(command)?;
         self.world.break_links(Self::fault(command)?, &links, effect);
         Ok(json!({}))
     }

@@ -35,14 +35,7 @@ impl Engine {
         let cpu = CpuClaim::claim();
         let channel = Arc::new(Channel::new());
         let signal = WakingSignal::install(channel.clone());
-        let nodes = std::iter::once(Node { name: "zygote".into(), ip: 0, paused: false, is_off: false })
-            .chain(config.nodes.iter().map(|n| Node {
-                name: n.name.clone(),
-                ip: n.address,
-                paused: false,
-                is_off: false,
-            }))
-            .collect::<Vec<_>>();
+        let nodes = Node::all(&config.nodes)?;
         let (clock, clock_file) = Clock::new(nodes.len(), config.epoch_s * 1_000_000_000)
             .map_err(text("cannot create the clock's shared memory"))?;
         std::fs::create_dir_all(&config.directory).map_err(text("cannot create the simulation directory"))?;

@@ -1,7 +1,6 @@
 //! Datagram sockets: UDP, Unix and netlink.
 use super::address::{is_loopback, is_wildcard, source, target, Address, SocketAddress, LOOPBACK_V6, WILDCARD_V6};
 use super::ancillary::{Ancillary, Delivery, IpFields};
-use super::interfaces::answer_netlink;
 use super::links::{Link, Packet};
 use super::maelstrom;
 use super::object::{when, Kind, ERROR, HANG_UP, IN, OUT, PEER_SHUT};
@@ -97,10 +96,13 @@ impl World {
     fn udp_source(&mut self, object: usize, to: Address) -> Result<Address, i32> {
         let socket = self.socket(object).ok_or(ENOTSOCK)?;
         let (node, (ip, mut port), addressing) = (socket.node, socket.local, socket.addressing());
+        let wildcard = if socket.is_v6() { WILDCARD_V6 } else { 0 };
+        if !is_loopback(to.0) && !self.nodes[node].is_attached() {
+            return Err(ENETUNREACH);
+        }
         if port == 0 {
-            let wildcard = if socket.is_v6() { WILDCARD_V6 } else { 0 };
             port = self.choose_port(node, Protocol::Udp, to.0);
-            self.ports.take((node, Protocol::Udp, port), wildcard, object, addressing);
+            self.ports.take((self.nodes[node].namespace, Protocol::Udp, port), wildcard, object, addressing);
             self.socket(object).ok_or(ENOTSOCK)?.local.1 = port;
         }
         Ok((if is_wildcard(ip) { source(to.0, self.nodes[node].ip) } else { ip }, port))
@@ -125,8 +127,8 @@ impl World {
         let node = socket.node;
         let from = self.udp_source(object, to)?;
         let from = (ip.source.unwrap_or(from.0), from.1);
-        // A datagram to an address that no node has is dropped.
-        if let Some(other) = if is_loopback(to.0) { Some(node) } else { self.node_at(to.0) } {
+        // A datagram to an address that the node does not reach is dropped.
+        if let Ok(other) = self.route(node, Protocol::Udp, to) {
             self.send((node, other), Packet::Datagram(Datagram { socket: object, from, to, bytes, ip }));
         }
         Ok(())
@@ -141,7 +143,7 @@ impl World {
             _ => None,
         };
         let accepts = |owner| remote_of(owner).is_none_or(|only| only == from);
-        let owners = self.ports.owners((link.1, Protocol::Udp, to.1), to.0, accepts);
+        let owners = self.ports.owners((self.nodes[link.1].namespace, Protocol::Udp, to.1), to.0, accepts);
         // A connected socket takes precedence, and then the socket that was bound last.
         let Some(owner) = owners.into_iter().max_by_key(|owner| remote_of(*owner).is_some()) else {
             return self.send((link.1, link.0), Packet::Unreachable { socket });
@@ -155,7 +157,7 @@ impl World {
         );
     }
     /// Delivers a reply from the supervisor to a UDP socket, without latency. `from` is the reply's source address.
-    pub fn reply_to_udp(&mut self, object: usize, from: Address, bytes: Vec<u8>) -> Result<(), i32> {
+    pub(super) fn reply_to_udp(&mut self, object: usize, from: Address, bytes: Vec<u8>) -> Result<(), i32> {
         self.udp_source(object, from)?;
         let from = self.socket(object).map(|socket| SocketAddress::Inet(from, socket.is_v6()));
         self.enqueue(object, object, Delivery { from, ..bytes.into() });
@@ -191,7 +193,7 @@ impl World {
     /// Answers a netlink request. Only the listing of network interfaces is supported.
     pub fn send_netlink(&mut self, object: usize, request: &[u8]) {
         let Some((node, port)) = self.socket(object).map(|socket| (socket.node, socket.local.0)) else { return };
-        for answer in answer_netlink(request, port, self.nodes[node].ip) {
+        for answer in self.answer_netlink(node, request, port) {
             self.enqueue(object, object, Delivery { from: Some(SocketAddress::Netlink(0)), ..answer.into() });
         }
     }

@@ -1,5 +1,6 @@
-//! The network interfaces of a node: loopback, and one Ethernet interface to the other nodes.
+//! The network interfaces and routes of a node. A node has loopback, and one Ethernet interface to the other nodes.
 use super::address::{to_v6, LOOPBACK};
+use super::World;
 use libc::*;
 
 pub struct Interface {
@@ -20,7 +21,20 @@ impl Interface {
     }
 }
 
-pub fn interfaces(ip: u32) -> [Interface; 2] {
+/// A route through the Ethernet interface. `gateway` is 0 for the local subnet.
+pub(super) struct Route {
+    pub to: u32,
+    pub prefix: u8,
+    pub gateway: u32,
+}
+
+impl Route {
+    pub fn mask(&self) -> u32 {
+        u32::MAX.checked_shl(32 - u32::from(self.prefix)).unwrap_or(0)
+    }
+}
+
+fn interfaces(ip: u32) -> [Interface; 2] {
     let [a, b, c, d] = ip.to_be_bytes();
     let up = IFF_UP | IFF_RUNNING;
     [
@@ -76,54 +90,97 @@ impl Message {
     }
 }
 
-/// Returns the replies to a netlink request that lists interfaces or their addresses.
-pub fn answer_netlink(request: &[u8], port: u32, ip: u32) -> Vec<Vec<u8>> {
-    let word = |at: usize| request.get(at..at + 4).and_then(|word| word.try_into().ok()).map_or(0, u32::from_le_bytes);
-    let (kind, sequence, family) = (word(4) as u16, word(8), request.get(16).copied().unwrap_or(0));
-    let new = |kind| Message::new(kind, sequence, port);
-    let mut list = vec![];
-    match kind {
-        RTM_GETLINK => {
-            for interface in interfaces(ip) {
-                let mut header = vec![0, 0];
-                header.extend(interface.hardware_type.to_le_bytes());
-                header.extend(interface.index.to_le_bytes());
-                header.extend(interface.flags.to_le_bytes());
-                header.extend([0xff; 4]);
-                let message = new(RTM_NEWLINK)
-                    .with(&header)
-                    .attribute(IFLA_IFNAME, format!("{}\0", interface.name).as_bytes())
-                    .attribute(IFLA_MTU, &interface.packet_max.to_le_bytes())
-                    .attribute(IFLA_ADDRESS, &interface.hardware);
-                list.extend(message.end());
-            }
-        }
-        RTM_GETADDR => {
-            let address = |family: i32, interface: &Interface, prefix: u8, bytes: &[u8]| {
-                let scope = if interface.index == 1 { RT_SCOPE_HOST } else { RT_SCOPE_UNIVERSE };
-                new(RTM_NEWADDR)
-                    .with(&[family as u8, prefix, IFA_F_PERMANENT as u8, scope])
-                    .with(&interface.index.to_le_bytes())
-                    .attribute(IFA_ADDRESS, bytes)
-                    .attribute(IFA_LOCAL, bytes)
-                    .attribute(IFA_LABEL, format!("{}\0", interface.name).as_bytes())
-                    .end()
-            };
-            let all = interfaces(ip);
-            if family != AF_INET6 as u8 {
-                list.extend(all.iter().flat_map(|i| address(AF_INET, i, i.prefix, &i.ip.to_be_bytes())));
-            }
-            if family != AF_INET as u8 {
-                list.extend(address(AF_INET6, &all[0], 128, &to_v6(super::address::LOOPBACK_V6)));
-            }
-        }
-        // The lists of routes, neighbors and rules are empty.
-        _ => {}
+impl World {
+    pub fn interfaces(&self, node: usize) -> Vec<Interface> {
+        let node = &self.nodes[node];
+        interfaces(node.ip).into_iter().take(1 + usize::from(node.is_attached())).collect()
     }
-    let end = new(NLMSG_DONE as u16).with(&[0; 4]).end();
-    if list.is_empty() {
-        vec![end]
-    } else {
-        vec![list, end]
+    /// Returns the default route and the route to the subnet. No node answers at the gateway's address.
+    pub(super) fn routes(&self, node: usize) -> Vec<Route> {
+        let Some(ethernet) = self.interfaces(node).into_iter().nth(1) else { return vec![] };
+        let subnet = ethernet.ip & ethernet.mask();
+        vec![
+            Route { to: 0, prefix: 0, gateway: subnet | 254 },
+            Route { to: subnet, prefix: ethernet.prefix, gateway: 0 },
+        ]
+    }
+
+    /// Returns the replies to a netlink request that lists the interfaces, addresses or routes of `node`.
+    pub(super) fn answer_netlink(&self, node: usize, request: &[u8], port: u32) -> Vec<Vec<u8>> {
+        let all = self.interfaces(node);
+        let word =
+            |at: usize| request.get(at..at + 4).and_then(|word| word.try_into().ok()).map_or(0, u32::from_le_bytes);
+        let (kind, sequence, family) = (word(4) as u16, word(8), request.get(16).copied().unwrap_or(0));
+        let new = |kind| Message::new(kind, sequence, port);
+        let mut list = vec![];
+        match kind {
+            RTM_GETLINK => {
+                for interface in &all {
+                    let mut header = vec![0, 0];
+                    header.extend(interface.hardware_type.to_le_bytes());
+                    header.extend(interface.index.to_le_bytes());
+                    header.extend(interface.flags.to_le_bytes());
+                    header.extend([0xff; 4]);
+                    let message = new(RTM_NEWLINK)
+                        .with(&header)
+                        .attribute(IFLA_IFNAME, format!("{}\0", interface.name).as_bytes())
+                        .attribute(IFLA_MTU, &interface.packet_max.to_le_bytes())
+                        .attribute(IFLA_ADDRESS, &interface.hardware);
+                    list.extend(message.end());
+                }
+            }
+            RTM_GETADDR => {
+                let address = |family: i32, interface: &Interface, prefix: u8, bytes: &[u8]| {
+                    let scope = if interface.index == 1 { RT_SCOPE_HOST } else { RT_SCOPE_UNIVERSE };
+                    new(RTM_NEWADDR)
+                        .with(&[family as u8, prefix, IFA_F_PERMANENT as u8, scope])
+                        .with(&interface.index.to_le_bytes())
+                        .attribute(IFA_ADDRESS, bytes)
+                        .attribute(IFA_LOCAL, bytes)
+                        .attribute(IFA_LABEL, format!("{}\0", interface.name).as_bytes())
+                        .end()
+                };
+                if family != AF_INET6 as u8 {
+                    list.extend(all.iter().flat_map(|i| address(AF_INET, i, i.prefix, &i.ip.to_be_bytes())));
+                }
+                if family != AF_INET as u8 {
+                    list.extend(address(AF_INET6, &all[0], 128, &to_v6(super::address::LOOPBACK_V6)));
+                }
+            }
+            RTM_GETROUTE if self.nodes[node].is_container && family != AF_INET6 as u8 => {
+                for Route { to, prefix, gateway } in self.routes(node) {
+                    let (scope, attribute, ip) = match gateway {
+                        0 => (RT_SCOPE_LINK, RTA_DST, to),
+                        _ => (RT_SCOPE_UNIVERSE, RTA_GATEWAY, gateway),
+                    };
+                    let message = new(RTM_NEWROUTE)
+                        .with(&[
+                            AF_INET as u8,
+                            prefix,
+                            0,
+                            0,
+                            RT_TABLE_MAIN,
+                            RTPROT_BOOT,
+                            scope,
+                            RTN_UNICAST,
+                            0,
+                            0,
+                            0,
+                            0,
+                        ])
+                        .attribute(attribute, &ip.to_be_bytes())
+                        .attribute(RTA_OIF, &all[1].index.to_le_bytes());
+                    list.extend(message.end());
+                }
+            }
+            // The lists of neighbors and rules are empty.
+            _ => {}
+        }
+        let end = new(NLMSG_DONE as u16).with(&[0; 4]).end();
+        if list.is_empty() {
+            vec![end]
+        } else {
+            vec![list, end]
+        }
     }
 }

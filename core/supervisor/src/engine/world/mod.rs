@@ -7,6 +7,7 @@ pub mod ancillary;
 mod bytes;
 mod control_connection;
 pub mod datagram;
+mod dependencies;
 pub mod envelope;
 pub mod epoll;
 pub mod event_queue;
@@ -16,7 +17,8 @@ mod leader_detection;
 pub mod links;
 pub mod maelstrom;
 pub mod message_log;
-pub mod name_server;
+mod name_server;
+mod network_files;
 pub mod object;
 pub mod options;
 pub mod pipe;
@@ -26,10 +28,12 @@ mod split_input;
 pub mod stream;
 pub mod tcp;
 pub mod terminal;
+mod topology;
 mod unix;
 
 use super::clock::Clock;
 use address::Address;
+use dependencies::Dependencies;
 use event_queue::EventQueue;
 use links::Links;
 use maelstrom::Router;
@@ -39,20 +43,14 @@ use ports::Ports;
 use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
 use tcp::timers::Stall;
-
-pub struct Node {
-    pub name: String,
-    pub ip: u32,
-    pub paused: bool,
-    /// Whether the node has lost power. A node without power sends nothing, not even a connection refusal.
-    pub is_off: bool,
-}
+pub use topology::Node;
 
 pub struct World {
     pub clock: Clock,
     pub events: EventQueue,
     pub nodes: Vec<Node>,
     pub links: Links,
+    dependencies: Dependencies,
     pub ports: Ports,
     /// The TCP sockets that are retransmitting, including those that have been closed.
     pub stalls: BTreeMap<usize, Stall>,
@@ -84,6 +82,7 @@ impl World {
             events: EventQueue::default(),
             nodes,
             links,
+            dependencies: Dependencies::default(),
             ports: Ports::default(),
             stalls: BTreeMap::new(),
             fifos: Fifos::default(),
@@ -96,9 +95,6 @@ impl World {
             maelstrom: Router::default(),
             objects: vec![],
         }
-    }
-    pub fn node_at(&self, ip: u32) -> Option<usize> {
-        self.nodes.iter().position(|node| node.ip == ip)
     }
 
     /// Creates an object with no references, and returns its index.

@@ -71,8 +71,8 @@ impl PipeEnd {
 
 #[derive(Default)]
 pub struct Fifos {
-    /// The pipe of each open FIFO, keyed by node, device and inode.
-    pub pipes: BTreeMap<(usize, u64, u64), usize>,
+    /// The pipe of each open FIFO, keyed by device and inode. Nodes that share the file share the pipe.
+    pub pipes: BTreeMap<(u64, u64), usize>,
     /// The FIFO ends whose `open` call is blocked until the opposite side opens. The key is the thread ID and call ID.
     /// Each entry holds a reference to its end.
     pub opening: BTreeMap<(i32, u64), usize>,

@@ -1,4 +1,4 @@
-//! The table of bound ports and Unix socket names on each node.
+//! The table of bound ports and Unix socket names in each network namespace.
 use super::address::{accepted_addresses, is_wildcard, wildcard_like, Addressing};
 use super::World;
 use std::collections::BTreeMap;
@@ -12,16 +12,16 @@ pub enum Protocol {
     Udp,
 }
 
-/// A node, a protocol and a port number.
+/// A network namespace, a protocol and a port number.
 type Place = (usize, Protocol, u16);
 
-/// The identity of a bound Unix socket within its node.
+/// The identity of a bound Unix socket.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum UnixName {
-    /// The device and inode of the socket's file.
+    /// The device and inode of the socket's file. Every node that sees the file can reach the socket.
     File(u64, u64),
-    /// The type and name of a socket in the abstract namespace.
-    Abstract(i32, Vec<u8>),
+    /// The network namespace, type and name of a socket that has no file.
+    Abstract(usize, i32, Vec<u8>),
 }
 
 struct Owner {
@@ -50,8 +50,8 @@ pub struct Ports {
     /// The most recently allocated ephemeral port, by node, protocol and a flag. The flag is `true` for ports that
     /// carry traffic to another node.
     last: BTreeMap<(usize, Protocol, bool), u16>,
-    /// The bound Unix sockets, by node and name. Each socket's file stays open, so that its inode is not reused.
-    names: BTreeMap<(usize, UnixName), (usize, Option<File>)>,
+    /// The bound Unix sockets. Each socket's file stays open, so that its inode is not reused.
+    names: BTreeMap<UnixName, (usize, Option<File>)>,
 }
 
 impl Ports {
@@ -101,11 +101,11 @@ impl Ports {
         };
         Some(of(ip)).filter(|exact| !exact.is_empty()).unwrap_or_else(|| of(wildcard_like(ip)))
     }
-    pub fn name(&mut self, node: usize, name: UnixName, socket: usize, file: Option<File>) {
-        self.names.insert((node, name), (socket, file));
+    pub fn name(&mut self, name: UnixName, socket: usize, file: Option<File>) {
+        self.names.insert(name, (socket, file));
     }
-    pub fn named(&self, node: usize, name: UnixName) -> Option<usize> {
-        self.names.get(&(node, name)).map(|(socket, _)| *socket)
+    pub fn named(&self, name: UnixName) -> Option<usize> {
+        self.names.get(&name).map(|(socket, _)| *socket)
     }
     pub fn remove(&mut self, socket: usize) {
         self.names.retain(|_, (named, _)| *named != socket);
@@ -121,8 +121,9 @@ impl Ports {
 impl World {
     /// Returns an ephemeral port for traffic from `node` to the address `to`.
     pub(super) fn choose_port(&mut self, node: usize, protocol: Protocol, to: u32) -> u16 {
-        let is_for_other_node = self.node_at(to).is_some_and(|other| other != node);
-        self.ports.choose(node, protocol, is_for_other_node)
+        let namespace = self.nodes[node].namespace;
+        let is_for_other_node = self.node_at(to).is_some_and(|other| other != namespace);
+        self.ports.choose(namespace, protocol, is_for_other_node)
     }
 }
 

@@ -77,6 +77,13 @@ pub fn charge(length: usize) -> usize {
 }
 
 impl World {
+    pub fn find_socket(&self, object: usize) -> Option<&Socket> {
+        match &self.find(object)?.kind {
+            Kind::Stream(stream) => Some(&stream.socket),
+            Kind::Datagrams(datagrams) => Some(&datagrams.socket),
+            _ => None,
+        }
+    }
     pub fn socket(&mut self, object: usize) -> Option<&mut Socket> {
         match &mut self.find_mut(object)?.kind {
             Kind::Stream(stream) => Some(&mut stream.socket),

@@ -58,6 +58,17 @@ impl Stream {
     pub fn is_backlog_full(&self) -> bool {
         self.backlog.len() > self.backlog_max
     }
+    /// Returns the number that Linux uses for the state of a TCP socket.
+    pub fn tcp_state(&self) -> u8 {
+        match (self.stage, self.is_shut, self.is_ended) {
+            (Stage::Connected, false, false) => 1, // ESTABLISHED
+            (Stage::Connecting, ..) => 2,          // SYN_SENT
+            (Stage::Connected, true, false) => 5,  // FIN_WAIT2
+            (Stage::Connected, false, true) => 8,  // CLOSE_WAIT
+            (Stage::Listening, ..) => 10,          // LISTEN
+            _ => 7,                                // CLOSE
+        }
+    }
     pub fn remote_address(&self) -> SocketAddress {
         match self.socket.is_inet() {
             true => SocketAddress::Inet(self.remote, self.socket.is_v6()),

@@ -36,7 +36,10 @@ impl World {
         let passes = (SOL_SOCKET, SO_PASSCRED);
         socket.options.set(passes, i32::from(stream.socket.options.is_on(passes)))?;
         let accepted = self.queue_connection(listener, Stream::new(socket));
-        self.join_unix(client, accepted, [server, credentials]);
+        // A process in another PID namespace has no ID.
+        let is_remote = self.socket(client).is_some_and(|client| client.node != node);
+        let seen = |[id, user, group]: Credentials| [if is_remote { 0 } else { id }, user, group];
+        self.join_unix(client, accepted, [server, credentials].map(seen));
         Ok(())
     }
     /// Adds the server's end of a new connection to the queue of `listener`, and returns that end.

@@ -38,8 +38,9 @@ impl Engine {
         }
         let socket = self.world.socket(object).filter(|socket| socket.local.1 == 0).ok_or(EINVAL)?;
         let (protocol, addressing) = (if socket.is_tcp() { Protocol::Tcp } else { Protocol::Udp }, socket.addressing());
-        let port = if asked == 0 { self.world.ports.choose(c.node, protocol, false) } else { asked };
-        if !self.world.ports.take((c.node, protocol, port), ip, object, addressing) {
+        let namespace = self.world.nodes[c.node].namespace;
+        let port = if asked == 0 { self.world.ports.choose(namespace, protocol, false) } else { asked };
+        if !self.world.ports.take((namespace, protocol, port), ip, object, addressing) {
             return Err(EADDRINUSE);
         }
         self.world.socket(object).ok_or(ENOTSOCK)?.local = (ip, port);
@@ -55,17 +56,19 @@ impl Engine {
         if !socket.name.is_empty() {
             return if name.is_empty() { Ok(()) } else { Err(EINVAL) };
         }
-        let is_free = |name: &Vec<u8>| self.world.ports.named(c.node, UnixName::Abstract(kind, name.clone())).is_none();
+        let namespace = self.world.nodes[c.node].namespace;
+        let is_free =
+            |name: &Vec<u8>| self.world.ports.named(UnixName::Abstract(namespace, kind, name.clone())).is_none();
         if name.is_empty() {
             let mut generated = (0..GENERATED_NAMES).map(|number| format!("\0{number:05x}").into_bytes());
             name = generated.find(is_free).ok_or(ENOSPC)?;
         }
         let (key, file) = match name[0] {
-            0 if is_free(&name) => (UnixName::Abstract(kind, name.clone()), None),
+            0 if is_free(&name) => (UnixName::Abstract(namespace, kind, name.clone()), None),
             0 => return Err(EADDRINUSE),
             _ => self.create_socket_file(c, &name).and_then(|file| Ok((identity(&file)?, Some(file))))?,
         };
-        self.world.ports.name(c.node, key, object, file);
+        self.world.ports.name(key, object, file);
         self.world.socket(object).ok_or(ENOTSOCK)?.name = name;
         Ok(())
     }
@@ -86,14 +89,14 @@ impl Engine {
         Ok(file)
     }
 
-    /// Returns the Unix socket of type `kind` that is bound to `name` on the caller's node.
+    /// Returns the Unix socket of type `kind` that the caller reaches under `name`.
     pub(super) fn find_unix_socket(&mut self, c: Caller, name: &[u8], kind: i32) -> Result<usize, i32> {
         let key = match name.first() {
             None => return Err(EINVAL),
-            Some(0) => UnixName::Abstract(kind, name.to_vec()),
+            Some(0) => UnixName::Abstract(self.world.nodes[c.node].namespace, kind, name.to_vec()),
             Some(_) => identity(&self.locate(c, AT_FDCWD, name, 0)?)?,
         };
-        let object = self.world.ports.named(c.node, key).ok_or(ECONNREFUSED)?;
+        let object = self.world.ports.named(key).ok_or(ECONNREFUSED)?;
         self.world.socket(object).filter(|socket| socket.kind == kind).map(|_| object).ok_or(EPROTOTYPE)
     }
 }

@@ -2,8 +2,7 @@
 use super::buffers::total;
 use super::transfer::Outgoing;
 use crate::engine::syscalls::Caller;
-use crate::engine::world::address::{SocketAddress, LOOPBACK};
-use crate::engine::world::name_server;
+use crate::engine::world::address::SocketAddress;
 use crate::engine::Engine;
 use libc::*;
 
@@ -40,10 +39,8 @@ impl Engine {
                     self.refused(c, "broadcast and multicast");
                     return Err(ENETUNREACH);
                 }
-                if to == (self.world.control.0, name_server::PORT) {
-                    let response = name_server::respond(&bytes, |name| self.resolve(name));
-                    response.map(|response| self.world.reply_to_udp(object, to, response)).transpose()?;
-                    return Ok(length);
+                if self.world.is_name_server(to) {
+                    return self.world.answer_datagram_query(object, to, &bytes).map(|()| length);
                 }
                 let ip = self.read_ancillary(c, (object, None), message.control)?.ip;
                 self.world.send_udp(object, to, bytes, ip)?;
@@ -53,12 +50,5 @@ impl Engine {
             }
         }
         Ok(length)
-    }
-
-    fn resolve(&self, name: &str) -> Option<u32> {
-        let is_named = |node: &&crate::config::Node| {
-            [&node.name, &node.hostname].into_iter().chain(&node.aliases).any(|own| own.eq_ignore_ascii_case(name))
-        };
-        self.config.nodes.iter().find(is_named).map(|node| node.address).or((name == "localhost").then_some(LOOPBACK))
     }
 }

@@ -1,7 +1,7 @@
 //! The legacy socket `ioctl` requests that list network interfaces. Java uses these requests.
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
-use crate::engine::world::interfaces::{interfaces, Interface};
+use crate::engine::world::interfaces::Interface;
 use crate::engine::Engine;
 use libc::*;
 
@@ -29,7 +29,7 @@ impl Engine {
         if !(SIOCGIFNAME..=SIOCGIFINDEX).contains(&number) {
             return None;
         }
-        let all = interfaces(self.world.nodes[c.node].ip);
+        let all = self.world.interfaces(c.node);
         if number == SIOCGIFCONF {
             return Some(self.list_interfaces(c, &all));
         }

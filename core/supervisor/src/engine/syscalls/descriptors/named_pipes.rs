@@ -118,7 +118,7 @@ impl Engine {
             let file = self.locate(c, directory, &path, O_NOFOLLOW).ok()?;
             let metadata = file.metadata().ok()?;
             if metadata.file_type().is_fifo() {
-                let identity = (c.node, metadata.dev(), metadata.ino());
+                let identity = (metadata.dev(), metadata.ino());
                 let known = self.world.fifos.pipes.get(&identity).copied();
                 let pipe = known.unwrap_or_else(|| self.world.add_pipe(Pipe::new(Some(file))));
                 self.world.fifos.pipes.insert(identity, pipe);

@@ -106,7 +106,7 @@ impl Engine {
         if was_fresh {
             match self.address_for(c, object, (c.args[1], c.args[2] as usize))? {
                 SocketAddress::Unix(name) => return self.connect_unix(c, object, &name, kind),
-                SocketAddress::Inet(to, _) => self.world.connect_tcp(object, to),
+                SocketAddress::Inet(to, _) => self.world.connect_tcp(object, to)?,
                 SocketAddress::Netlink(_) => return Err(EAFNOSUPPORT),
             }
             self.wake();

@@ -1,6 +1,6 @@
 //! The `TCP_INFO` socket option.
 use crate::engine::clock::{MICROSECOND, MILLISECOND};
-use crate::engine::world::stream::{Stage, Stream};
+use crate::engine::world::stream::Stage;
 use crate::engine::world::tcp::timers::RETRY;
 use crate::engine::Engine;
 
@@ -8,18 +8,6 @@ use crate::engine::Engine;
 const SIZE: usize = 232;
 const SEGMENT: u64 = 1448;
 const CONGESTION_WINDOW: u64 = 10;
-
-/// Returns the number that Linux uses for the state of a connection.
-fn state(stream: &Stream) -> u64 {
-    match (stream.stage, stream.is_shut, stream.is_ended) {
-        (Stage::Connected, false, false) => 1, // ESTABLISHED
-        (Stage::Connecting, ..) => 2,          // SYN_SENT
-        (Stage::Connected, true, false) => 5,  // FIN_WAIT2
-        (Stage::Connected, false, true) => 8,  // CLOSE_WAIT
-        (Stage::Listening, ..) => 10,          // LISTEN
-        _ => 7,                                // CLOSE
-    }
-}
 
 impl Engine {
     /// Returns the `struct tcp_info` of a socket. Congestion control is not simulated, so the fields that describe it
@@ -36,7 +24,7 @@ impl Engine {
         };
         let mut info = vec![0; SIZE];
         for (offset, size, value) in [
-            (0, 1, state(stream)),
+            (0, 1, stream.tcp_state().into()),
             (2, 1, retransmissions),
             (3, 1, tcp.probes),
             (4, 1, retransmissions), // tcpi_backoff

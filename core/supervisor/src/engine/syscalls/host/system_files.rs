@@ -2,7 +2,6 @@
 use crate::engine::launch::DEFAULT_ID;
 use crate::engine::syscalls::Caller;
 use crate::engine::Engine;
-use std::net::Ipv4Addr;
 
 pub const KERNEL_RELEASE: &str = "6.1.0";
 pub const KERNEL_VERSION: &str = "#1 SMP";
@@ -37,13 +36,6 @@ const PROC_FILES: &[(&str, &str)] = &[
     ("filesystems", "nodev\tproc\nnodev\ttmpfs\n\text4\n"),
     ("mounts", "/dev/sda1 / ext4 rw 0 0\nproc /proc proc rw 0 0\n"),
     ("cgroups", "#subsys_name\thierarchy\tnum_cgroups\tenabled\n"),
-    ("net/if_inet6", "00000000000000000000000000000001 01 80 10 80       lo\n"),
-    (
-        "net/dev",
-        "Inter-|   Receive                                                |  Transmit\n \
-         face |bytes    packets errs drop fifo frame compressed multicast|bytes    packets errs drop fifo colls \
-         carrier compressed\n    lo: 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n  eth0: 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n",
-    ),
     ("sys/kernel/ostype", "Linux\n"),
     ("sys/kernel/pid_max", "4194304\n"),
     ("sys/kernel/threads-max", "32768\n"),
@@ -80,13 +72,15 @@ impl Engine {
             }
             "uptime" => format!("{uptime:.2} {uptime:.2}\n"),
             "cpuinfo" => crate::engine::tracer::cpu::cpuinfo(),
+            _ if name.starts_with("net/") => self.world.network_file(c.node, &name["net/".len()..])?,
             _ => PROC_FILES.iter().find(|file| file.0 == name)?.1.into(),
         })
     }
 
     /// Returns whether `/proc/NAME` is a directory that holds simulated files.
     pub(super) fn is_kernel_directory(name: &str) -> bool {
-        PROC_FILES.iter().any(|file| file.0.strip_prefix(name).is_some_and(|rest| rest.starts_with('/')))
+        name == "net"
+            || PROC_FILES.iter().any(|file| file.0.strip_prefix(name).is_some_and(|rest| rest.starts_with('/')))
     }
 
     /// Returns the contents of `/etc/NAME`, or `None` if the real file applies. A node that runs a container image uses
@@ -97,8 +91,8 @@ impl Engine {
         let has_accounts = is_own || self.credentials_of(c.process).0 != DEFAULT_ID;
         Some(match name {
             "hostname" => format!("{}\n", self.hostname(c.node)),
-            "hosts" => self.hosts(),
-            "resolv.conf" => format!("nameserver {}\noptions attempts:1\n", Ipv4Addr::from(self.config.control.0)),
+            "hosts" => self.world.hosts_file(c.node),
+            "resolv.conf" => self.world.resolver_file(c.node),
             "mtab" => self.kernel_file(c, "mounts")?,
             "passwd" if !has_accounts => format!(
                 "root:x:0:0:root:/root:/bin/sh\nsplitbrain:x:{DEFAULT_ID}:{DEFAULT_ID}::/tmp:/bin/sh\n\
@@ -124,15 +118,5 @@ impl Engine {
         let (a, b) = (random.next(), random.next());
         let (first, second, third) = (a >> 32, a >> 16 & 0xffff, a & 0xfff);
         format!("{first:08x}-{second:04x}-4{third:03x}-8{:03x}-{:012x}\n", b >> 52, b & 0xffff_ffff_ffff)
-    }
-
-    fn hosts(&self) -> String {
-        let mut text = "127.0.0.1\tlocalhost\n".to_string();
-        for node in &self.config.nodes {
-            let others = [&node.name].into_iter().chain(&node.aliases).filter(|name| **name != node.hostname);
-            let others: String = others.map(|name| format!(" {name}")).collect();
-            text += &format!("{}\t{}{others}\n", Ipv4Addr::from(node.address), node.hostname);
-        }
-        text
     }
 }

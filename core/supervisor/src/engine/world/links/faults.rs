@@ -55,7 +55,7 @@ pub struct Links {
 
 /// The combined effect of a link's faults on one message.
 #[derive(Clone, Copy)]
-pub(super) enum Fate {
+pub enum Fate {
     Dropped,
     Rejected,
     Shaped(Shape),

@@ -13,14 +13,14 @@ use super::tcp::timers::{OPEN_RETRY, RETRY, RETRY_MAX};
 use super::tcp::Segment;
 use super::World;
 use crate::engine::clock::MILLISECOND;
-pub use faults::{Effect, Latency, Links, Shape};
-use faults::{Fate, Transit};
+use faults::Transit;
+pub use faults::{Effect, Fate, Latency, Links, Shape};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The latency of local traffic, in nanoseconds. It applies to a firewall's replies, and to Maelstrom messages that
 /// stay within one node.
-const LOCAL_DELAY: u64 = 20_000;
+pub(super) const LOCAL_DELAY: u64 = 20_000;
 
 pub type Link = (usize, usize);
 
@@ -107,19 +107,23 @@ impl World {
         self.links.messages += 1;
         self.links.bytes += packet.size() as u64;
         self.links.count_hit(link);
-        let fate = self.links.fate(link);
+        let fate = self.disrupt(&packet, self.links.fate(link));
         let word = match fate {
-            Fate::Dropped => "dropped",
-            Fate::Rejected => "rejected",
-            Fate::Shaped(_) => "sent",
+            Some(Fate::Shaped(_)) if !self.will_be_lost(&packet) => "sent",
+            Some(Fate::Rejected) | None => "rejected",
+            Some(_) => "dropped",
         };
         let number = self.log_message(link, &packet, word);
-        self.dispatch(Message { number, ..Message::new(link, packet) }, fate);
+        if let (Some(fate), Some(message)) = (fate, self.unless_held(Message { number, ..Message::new(link, packet) }))
+        {
+            self.dispatch(message, fate);
+        }
     }
-    /// Retransmits a packet, which is neither counted nor logged again.
+    /// Retransmits a packet, which is not logged again.
     pub(super) fn resend(&mut self, message: Message) {
-        let fate = self.links.fate(message.link);
-        self.dispatch(message, fate);
+        if let Some(fate) = self.disrupt(&message.packet, self.links.fate(message.link)) {
+            self.dispatch(message, fate);
+        }
     }
     fn dispatch(&mut self, message: Message, fate: Fate) {
         let stall = message.packet.retransmitter().and_then(|socket| self.stalls.get(&socket));

@@ -4,7 +4,8 @@
 //! link back to its sender is cut. The `timers` module handles unacknowledged segments.
 pub mod timers;
 
-use super::address::{is_loopback, is_wildcard, source, target, Address};
+use super::address::{is_wildcard, source, target, Address};
+use super::dependencies::{exchanges::Turn, Flow};
 use super::event_queue::Event;
 use super::links::{Link, Message, Packet};
 use super::object::Kind;
@@ -42,7 +43,10 @@ pub struct Connection {
     /// a reset.
     peer_is_gone: bool,
     /// Whether a segment was permanently lost, so that no later segment can be delivered.
-    has_gap: bool,
+    pub(super) has_gap: bool,
+    /// The identity of the connection, unless it stays within a network namespace.
+    pub(super) flow: Option<Flow>,
+    pub(super) turn: Turn,
 }
 
 /// A TCP segment. `is_end` marks the end of the stream, in which case `bytes` may be empty.
@@ -54,25 +58,34 @@ pub struct Segment {
 }
 
 impl World {
-    pub fn connect_tcp(&mut self, socket: usize, to: Address) {
-        let Some((node, (ip, port))) = self.socket(socket).map(|socket| (socket.node, socket.local)) else { return };
+    pub fn connect_tcp(&mut self, socket: usize, to: Address) -> Result<(), i32> {
+        let (node, (ip, port)) = self.socket(socket).map(|socket| (socket.node, socket.local)).ok_or(ENOTSOCK)?;
         let (to, now) = ((target(to.0), to.1), self.clock.now());
+        let route = if self.is_supervisor(to) { Ok(node) } else { self.route(node, Protocol::Tcp, to) };
+        if route == Err(ENETUNREACH) {
+            return Err(ENETUNREACH);
+        }
         let ip = if is_wildcard(ip) { source(to.0, self.nodes[node].ip) } else { ip };
         let port = if port == 0 { self.choose_port(node, Protocol::Tcp, to.0) } else { port };
-        let other = if is_loopback(to.0) || to == self.control { Some(node) } else { self.node_at(to.0) };
-        let Some(stream) = self.stream(socket) else { return };
+        let remote_node = route.unwrap_or(node);
+        let flow = (remote_node != node).then_some(Flow { link: (node, remote_node), port: to.1, client: socket });
+        let stream = self.stream(socket).ok_or(ENOTSOCK)?;
         (stream.stage, stream.socket.local, stream.remote) = (Stage::Connecting, (ip, port), to);
-        stream.tcp = Connection { remote_node: other.unwrap_or(node), connect_is_open: true, ..Connection::default() };
-        match other {
-            _ if to == self.control => {
+        stream.tcp = Connection { remote_node, flow, connect_is_open: true, ..Connection::default() };
+        match route {
+            _ if self.is_supervisor(to) => {
                 let control = self.add(Kind::Control { client: socket, text: vec![], is_hub: false }, true);
                 self.object(control).references = 1;
                 let message = Message::new((node, node), Packet::Opened { socket, peer: control });
                 self.events.add(now + MICROSECOND, Event::Arrival(message));
             }
-            Some(other) => self.send((node, other), Packet::Open { socket, to }),
-            None => self.events.add(now + NO_SUCH_HOST, Event::ConnectFailure { socket, error: EHOSTUNREACH }),
+            Ok(other) => self.send((node, other), Packet::Open { socket, to }),
+            Err(error) => {
+                let wait = if error == ETIMEDOUT { self.patience(socket) } else { NO_SUCH_HOST };
+                self.events.add(now + wait, Event::ConnectFailure { socket, error });
+            }
         }
+        Ok(())
     }
     pub fn fail_connect(&mut self, socket: usize, error: i32) {
         if let Some(stream) = self.stream(socket).filter(|stream| stream.stage == Stage::Connecting) {
@@ -86,9 +99,9 @@ impl World {
     pub(super) fn open(&mut self, link: Link, socket: usize, to: Address) {
         let (back, now) = ((link.1, link.0), self.clock.now());
         let Some(client) = self.stream(socket).filter(|client| client.stage == Stage::Connecting) else { return };
-        let remote = client.socket.local;
+        let (remote, flow) = (client.socket.local, client.tcp.flow);
         let listens = |owner| self.find_stream(owner).is_some_and(|stream| stream.stage == Stage::Listening);
-        let listener = match self.ports.owners((link.1, Protocol::Tcp, to.1), to.0, listens)[..] {
+        let listener = match self.ports.owners((self.nodes[link.1].namespace, Protocol::Tcp, to.1), to.0, listens)[..] {
             [] => None,
             [only] => Some(only),
             ref all => Some(all[self.links.random(link).within((0, all.len() as u64)) as usize]),
@@ -100,11 +113,12 @@ impl World {
         let Some((listener, inherited)) = listener.and_then(|owner| Some((owner, self.socket(owner)?.clone()))) else {
             return self.send(back, Packet::Refused { socket });
         };
+        let remote_node = if link.0 == link.1 { inherited.node } else { link.0 };
         let stream = Stream {
             stage: Stage::Connected,
             remote,
             peer: Some(socket),
-            tcp: Connection { remote_node: link.0, last_heard: now, ..Connection::default() },
+            tcp: Connection { remote_node, flow, last_heard: now, ..Connection::default() },
             ..Stream::new(Socket { local: to, ..inherited })
         };
         let peer = self.queue_connection(listener, stream);
@@ -126,14 +140,15 @@ impl World {
 
     /// Sends `bytes` to the peer, followed by the end of the stream if `is_end` is true.
     pub(super) fn send_segment(&mut self, object: usize, bytes: Vec<u8>, is_end: bool) {
-        let control = self.control;
+        let is_local = self.find_stream(object).is_some_and(|stream| self.is_supervisor(stream.remote));
         let Some(stream) = self.stream(object) else { return };
         let (Some(to), link) = (stream.peer, (stream.socket.node, stream.tcp.remote_node)) else { return };
-        if stream.remote == control {
+        if is_local {
             return self.control_received(to, &bytes, is_end);
         }
         stream.tcp.in_flight += bytes.len();
         stream.tcp.bytes_sent += bytes.len() as u64;
+        self.watch_write(object, to, bytes.len());
         self.send(link, Packet::Data(Segment { from: object, to, bytes, is_end }));
     }
     pub(super) fn segment_arrived(&mut self, link: Link, Segment { from, to, bytes, is_end }: Segment) {
@@ -208,7 +223,7 @@ impl World {
         let link = (stream.socket.node, stream.tcp.remote_node);
         let resets = !stream.received.is_empty() || stream.socket.options.linger == (true, 0);
         match stream.peer {
-            Some(_) if stream.remote == self.control => self.send_segment(object, vec![], true),
+            Some(_) if self.is_supervisor(stream.remote) => self.send_segment(object, vec![], true),
             Some(_) if stream.tcp.is_aborted => {}
             Some(peer) if resets || self.nodes[link.0].is_off => {
                 self.stalls.remove(&object);

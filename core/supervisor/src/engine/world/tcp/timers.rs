@@ -19,8 +19,14 @@ const ORPHAN_RETRIES: u64 = 8;
 
 #[derive(Clone, Copy)]
 pub enum Timer {
-    Retransmission { due: u64 },
-    Keepalive { due: u64 },
+    Retransmission {
+        due: u64,
+    },
+    Keepalive {
+        due: u64,
+    },
+    /// A fault on an exchange has something to do.
+    Exchange,
 }
 
 /// The retransmission state of a socket with unacknowledged segments. The state can outlive the socket.
@@ -101,7 +107,8 @@ impl World {
     /// Sends an empty segment to the peer's node. Returns whether an acknowledgement or a reset comes back.
     fn probe(&mut self, link: Link, socket: usize, peer: usize) -> bool {
         let back = (link.1, link.0);
-        if self.nodes[link.1].is_off || !self.links.carries_probe(link) || !self.links.carries_probe(back) {
+        let is_unreachable = self.nodes[link.1].is_off || self.is_silenced(socket);
+        if is_unreachable || !self.links.carries_probe(link) || !self.links.carries_probe(back) {
             return false;
         }
         self.acknowledge(link, socket, peer);
@@ -115,6 +122,7 @@ impl World {
         match timer {
             Timer::Retransmission { due } => self.retransmit(socket, due),
             Timer::Keepalive { due } => self.keep_alive(socket, due),
+            Timer::Exchange => self.end_due_actions(),
         }
     }
     fn retransmit(&mut self, socket: usize, due: u64) {
