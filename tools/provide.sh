@@ -49,6 +49,7 @@ javac default-jdk-headless
 CONDA_PACKAGES='
 mongod mongodb=4.2.10
 docker-compose docker-compose
+dotnet dotnet
 '
 
 missing_packages() {
@@ -85,7 +86,8 @@ install_packages() {
 install_conda_packages() {
     echo "$conda" | while read -r program package; do
         micromamba create --quiet --yes --prefix "/opt/${package%=*}" --channel conda-forge "$package" </dev/null
-        ln -sf "/opt/${package%=*}/bin/$program" "/usr/local/bin/$program"
+        found=$(ls "/opt/${package%=*}/bin/$program" "/opt/${package%=*}/lib/$program/$program" 2>/dev/null | head -n 1)
+        ln -sf "$found" "/usr/local/bin/$program"
     done
 }
 

@@ -5,12 +5,16 @@
 //!
 //! The harness has only a limited allowance of free calls and reads. Otherwise, a loop that waits for time to pass
 //! would never end. The allowance is renewed whenever the harness blocks.
+use super::clock::code::STALL;
 use super::launch::Launch;
 use super::Engine;
+use libc::{SYS_clock_gettime, SYS_getrusage, SYS_gettimeofday, SYS_time, SYS_times};
 
 /// The number of system calls that the harness can make without taking virtual time. The harness has an equal allowance
 /// of clock reads. Both allowances are renewed when the harness blocks.
 pub const ALLOWANCE: u64 = 200_000;
+
+const CLOCK_READS: [i64; 5] = [SYS_clock_gettime, SYS_gettimeofday, SYS_time, SYS_times, SYS_getrusage];
 
 impl Engine {
     /// Returns whether a node is outside the system under test. Node 0 holds the zygote.
@@ -18,8 +22,15 @@ impl Engine {
         node == 0 || self.config.nodes[node - 1].is_harness
     }
 
-    /// Returns the virtual time to charge for a system call of `process`.
-    pub(super) fn call_cost(&mut self, process: usize) -> u64 {
+    /// Returns the virtual time to charge for the system call `number` of `process`.
+    pub(super) fn call_cost(&mut self, process: usize, number: i64) -> u64 {
+        if CLOCK_READS.contains(&number) {
+            if let Some(cost) = self.clock.slow_read(0) {
+                return cost;
+            }
+        } else if number != STALL {
+            self.clock.end_streak();
+        }
         if process == 0 || self.launch == Launch::Preparing(process) {
             return 0;
         }
@@ -30,12 +41,23 @@ impl Engine {
         self.config.call_ns
     }
 
-    /// Sets up the accounting for `process`, which is about to run. If the process belongs to the harness, its clock
+    /// Sets up the accounting for thread `tid`, which is about to run. If the thread belongs to the harness, its clock
     /// reads take no virtual time, and its system calls are left out of the run's hash.
-    pub(super) fn set_costs(&mut self, process: usize) {
+    pub(super) fn set_costs(&mut self, tid: i32) {
+        let (process, streak) = (self.threads[&tid].process, self.threads[&tid].streak);
         let is_outside = self.is_outside(self.processes[process].node);
+        // Client programs may calibrate, but the harness itself never does.
+        let is_exempt = is_outside && self.processes[process].is_main;
+        self.clock.resume_streak(streak, (!is_exempt).then_some(self.processes[process].extra_read_time));
         self.clock.allow_free_reads(is_outside);
         self.record.is_muted = is_outside || self.launch == Launch::Preparing(process);
+    }
+
+    /// Stores the streak of clock reads of thread `tid`, which has just run.
+    pub(super) fn save_streak(&mut self, tid: i32) {
+        if let Some(thread) = self.threads.get_mut(&tid) {
+            (thread.streak, self.processes[thread.process].extra_read_time) = self.clock.streak();
+        }
     }
 
     /// Called when `process` blocks. If the process belongs to the harness, resets its `ALLOWANCE` of free calls.

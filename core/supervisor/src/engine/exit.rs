@@ -126,6 +126,7 @@ impl Engine {
             self.world.release(descriptor.object);
         }
         self.notify_pidfds(process);
+        self.detach_all(process);
         self.undo_semaphore_operations(process);
         self.wake_robust_futexes(self.processes[process].node);
         self.wake();

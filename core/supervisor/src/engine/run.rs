@@ -34,6 +34,7 @@ impl Engine {
             match self.schedule.next(now) {
                 Some(tid) if self.run_thread(tid) => {
                     self.listen(is_interrupted);
+                    self.save_streak(tid);
                     self.flush_output(tid);
                     self.charge_cpu_time(tid, self.clock.now() - now);
                 }
@@ -111,7 +112,7 @@ impl Engine {
         thread.called(call);
         // Whether the kernel restarts a call is nondeterministic, so a restart must not advance the clock.
         let (process, is_repeated) = (thread.process, thread.is_repeated);
-        let cost = if is_repeated { 0 } else { self.call_cost(process) };
+        let cost = if is_repeated { 0 } else { self.call_cost(process, call.number.into()) };
         self.schedule.called(call.tid);
         self.clock.advance_to(self.clock.now() + cost);
     }
@@ -199,7 +200,7 @@ impl Engine {
             self.schedule.pause(why, tid);
             return false;
         }
-        self.set_costs(process);
+        self.set_costs(tid);
         let outcome = match state {
             State::Held => {
                 self.mark_running(tid);

@@ -1,7 +1,9 @@
 //! The supervisor's state for each process and thread.
+use super::clock::streaks::{Streak, EXTRA_TIME_MAX};
 use super::disk::OpenFile;
 use super::kernel::listener::Call;
 use super::random::Random;
+use super::syscalls::processes::ptrace::Attachment;
 use super::syscalls::processes::timers::Timers;
 use super::sysmon::Sysmon;
 use std::collections::{BTreeMap, BTreeSet};
@@ -93,6 +95,8 @@ pub struct Thread {
     pub is_suspending: bool,
     /// The virtual time for which the thread has run.
     pub cpu_ns: u64,
+    pub streak: Streak,
+    pub attachment: Option<Attachment>,
 }
 
 impl Thread {
@@ -117,6 +121,8 @@ impl Thread {
             is_signalled: false,
             is_suspending: false,
             cpu_ns: 0,
+            streak: Streak::default(),
+            attachment: None,
             made_child: false,
             consecutive_waits: 0,
             empty_polls: 0,
@@ -183,6 +189,8 @@ pub struct Process {
     pub cpu_s: f64,
     /// The virtual time for which the process's threads have run.
     pub cpu_ns: u64,
+    /// The virtual time that the process may still spend in very slow clock reads; see `clock::streaks`.
+    pub extra_read_time: u64,
     pub timers: Timers,
     /// The pidfd objects that refer to the process.
     pub pidfds: Vec<usize>,
@@ -213,6 +221,7 @@ impl Process {
             is_reaped: false,
             cpu_s: 0.0,
             cpu_ns: 0,
+            extra_read_time: EXTRA_TIME_MAX,
             job_status: None,
             timers: Timers::default(),
             pidfds: vec![],

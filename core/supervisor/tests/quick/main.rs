@@ -4,6 +4,7 @@ mod power_cycles;
 #[path = "../support/mod.rs"]
 mod support;
 
+mod calibration;
 mod cleanup;
 mod cpu;
 mod determinism;
@@ -15,3 +16,4 @@ mod kernel;
 mod machine;
 mod network;
 mod probe;
+mod sanitizers;

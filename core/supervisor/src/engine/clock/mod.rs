@@ -2,12 +2,13 @@
 //!
 //! As on Linux, reading the clock is not a system call. Instead, the `code` module replaces the kernel's vDSO
 //! functions. Every read advances the clock slightly, because a loop that waits for time to pass would otherwise never
-//! end.
+//! end (see `streaks`).
 //!
 //! The shared memory begins with the code page and the time page. Next, each node has a page that holds its wall-clock
 //! offset. The rest of the memory holds one hint page per process (see `shortcuts`).
 pub mod code;
 pub mod shortcuts;
+pub mod streaks;
 
 use super::kernel::sys;
 use std::io::{Error, Result};
@@ -20,8 +21,6 @@ pub const SECOND: u64 = 1_000_000_000;
 
 /// The initial value of the monotonic clock. The value is nonzero because Go treats zero as a missing clock.
 pub const START: u64 = 1000 * SECOND;
-/// The virtual time that one clock read takes, in nanoseconds.
-const READ_COST: u64 = 25;
 pub const PAGE: usize = 4096;
 
 // Indexes of the words in the time page.
@@ -35,7 +34,12 @@ const SHORTCUTS: usize = NOW + 6;
 const OUTPUT_LENGTH: usize = NOW + 7;
 const MAY_BE_FREE: usize = NOW + 8;
 const FREE_READS: usize = NOW + 9;
-const OUTPUT: usize = NOW + 10;
+const STREAK: usize = NOW + 10;
+const STREAK_MAX: usize = NOW + 11;
+const EXTRA_TIME: usize = NOW + 12;
+/// The first of two words.
+const SITES: usize = NOW + 13;
+const OUTPUT: usize = NOW + 15;
 // Offsets of the words in a node's page.
 const OFFSET: usize = 0;
 const DRIFT: usize = 1;
@@ -72,7 +76,6 @@ impl Clock {
         }
         let clock = Clock { words: words.cast(), nodes, epoch };
         clock.set(NOW, START);
-        clock.set(COST, READ_COST);
         for node in 0..nodes {
             clock.set(clock.node(node) + OFFSET, epoch.wrapping_sub(START));
         }
@@ -108,9 +111,12 @@ impl Clock {
     pub fn set_free_reads(&self, reads: u64) {
         self.set(FREE_READS, reads);
     }
-    /// Advances the clock for a clock read that did not go through the vDSO replacement. A free read (see `cost`) does
-    /// not advance the clock.
-    pub fn charge(&self, cost: u64) {
+    /// Advances the clock for a read at the stack depth `site` that did not go through the vDSO replacement. A free read
+    /// (see `cost`) does not advance the clock.
+    pub fn charge(&self, cost: u64, site: u64) {
+        if let Some(cost) = self.slow_read(site) {
+            return self.advance_to(self.now() + cost);
+        }
         match self.word(FREE_READS) {
             left @ 1.. if self.word(MAY_BE_FREE) != 0 => self.set(FREE_READS, left - 1),
             _ => self.advance_to(self.now() + cost),

@@ -59,7 +59,7 @@ static NOT_EMULATED: &[(i64, &str, Treatment)] = calls! {
         SYS_clock_adjtime SYS_msgget SYS_msgsnd SYS_msgrcv SYS_msgctl SYS_mq_open SYS_mq_unlink SYS_mq_timedsend
         SYS_mq_timedreceive SYS_mq_notify SYS_mq_getsetattr;
     // Calls whose effects would escape the simulation
-    FORBIDDEN => SYS_ptrace SYS_process_vm_readv SYS_process_vm_writev SYS_unshare SYS_setns SYS_mount SYS_umount2
+    FORBIDDEN => SYS_process_vm_readv SYS_process_vm_writev SYS_unshare SYS_setns SYS_mount SYS_umount2
         SYS_pivot_root SYS_reboot SYS_swapon SYS_swapoff SYS_settimeofday SYS_clock_settime SYS_sethostname
         SYS_setdomainname SYS_init_module SYS_finit_module SYS_delete_module SYS_kexec_load SYS_kexec_file_load SYS_acct
         SYS_iopl SYS_ioperm SYS_vhangup SYS_open_tree SYS_move_mount SYS_fsopen SYS_fsconfig SYS_fsmount SYS_fspick;

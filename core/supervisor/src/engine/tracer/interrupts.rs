@@ -4,6 +4,7 @@
 //! If the interrupted thread is blocked in an emulated call, it stops when the call returns. The thread stops before it
 //! handles any signal.
 use super::channel::{Channel, Notice};
+use super::registers::before_call;
 use super::setup::{registers, set_registers};
 use super::spinning::{Finding, Inspection};
 use super::{resume, Tracer};
@@ -13,8 +14,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicI32, Ordering::SeqCst};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-
-const SYSCALL_LENGTH: u64 = 2;
 
 #[derive(Clone, Copy)]
 pub enum Action {
@@ -26,6 +25,8 @@ pub enum Action {
     Suspend(u64),
     /// Overwrites a result of the system call with zeros.
     Clear { address: u64, length: usize },
+    /// Makes the thread repeat its system call with another first argument.
+    Repeat { first_argument: u64 },
     /// Preempts the thread if it is spinning.
     ///
     /// The field is the value of `Channel::resumptions` at the time of the request. If that counter has changed since
@@ -146,10 +147,13 @@ impl Tracer {
         let is_in_call = before.orig_rax as i64 >= 0;
         match action {
             Action::Suspend(mask) => {
-                let (rip, rax) = (before.rip - SYSCALL_LENGTH, SYS_rt_sigsuspend as u64);
-                let call = user_regs_struct { rip, rax, rdi: mask, rsi: 8, orig_rax: u64::MAX, ..before };
+                let call =
+                    user_regs_struct { rax: SYS_rt_sigsuspend as u64, rdi: mask, rsi: 8, ..before_call(&before) };
                 let _ = set_registers(tid, &call);
                 self.enter(tid, Stage::Suspended(Box::new(before)));
+            }
+            Action::Repeat { first_argument } => {
+                let _ = set_registers(tid, &user_regs_struct { rdi: first_argument, ..before_call(&before) });
             }
             Action::Clear { address, length } => drop(memory::write(tid, address, &vec![0; length])),
             Action::Inspect(_) if !is_in_call => return self.inspect(tid, Inspection::begin(tid)),

@@ -135,8 +135,8 @@ impl Tracer {
     fn emulate(&self, tid: i32) -> bool {
         let Ok(mut r) = registers::get(tid) else { return false };
         match memory::read(tid, r.rip, 3)[..] {
-            [0x0f, 0x31, ..] => (r.rip, [r.rax, r.rdx]) = (r.rip + 2, self.time_stamp()),
-            [0x0f, 0x01, 0xf9] => (r.rip, r.rcx, [r.rax, r.rdx]) = (r.rip + 3, 0, self.time_stamp()),
+            [0x0f, 0x31, ..] => (r.rip, [r.rax, r.rdx]) = (r.rip + 2, self.time_stamp(r.rsp)),
+            [0x0f, 0x01, 0xf9] => (r.rip, r.rcx, [r.rax, r.rdx]) = (r.rip + 3, 0, self.time_stamp(r.rsp)),
             [first, second, ..] if [CPUID, PATCHED].contains(&[first, second]) => {
                 [r.rax, r.rbx, r.rcx, r.rdx] = cpu::model().cpuid(r.rax as u32, r.rcx as u32).map(u64::from);
                 r.rip += 2;
@@ -148,8 +148,8 @@ impl Tracer {
     }
 
     /// Reads the time stamp counter, which counts virtual nanoseconds. Returns the low 32 bits and the high 32 bits.
-    fn time_stamp(&self) -> [u64; 2] {
-        self.clock.charge(20);
+    fn time_stamp(&self, stack: u64) -> [u64; 2] {
+        self.clock.charge(20, stack);
         let time = self.clock.now();
         [time & 0xffff_ffff, time >> 32]
     }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 /// The maximum real time to wait for a thread to stop. Stopping normally takes microseconds.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+const SYSCALL_LENGTH: u64 = 2;
 
 pub struct Registers {
     pub general: user_regs_struct,
@@ -40,6 +41,34 @@ pub(super) fn set(tid: i32, registers: &user_regs_struct) -> Result<()> {
     }
 }
 
+/// Returns the registers with which a thread that has just made a system call makes that call again.
+pub(super) fn before_call(after: &user_regs_struct) -> user_regs_struct {
+    user_regs_struct { rip: after.rip - SYSCALL_LENGTH, rax: after.orig_rax, orig_rax: u64::MAX, ..*after }
+}
+
+/// Stops a thread that is in a system call until `Channel::release`, and returns its registers. `end_call` must
+/// complete the call. If `repeats` is set, the thread makes the call again when it is released.
+pub fn hold(channel: &Channel, tid: i32, end_call: impl FnOnce(), repeats: bool) -> Result<Registers> {
+    let registers = stop_and_read(channel, &[tid], end_call)?.remove(0);
+    if repeats {
+        let rewound = before_call(&registers.general);
+        on_tracer(channel, move || set(tid, &rewound))?;
+    }
+    channel.hold(tid);
+    Ok(registers)
+}
+
+/// Returns the registers of a thread that the tracer has stopped or is about to stop.
+pub fn of_held(channel: &Channel, tid: i32) -> Result<Registers> {
+    on_tracer(channel, move || read_once_stopped(tid))
+}
+
+fn on_tracer<T: Send + 'static>(channel: &Channel, job: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    let (sender, result) = mpsc::channel();
+    channel.start_job(move || drop(sender.send(job())));
+    result.recv().map_err(Error::other)?
+}
+
 /// Stops threads permanently and returns their registers. Must be called from the main loop. A thread stops only after
 /// its system call returns, so `end_calls` must complete the pending calls.
 pub fn stop_and_read(channel: &Channel, tids: &[i32], end_calls: impl FnOnce()) -> Result<Vec<Registers>> {
@@ -51,7 +80,14 @@ pub fn stop_and_read(channel: &Channel, tids: &[i32], end_calls: impl FnOnce()) 
             unsafe { ptrace(PTRACE_INTERRUPT, *tid, 0, 0) };
         }
         let _ = interrupted.send(());
-        let _ = sender.send(tids.into_iter().map(read_once_stopped).collect());
+        let read = |tid| {
+            let registers = read_once_stopped(tid)?;
+            // Consume the report of the stop, which would make the tracer resume the thread.
+            // SAFETY: the status pointer may be null.
+            unsafe { waitpid(tid, std::ptr::null_mut(), __WALL | WNOHANG) };
+            Ok(registers)
+        };
+        let _ = sender.send(tids.into_iter().map(read).collect());
     });
     is_interrupted.recv().map_err(Error::other)?;
     end_calls();
@@ -66,9 +102,6 @@ fn read_once_stopped(tid: i32) -> Result<Registers> {
             Ok(general) => {
                 // SAFETY: `PTRACE_GETFPREGS` writes one `user_fpregs_struct`, or nothing.
                 unsafe { ptrace(PTRACE_GETFPREGS, tid, 0, floating_point.as_mut_ptr()) };
-                // Consume the report of the stop, which would make the tracer resume the thread.
-                // SAFETY: the status pointer may be null.
-                unsafe { waitpid(tid, std::ptr::null_mut(), __WALL | WNOHANG) };
                 return Ok(Registers { general, floating_point });
             }
             Err(error) if start.elapsed() > STOP_TIMEOUT => return Err(error),

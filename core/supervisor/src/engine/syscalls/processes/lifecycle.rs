@@ -1,6 +1,7 @@
 //! System calls that create threads and processes and load programs.
 use crate::engine::kernel::memory;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
+use crate::engine::tracer::interrupts::Action;
 use crate::engine::Engine;
 use libc::*;
 use std::sync::atomic::Ordering::SeqCst;
@@ -18,6 +19,15 @@ impl Engine {
         if flags & (CLONE_NEWPID | CLONE_NEWUSER | CLONE_NEWNET | CLONE_NEWNS) as u64 != 0 {
             self.refused(c, "new namespaces");
             return Err(EPERM);
+        }
+        if flags & CLONE_UNTRACED as u64 != 0 {
+            // The supervisor must trace every thread, and a program cannot tell that the flag was dropped.
+            let flags = flags & !(CLONE_UNTRACED as u64);
+            if c.number == SYS_clone {
+                self.channel.interrupt(c.tid, Action::Repeat { first_argument: flags });
+                return Ok(Return(0));
+            }
+            self.store(c, c.args[0], &flags.to_le_bytes())?;
         }
         let pidfd = (flags & CLONE_PIDFD as u64 != 0).then(|| self.next_descriptor(c)).flatten();
         if let Some(thread) = self.threads.get_mut(&c.tid) {

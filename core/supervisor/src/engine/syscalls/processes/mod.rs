@@ -3,6 +3,7 @@ pub mod children;
 mod futex;
 mod lifecycle;
 mod pidfds;
+pub mod ptrace;
 pub mod semaphores;
 mod signals;
 mod time;
@@ -37,7 +38,9 @@ pub(super) static CALLS: &[Emulation] = calls! {
     |_, _| Ok(Outcome::Exit) => SYS_exit;
     |_, _| Ok(Outcome::ExitGroup) => SYS_exit_group;
     Engine::set_tid_address => SYS_set_tid_address;
-    Engine::wait => SYS_wait4 SYS_waitid;
+    Engine::wait4 => SYS_wait4;
+    Engine::wait => SYS_waitid;
+    Engine::ptrace => SYS_ptrace;
     Engine::kill => SYS_kill SYS_rt_sigqueueinfo;
     Engine::kill_thread => SYS_tkill SYS_tgkill SYS_rt_tgsigqueueinfo;
     Engine::pause => SYS_pause SYS_rt_sigsuspend;
