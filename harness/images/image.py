@@ -44,6 +44,8 @@ class Defaults(_Fields):
     shell: list[str] | None = None
     healthcheck: Healthcheck | None = None
     labels: dict[str, str] | None = None
+    stop_signal: str | None = None
+    volumes: dict[str, object] | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,6 +25,7 @@ MOVED = {
     "checkers.second_judge": "checkers.unconfirmed",
     "checkers.survey": "checkers.availability_counts",
     "checkers.tally": "checkers.latency_counts",
+    "targets.compose.extending": "targets.compose.merging",
     "harness.answers": "harness.judging.answers",
     "harness.batch.campaign.conduct": "harness.batch.campaign.runner",
     "harness.batch.campaign.draw": "harness.batch.campaign.random_plan",
@@ -185,6 +186,13 @@ parent package.
 """
 
 RENAMED: dict[str, dict[str, str]] = {
+    "targets.compose.fields": {
+        "host_path": "targets.compose.normalizing:host_path",
+        "mount": "targets.compose.normalizing:mount",
+        "pairs": "targets.compose.normalizing:pairs",
+    },
+    "targets.compose.merging": {"resolved": "released:with_extends_resolved"},
+    "targets.compose.project": {"interpolated": "targets.compose.environment:interpolated"},
     "harness.clusters.supervised.configuration": {"MODULES_CHARS": "released:MODULES_CHARS"},
     "harness.running.supervised.inner_harness": {"BEGIN_S": "released:BEGIN_S"},
     "harness.batch.campaign.random_plan": {

@@ -7,7 +7,7 @@ mechanisms that replaced them.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from importlib import metadata
 from pathlib import Path
@@ -162,3 +162,16 @@ def list_folders() -> None:
 
     Earlier releases needed this function because imports consumed virtual time.
     """
+
+
+def with_extends_resolved(
+    document: documents.Document, read: Callable[[Path], documents.Document]
+) -> documents.Document:
+    """Returns a compose file whose services include the fields that they inherit."""
+    from splitbrain.targets.compose import merging, normalizing, tree
+
+    def prepared(one: documents.Document) -> tree.Node:
+        return normalizing.normalized(tree.tree_of(one), Path(one.file).absolute().parent, lambda _: None)
+
+    root = merging.extended(prepared(document), lambda file: prepared(read(file)), tree.Budget())
+    return tree.Sourced.of(root, document.file)

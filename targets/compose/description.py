@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -37,10 +38,14 @@ or
 With `test: []`, only crashes and assertions are checked, as suits a system that generates its own load.
 `splitbrain new target --from {file}` writes such settings to a separate file (see docs/compose.md)"""
 
+_log = logging.getLogger(__name__)
+
 
 def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     """Fetches the images, and returns the `target` field of a plan, without any secrets. Raises `PlanError`."""
     project, document = settings.read(file, options)
+    for note in project.notes:
+        _log.warning("note: %s", note)
     folder = file.parent.resolve()
     # Only the client runs on this machine. The paths in all other commands are paths in an image.
     given: dict[str, Any] = dict(document.value)

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from pathlib import Path
 
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.running.planning import documents
 from splitbrain.targets.compose.interpolation import Lookup, substitute
+from splitbrain.targets.compose.tree import Budget
 
 _SKIPPED = re.compile(r"(?:\s+|#[^\n]*)*+")
 _KEY = re.compile(r"(?:export[ \t]+)?([\w.\[\]-]+)[ \t]*(?:([=:])[ \t]*|\r?$)", re.MULTILINE)
@@ -27,20 +29,24 @@ _ESCAPED = {
 }
 
 
-def read(file: Path, outer: Lookup) -> dict[str, str]:
+def read(
+    file: Path, outer: Lookup, earlier: Mapping[str, str] | None = None, budget: Budget | None = None
+) -> dict[str, str]:
     """Returns the variables of a file. Raises `PlanError` with the line.
 
-    A `${NAME}` in a value is looked up with `outer` first, and then among the file's earlier variables. A line that has
-    only a name gets its value from `outer`.
+    A `${NAME}` in a value is looked up with `outer`, then in the lines above, and then in `earlier`, the variables of
+    earlier files. A line that has only a name gets its value from `outer`.
     """
-    text = documents.read_text(file)
+    text, budget = documents.read_text(file), budget or Budget()
+    budget.spend(1, len(text), str(file), None)
     found: dict[str, str] = {}
 
     def lookup(name: str) -> str | None:
-        return value if (value := outer(name)) is not None else found.get(name)
+        return value if (value := outer(name)) is not None else found.get(name, (earlier or {}).get(name))
 
-    position = 0
+    position, line = 0, 1
     while (start := _skip(text, position)) < len(text):
+        line += text.count("\n", position, start)
         try:
             if (key := _KEY.match(text, start)) is None:
                 raise ValueError("expected NAME=VALUE")  # the line may hold a secret, so it is not quoted
@@ -51,9 +57,22 @@ def read(file: Path, outer: Lookup) -> dict[str, str]:
                 found[key[1]], position = _value(value, lookup), value.end()
             else:
                 raise ValueError(f"the value of {key[1]} has no closing quote")
+            if "\0" in found.get(key[1], ""):
+                raise ValueError(f"the value of {key[1]} cannot contain a zero byte")
         except ValueError as problem:
-            raise PlanError(str(problem), file=str(file), line=text.count("\n", 0, start) + 1) from None
+            raise PlanError(str(problem), file=str(file), line=line) from None
+        budget.spend(1, len(found.get(key[1], "")), str(file), line)
+        line += text.count("\n", start, position)
     return found
+
+
+def read_raw(file: Path, outer: Lookup, budget: Budget) -> dict[str, str]:
+    """Returns the variables of a file with `format: raw`, in which quotes and `$` have no meaning."""
+    text = documents.read_text(file)
+    budget.spend(text.count("\n"), len(text), str(file), None)
+    lines = (line.lstrip().removesuffix("\r").partition("=") for line in text.replace("\0", "").split("\n"))
+    found = {name: value if equals else outer(name) for name, equals, value in lines if name[:1] not in ("", "#")}
+    return {name: value for name, value in found.items() if value is not None}
 
 
 def _skip(text: str, position: int) -> int:

@@ -1,22 +1,38 @@
-"""The supported fields of a compose file. Validation converts each short form to its long form."""
+"""The supported fields of a compose file, in the form that `normalizing` gives them.
+
+A field of the type `Any` is accepted, and has no effect on a test.
+"""
+
+# ruff: noqa: RUF012  (pydantic copies mutable defaults)
 
 from __future__ import annotations
 
-import os
-import posixpath
 import re
-from collections.abc import Callable, Mapping
-from ipaddress import IPv4Address, IPv4Network
-from pathlib import Path
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_network
 from typing import Annotated, Any, Literal
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
+from pydantic import AfterValidator, BeforeValidator, Field, PlainValidator, model_validator
 
-from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.images.archives import ARCHITECTURE
-from splitbrain.targets.compose import words
-from splitbrain.targets.compose.syntax import text_of
+from splitbrain.targets.compose.confinement import Confinement, Resources
+from splitbrain.targets.compose.values import (
+    AbsolutePath,
+    HostName,
+    Hosts,
+    Id,
+    Mode,
+    Ports,
+    Replicas,
+    Seconds,
+    Section,
+    Signal,
+    Size,
+    Text,
+    Texts,
+    Variables,
+    Words,
+    matching,
+)
 
 SETTINGS = "x-splitbrain"
 """The section of a compose file that describes the test."""
@@ -26,80 +42,23 @@ DEFAULT_NETWORK = "default"
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 """The pattern of a service's name."""
 
-REMOTE = re.compile(r"[a-z][a-z+]*://|git@|github\.com/")
+REMOTE = re.compile(r"[a-z][a-z+-]*://|service:|git@|github\.com/")
 """Matches a remote build context, such as a URL or a Git repository."""
 
-_HOST_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,252}")
-_PORTS = re.compile(r"(?:.*:)?(\d{1,5})(?:-(\d{1,5}))?(?:/(?:tcp|udp|sctp))?", re.IGNORECASE | re.ASCII)
-_RESTART = re.compile(r"no|always|unless-stopped|on-failure(?::\d{1,9})?", re.ASCII)
-_MODES_WITHOUT_EFFECT = ("rw", "z", "Z", "cached", "delegated", "consistent", "private", "rprivate")
-
-
-class Section(BaseModel):
-    """A mapping in a compose file. Extension fields are dropped, and other unknown fields are errors."""
-
-    model_config = ConfigDict(frozen=True, extra="forbid")
-
-    @model_validator(mode="before")
-    @classmethod
-    def _without_extensions(cls, raw: object) -> object:
-        if isinstance(raw, Mapping):
-            return {name: value for name, value in raw.items() if not name.startswith("x-")}
-        if raw is None:
-            return {}
-        raise ValueError(f"expected a mapping, got {raw!r:.80}")
-
-
-def _short(kind: type, long_form: Callable[[Any], object]) -> BeforeValidator:
-    """Returns a validator that expands a short form. If a value has the type `kind`, it is passed to `long_form`."""
-    return BeforeValidator(lambda raw: long_form(raw) if isinstance(raw, kind) else raw)
-
-
-def _matching(pattern: re.Pattern[str], expected: str) -> AfterValidator:
-    def check(text: str) -> str:
-        if not pattern.fullmatch(text):
-            raise ValueError(f"expected {expected}, got {text!r}")
-        return text
-
-    return AfterValidator(check)
-
-
-def host_path(folder: Path, path: str) -> str:
-    """Returns the absolute form of a host path in a compose file whose directory is `folder`."""
-    return os.path.normpath(folder / os.path.expanduser(path))  # noqa: PTH111 - `Path` raises for an unknown user
-
-
-def pairs(items: list[Any]) -> dict[str, Any]:
-    """Converts a list of `NAME=VALUE` and `NAME` to a mapping. Raises ValueError."""
-    if others := [item for item in items if not isinstance(item, str) or not item.partition("=")[0]]:
-        raise ValueError(f"expected NAME=VALUE or NAME, got {others[0]!r:.80}")
-    return {name: value if equals else None for name, equals, value in (item.partition("=") for item in items)}
-
-
-def _names(items: list[Any]) -> dict[str, Any]:
-    return {str(text_of(item)): None for item in items}
-
-
-def _seconds(raw: object) -> float:
-    try:
-        return duration_s(raw)
-    except UsageError as problem:
-        raise ValueError(str(problem)) from None
-
-
-def _absolute(path: str) -> str:
-    if not path.startswith("/"):
-        raise ValueError(f"expected an absolute path in the container, got {path!r}")
-    return "/" + posixpath.normpath(path).lstrip("/")
-
-
-def _ports(raw: object) -> object:
-    """Returns the first and the last container port of a port mapping."""
-    text = text_of(raw.get("target") if isinstance(raw, Mapping) else raw)
-    found = _PORTS.fullmatch(text) if isinstance(text, str) else None
-    if found is None or not 0 < int(found[1]) <= int(found[2] or found[1]) <= 65535:
-        raise ValueError(f"expected a port or a mapping such as 8080:80, got {raw!r:.80}")
-    return int(found[1]), int(found[2] or found[1])
+_Restart = Annotated[
+    Text,
+    matching(
+        r"no|always|unless-stopped|on-failure(:\d{1,9})?", "no, always, unless-stopped, on-failure or on-failure:N"
+    ),
+]
+_PullPolicy = Annotated[
+    str,
+    matching(
+        r"missing|if_not_present|always|never|build|refresh|daily|weekly|every_\w+", "missing, always, never or build"
+    ),
+]
+_Link = Annotated[str, matching(r"[\w.-]+(:\w[\w.-]{0,252})?", "SERVICE or SERVICE:ALIAS")]
+_VolumesFrom = Annotated[str, matching(r"(container:)?[\w.-]+(:r[ow])?", "SERVICE or SERVICE:ro")]
 
 
 def _platform(name: str) -> str:
@@ -108,29 +67,28 @@ def _platform(name: str) -> str:
     return name
 
 
-def mount(text: str) -> dict[str, Any]:
-    """Converts the short form of a volume, `SOURCE:TARGET:OPTIONS`, to its long form. Raises ValueError."""
-    parts = text.split(":")
-    if len(parts) > 3 or not all(parts):
-        raise ValueError(f"expected SOURCE:TARGET or SOURCE:TARGET:ro, got {text!r}")
-    if len(parts) == 1:
-        return {"type": "volume", "target": text}
-    modes = parts[2].split(",") if len(parts) == 3 else []
-    if others := [mode for mode in modes if mode not in ("ro", *_MODES_WITHOUT_EFFECT)]:
-        raise ValueError(f"the mount option {others[0]} is not supported")
-    kind = "bind" if parts[0].startswith((".", "/", "~")) else "volume"
-    return {"type": kind, "source": parts[0], "target": parts[1], "read_only": "ro" in modes}
+def _as_list(raw: object) -> object:
+    return [f"{name}={value}" if value else name for name, value in raw.items()] if isinstance(raw, dict) else raw
 
 
-Text = Annotated[str, BeforeValidator(text_of)]
-Words = Annotated[list[Text], _short(str, words.split)]
-Variables = Annotated[dict[str, Text | None], _short(list, pairs)]
-Seconds = Annotated[float, BeforeValidator(_seconds)]
-HostName = Annotated[Text, _matching(_HOST_NAME, "a host name")]
-Ports = Annotated[tuple[int, int], BeforeValidator(_ports)]
-AbsolutePath = Annotated[str, AfterValidator(_absolute)]
-Replicas = Annotated[int, Field(ge=0, le=1000)]
-_LISTED = _short(str, lambda one: [one])
+def _tmpfs(raw: object) -> object:
+    """Converts `PATH:OPTIONS` to a volume. Options such as `noexec` only harden the mount, and are dropped."""
+    if not isinstance(raw, str):
+        raise ValueError(f"expected a path, got {raw!r:.80}")
+    path, _, rest = raw.partition(":")
+    options = {name: value for name, _, value in (option.partition("=") for option in rest.split(","))}
+    kept = {name: options[name] for name in TmpfsOptions.model_fields if not options.get(name, "%").endswith("%")}
+    return {"type": "tmpfs", "target": path, "read_only": "ro" in options, "tmpfs": kept}
+
+
+class BuildSecret(Section):
+    """An entry of `build.secrets`."""
+
+    source: str
+    target: str | None = None
+    uid: Any = None
+    gid: Any = None
+    mode: Any = None
 
 
 class Build(Section):
@@ -142,6 +100,25 @@ class Build(Section):
     target: str | None = None
     network: str | None = None
     labels: Variables = {}
+    dockerfile_inline: str | None = None
+    additional_contexts: dict[str, str] = {}
+    secrets: list[BuildSecret] = []
+    ssh: Annotated[Texts, BeforeValidator(_as_list)] = []
+    extra_hosts: Hosts = []
+    no_cache: bool = False
+    pull: bool = False
+    cache_from: Any = None
+    cache_to: Any = None
+    entitlements: Any = None
+    isolation: Any = None
+    no_cache_filter: Any = None
+    platforms: Any = None
+    privileged: Any = None
+    provenance: Any = None
+    sbom: Any = None
+    shm_size: Any = None
+    tags: Any = None
+    ulimits: Any = None
 
 
 class EnvFile(Section):
@@ -149,6 +126,7 @@ class EnvFile(Section):
 
     path: str
     required: bool = True
+    format: Literal["raw"] | None = None
 
 
 class Dependency(Section):
@@ -162,7 +140,7 @@ class Dependency(Section):
 class Healthcheck(Section):
     """The `healthcheck` field of a service. A missing value is taken from the image."""
 
-    test: Annotated[list[Text], _short(str, lambda line: ["CMD-SHELL", line])] = []
+    test: Annotated[list[Text], BeforeValidator(lambda raw: ["CMD-SHELL", raw] if isinstance(raw, str) else raw)] = []
     interval: Seconds = 0.0
     timeout: Seconds = 0.0
     start_period: Seconds = 0.0
@@ -182,6 +160,24 @@ class BindOptions(Section):
 
     create_host_path: bool = True
     selinux: str | None = None
+    propagation: Any = None
+    recursive: Any = None
+
+
+class VolumeOptions(Section):
+    """The options of a mounted volume."""
+
+    nocopy: bool = False
+    labels: Any = None
+
+
+class TmpfsOptions(Section):
+    """The options of a mount in memory."""
+
+    size: Size | None = None
+    mode: Mode | None = None
+    uid: Id = 0
+    gid: Id = 0
 
 
 class Volume(Section):
@@ -193,8 +189,8 @@ class Volume(Section):
     read_only: bool = False
     consistency: str | None = None
     bind: BindOptions | None = None
-    volume: Section | None = None
-    tmpfs: Section | None = None
+    volume: VolumeOptions = VolumeOptions()
+    tmpfs: TmpfsOptions = TmpfsOptions()
 
     @model_validator(mode="after")
     def _is_complete(self) -> Volume:
@@ -205,62 +201,115 @@ class Volume(Section):
         return self
 
 
+class Grant(Section):
+    """An entry of a service's `secrets` or `configs`. As in Compose, a `file` keeps its own owner and mode."""
+
+    source: str
+    target: AbsolutePath
+    uid: Id | None = None
+    gid: Id | None = None
+    mode: Mode = 0o444
+
+
 class Attachment(Section):
     """An entry of a service's `networks`."""
 
     aliases: list[HostName] = []
     ipv4_address: Annotated[IPv4Address, BeforeValidator(str)] | None = None
+    ipv6_address: IPv6Address | None = None
+    priority: int = 0
+    driver_opts: Any = None
+    gw_priority: Any = None
+    interface_name: Any = None
+    link_local_ips: Any = None
+    mac_address: Any = None
+
+
+class RestartPolicy(Section):
+    """The `deploy.restart_policy` field of a service. It takes precedence over `restart`."""
+
+    condition: Literal["none", "no", "on-failure", "any", "always", "unless-stopped"] = "any"
+    max_attempts: int = Field(default=0, ge=0)
+    delay: Any = None
+    window: Any = None
 
 
 class Deploy(Section):
     """The `deploy` field of a service."""
 
-    mode: Literal["replicated"] = "replicated"
+    mode: Literal["replicated", "global"] = "replicated"
     replicas: Replicas | None = None
+    resources: Resources = Resources()
+    restart_policy: RestartPolicy | None = None
+    endpoint_mode: Any = None
+    labels: Any = None
+    placement: Any = None
+    rollback_config: Any = None
+    update_config: Any = None
 
 
-class Service(Section):
-    """A service. The fields from `logging` onward have no effect on a test."""
+class Service(Confinement):
+    """A service."""
 
     image: Text | None = None
-    build: Annotated[Build | None, _short(str, lambda context: {"context": context})] = None
-    pull_policy: Literal["missing", "if_not_present", "always", "never", "build"] = "missing"
+    build: Build | None = None
+    pull_policy: _PullPolicy = "missing"
     platform: Annotated[str, AfterValidator(_platform)] | None = None
     entrypoint: Words | None = None
     command: Words | None = None
     working_dir: AbsolutePath | None = None
     user: Text | None = None
-    group_add: list[Text] = []
+    group_add: Texts = []
     environment: Variables = {}
-    env_file: Annotated[list[Annotated[EnvFile, _short(str, lambda path: {"path": path})]], _LISTED] = []
+    env_file: list[EnvFile] = []
     hostname: HostName | None = None
+    domainname: HostName | None = None
     container_name: HostName | None = None
-    networks: Annotated[dict[str, Attachment], _short(list, _names)] = {}
+    networks: dict[str, Attachment] = {}
+    network_mode: str | None = None
+    links: list[_Link] = []
+    extra_hosts: Hosts = []
     ports: list[Ports] = []
     expose: list[Ports] = []
-    volumes: list[Annotated[Volume, _short(str, mount)]] = []
-    tmpfs: Annotated[list[Annotated[AbsolutePath, _short(str, lambda text: text.partition(":")[0])]], _LISTED] = []
-    depends_on: Annotated[dict[str, Dependency], _short(list, _names)] = {}
+    volumes: list[Volume] = []
+    volumes_from: list[_VolumesFrom] = []
+    tmpfs: list[Annotated[Volume, BeforeValidator(_tmpfs)]] = []
+    secrets: list[Grant] = []
+    configs: list[Grant] = []
+    depends_on: dict[str, Dependency] = {}
     scale: Replicas | None = None
     deploy: Deploy = Deploy()
     healthcheck: Healthcheck = Healthcheck()
-    restart: Annotated[Text, _matching(_RESTART, "no, always, unless-stopped, on-failure or on-failure:N")] = "no"
+    restart: _Restart = "no"
+    stop_signal: Signal | None = None
+    stop_grace_period: Seconds = 10.0
     init: bool = False
-    privileged: bool = False
-    cap_add: list[str] = []
-    profiles: list[Text] = []
+    profiles: Texts = []
     labels: Variables = {}
+    label_file: Texts = []
     annotations: Variables = {}
-    logging: Any = None
-    stop_signal: Any = None
-    stop_grace_period: Any = None
+    ipc: str | None = None
     tty: bool = False
     stdin_open: bool = False
+    attach: Any = None
+    cgroup_parent: Any = None
+    cpu_count: Any = None
+    cpu_percent: Any = None
+    credential_spec: Any = None
+    develop: Any = None
+    isolation: Any = None
+    logging: Any = None
+    mac_address: Any = None
+    pre_stop: Any = None
+    pull_refresh_after: Any = None
+    uts: Any = None
 
     @model_validator(mode="after")
     def _is_consistent(self) -> Service:
         if not self.image and self.build is None:
             raise ValueError("a service needs an image or a build")
+        if self.network_mode and self.networks:
+            raise ValueError("network_mode and networks cannot be combined")
         if self.scale not in (None, self.replicas):
             raise ValueError(f"scale is {self.scale}, but deploy.replicas is {self.replicas}")
         return self
@@ -271,6 +320,11 @@ class Service(Section):
         return next(count for count in (self.deploy.replicas, self.scale, 1) if count is not None)
 
     @property
+    def memory_limit(self) -> int | None:
+        """The container's memory limit in bytes, if it has one."""
+        return max(self.deploy.resources.limits.memory or self.mem_limit, 0) or None
+
+    @property
     def addresses(self) -> dict[str, IPv4Address]:
         """The service's static addresses, by network."""
         return {name: one.ipv4_address for name, one in self.networks.items() if one.ipv4_address}
@@ -279,39 +333,63 @@ class Service(Section):
 class Pool(Section):
     """An entry of a network's `ipam.config`."""
 
-    subnet: Annotated[IPv4Network, BeforeValidator(lambda raw: IPv4Network(str(raw), strict=False))]
-    gateway: IPv4Address | None = None
-    ip_range: str | None = None
+    subnet: (
+        Annotated[IPv4Network | IPv6Network, PlainValidator(lambda raw: ip_network(str(raw), strict=False))] | None
+    ) = None
+    gateway: Any = None
+    ip_range: Any = None
+    aux_addresses: Any = None
 
 
 class Ipam(Section):
     """The `ipam` field of a network."""
 
-    driver: Literal["default"] = "default"
-    config: list[Pool] = Field(default=[], max_length=1)
+    driver: Any = None
+    config: list[Pool] = []
+    options: Any = None
 
 
-class Network(Section):
-    """An entry of the top-level `networks`. Every run creates one new, internal network for all services."""
+class _Resource(Section):
+    """A network, a volume, a secret or a config."""
 
     name: Text | None = None
-    driver: Literal["bridge"] = "bridge"
+    external: bool | dict[str, Text] = False
+    driver: str | None = None
+    driver_opts: Variables = {}
+    labels: Variables = {}
+
+    def engine_name(self, project: str, key: str) -> str:
+        """Returns the name that Compose gives the resource. `key` is its name in the file."""
+        named = self.external.get("name") if isinstance(self.external, dict) else None
+        return self.name or named or (key if self.external else f"{project}_{key}")
+
+
+class Network(_Resource):
+    """An entry of the top-level `networks`. Every run creates new, internal networks."""
+
     ipam: Ipam = Ipam()
-    external: Any = False
     internal: bool = False
     attachable: bool = False
-    labels: Variables = {}
+    enable_ipv4: bool = True
+    enable_ipv6: bool = False
 
 
-class NamedVolume(Section):
+class NamedVolume(_Resource):
     """An entry of the top-level `volumes`. Every run creates new volumes."""
 
-    name: Text | None = None
-    driver: Literal["local"] = "local"
-    labels: Variables = {}
+    @property
+    def bound(self) -> str | None:
+        """The host directory that the volume stands for, if its options make it a bind mount."""
+        return self.driver_opts.get("device") if "bind" in (self.driver_opts.get("o") or "").split(",") else None
 
 
-_OR_EMPTY = _short(type(None), lambda _: {})
+class Content(_Resource):
+    """An entry of the top-level `secrets` or `configs`. Loading a project sets `content` from `environment`."""
+
+    file: str | None = None
+    environment: str | None = None
+    content: Text | None = None
+    template_driver: Any = None
 
 
 class ComposeFile(Section):
@@ -320,5 +398,8 @@ class ComposeFile(Section):
     version: Any = None
     name: Text | None = None
     services: dict[str, Service]
-    networks: Annotated[dict[str, Network], _OR_EMPTY] = {}
-    volumes: Annotated[dict[str, NamedVolume], _OR_EMPTY] = {}
+    networks: dict[str, Network] = {}
+    volumes: dict[str, NamedVolume] = {}
+    secrets: dict[str, Content] = {}
+    configs: dict[str, Content] = {}
+    models: Any = None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from functools import partial
 
 Lookup = Callable[[str], str | None]
 """A function that returns the value of a variable, or None if it is not set."""
@@ -16,10 +17,11 @@ _START = re.compile(rf"\$(?:(?P<dollar>\$)|(?P<bare>{_NAME})|\{{(?:(?P<name>{_NA
 _BRACE = re.compile(r"[{}]")
 
 
-def substitute(text: str, lookup: Lookup, depth: int = 0) -> str:
-    """Returns `text` with its variables replaced. An unset variable is empty, and `$$` is one dollar sign.
+def substitute(text: str, lookup: Lookup, depth: int = 0, unset: list[str] | None = None) -> str:
+    """Returns `text` with its variables replaced. `$$` is one dollar sign.
 
-    Raises ValueError for a malformed expression, and for a required variable that is not set.
+    A variable that is not set and has no default is empty, and its name is appended to `unset`. Raises ValueError for a
+    malformed expression, and for a required variable that is not set.
     """
     if depth > DEPTH_MAX:
         raise ValueError(f"variables are nested more than {DEPTH_MAX} levels deep")
@@ -30,9 +32,12 @@ def substitute(text: str, lookup: Lookup, depth: int = 0) -> str:
         if found["dollar"]:
             result += "$"
         elif found["bare"] or found["operator"] == "}":
-            result += lookup(found["bare"] or found["name"]) or ""
+            if (value := lookup(name := found["bare"] or found["name"])) is None and unset is not None:
+                unset.append(name)
+            result += value or ""
         elif found["name"] and (end := _closing(text, position)) >= 0:
-            result += _chosen(found["name"], found["operator"], text[position:end], lookup, depth)
+            argument = partial(substitute, text[position:end], lookup, depth + 1, unset)
+            result += _chosen(found["name"], found["operator"], argument, lookup)
             position = end + 1
         else:
             read = text[found.start() : found.start() + 40]
@@ -55,14 +60,14 @@ def _closing(text: str, start: int) -> int:
     return text.rfind("}", start)
 
 
-def _chosen(name: str, operator: str, argument: str, lookup: Lookup, depth: int) -> str:
+def _chosen(name: str, operator: str, argument: Callable[[], str], lookup: Lookup) -> str:
     value = lookup(name)
     is_set = bool(value) if operator.startswith(":") else value is not None
     if operator.endswith("+"):
-        return substitute(argument, lookup, depth + 1) if is_set else ""
+        return argument() if is_set else ""
     if is_set:
         return value or ""
-    other = substitute(argument, lookup, depth + 1)
+    other = argument()
     if operator.endswith("?"):
         raise ValueError(f"the variable {name} is required" + (f": {other}" if other else ""))
     return other

@@ -56,6 +56,8 @@ class PlannedService(_Strict):
     - `one_shot`: whether another service waits for this one to complete.
     - `tests`: the files of the image's Antithesis test templates, and whether each is executable.
     - `has_sdk_stub`: whether the image has the vendor's `libvoidstar.so`, which discards the SDKs' messages.
+
+    The other fields are those of `SystemNode` and `Container`.
     """
 
     image: str = Field(pattern=f"^{DIGEST.pattern}$")
@@ -81,6 +83,19 @@ class PlannedService(_Strict):
     spared: tuple[str, ...] = ()
     tests: dict[str, bool] = {}
     has_sdk_stub: bool = False
+    networks: dict[str, tuple[str, ...]] = {"": ()}
+    links: dict[str, tuple[str, ...]] = {}
+    extra_hosts: tuple[tuple[str, str], ...] = ()
+    network_of: str | None = None
+    stop_signal: int = Field(15, ge=1, le=64)
+    stop_grace: float = Field(10.0, ge=0)
+    dropped_capabilities: tuple[str, ...] = ()
+    read_only: bool = False
+    shm_size: int | None = None
+    memory_limit: int | None = None
+    ulimits: dict[str, tuple[int, int]] = {}
+    no_new_privileges: bool = False
+    engine_options: dict[str, Any] = {}
 
     def has_port(self, port: int) -> bool:
         """Returns whether the compose file declares the port for this service."""
@@ -107,6 +122,13 @@ class PlannedService(_Strict):
             capabilities=self.capabilities,
             groups=self.groups,
             source=self.source,
+            dropped_capabilities=self.dropped_capabilities,
+            read_only=self.read_only,
+            shm_size=self.shm_size,
+            memory_limit=self.memory_limit,
+            ulimits=self.ulimits,
+            no_new_privileges=self.no_new_privileges,
+            engine_options=self.engine_options,
         )
         return SystemNode(
             name,
@@ -121,6 +143,12 @@ class PlannedService(_Strict):
             one_shot=self.one_shot,
             may_finish=not self.ports and not self.health,
             spared=frozenset(self.spared),
+            networks=self.networks,
+            links=self.links,
+            extra_hosts=self.extra_hosts,
+            network_of=self.network_of,
+            stop_signal=self.stop_signal,
+            stop_grace_s=self.stop_grace,
         )
 
 

@@ -7,14 +7,15 @@ from collections.abc import Collection, Mapping
 
 from splitbrain.harness.clusters import voidstar
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.suggestions import no_such
-from splitbrain.harness.contracts.system import ALL_FAULTS, Condition, Mount
+from splitbrain.harness.contracts.system import ALL_FAULTS, Condition
 from splitbrain.harness.images.image import Defaults, Healthcheck, Image
-from splitbrain.targets.compose import references
+from splitbrain.targets.compose import mounts, networks, references
 from splitbrain.targets.compose.fields import Service
 from splitbrain.targets.compose.planned import PlannedHealth, PlannedService
 from splitbrain.targets.compose.project import Project
+from splitbrain.targets.compose.values import signal_number
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 """The default `PATH` for an image that does not set one."""
@@ -55,7 +56,9 @@ def planned(
     for name, service in services.items():
         try:
             for node in references.nodes_of(name, service):
-                result[node] = _planned(project, name, node, *images[name], one_shot=name in {*awaited, *one_shot})
+                result[node] = _planned(project, name, node, images, one_shot=name in {*awaited, *one_shot})
+        except PlanError:
+            raise
         except UsageError as problem:
             raise references.error(project.document, ("services", name, *problem.fields), str(problem)) from None
     for name, service in services.items():
@@ -76,7 +79,10 @@ def _awaited(project: Project, service: Service) -> list[tuple[str, str, Conditi
     ]
 
 
-def _planned(project: Project, name: str, node: str, image: Image, source: str, *, one_shot: bool) -> PlannedService:
+def _planned(
+    project: Project, name: str, node: str, images: Mapping[str, tuple[Image, str]], *, one_shot: bool
+) -> PlannedService:
+    image, source = images[name]
     service, defaults = project.content.services[name], image.defaults()
     try:
         account = image.account(service.user or defaults.user or "", tuple(service.group_add))
@@ -84,8 +90,14 @@ def _planned(project: Project, name: str, node: str, image: Image, source: str, 
         problem.fields = ("user",)
         raise
     of_image = {key: value for key, _, value in (pair.partition("=") for pair in defaults.env or ())}
-    env = {"PATH": PATH, "HOSTNAME": service.hostname or node, "HOME": account.home, **of_image, **service.environment}
-    restart, _, limit = service.restart.replace("unless-stopped", "always").partition(":")
+    network = networks.planned(project, name, node)
+    hostname = network["hostname"] or node
+    env = {"PATH": PATH, "HOSTNAME": hostname, "HOME": account.home, **of_image, **service.environment}
+    spared = _spared({**(defaults.labels or {}), **service.labels, **service.annotations})
+    if not network.get("networks"):  # a node that shares another node's network also shares its network faults
+        spared = sorted({*spared, *_FAMILIES["network"]})
+    owner = (account.uid, account.gid) if service.user else (0, 0)
+    options = service.engine_options(service.deploy.resources)
     return PlannedService.model_validate(
         {
             "image": image.id,
@@ -95,20 +107,26 @@ def _planned(project: Project, name: str, node: str, image: Image, source: str, 
             "user": f"{account.uid}:{account.gid}",
             "groups": account.groups,
             "directory": service.working_dir or f"/{(defaults.working_dir or '').lstrip('/')}",
-            "hostname": service.hostname,
-            "aliases": _aliases(project, name, node),
-            "address": next(map(str, service.addresses.values()), None),
+            **network,
             "ports": [*service.ports, *service.expose],
-            "mounts": _mounts(project, service, node),
+            "mounts": mounts.planned(project, name, node, owner, lambda one: images[one][0].defaults().volumes or ()),
             "after": {other: condition for _, other, condition in _awaited(project, service)},
             "health": _health(service, defaults),
-            "restart": restart,
-            "restarts_max": int(limit or 0) or None,
+            **_restart(service),
+            "stop_signal": service.stop_signal or _stop_signal(defaults),
+            "stop_grace": service.stop_grace_period,
             "one_shot": one_shot,
             "init": service.init,
             "privileged": service.privileged,
             "capabilities": service.cap_add,
-            "spared": _spared({**(defaults.labels or {}), **service.labels, **service.annotations}),
+            "dropped_capabilities": service.cap_drop,
+            "read_only": service.read_only,
+            "shm_size": max(service.shm_size or 0, 0) or None,
+            "memory_limit": service.memory_limit,
+            "ulimits": {resource: (limit.soft, limit.hard) for resource, limit in service.ulimits.items()},
+            "no_new_privileges": service.no_new_privileges,
+            "engine_options": {key: value for key, (_, value) in options.items()},
+            "spared": spared,
             "tests": _tests(image),
             "has_sdk_stub": image.find(voidstar.PATH) is not None,
         }
@@ -125,28 +143,19 @@ def _argv(service: Service, defaults: Defaults) -> list[str]:
     return argv
 
 
-def _aliases(project: Project, name: str, node: str) -> list[str]:
-    """Returns the aliases of a node. The aliases of a replica include its service name and its container name."""
-    service = project.content.services[name]
-    container = service.container_name or f"{project.name}-{node}".lstrip("-")
-    own = [name, container] if node != name else [service.container_name]
-    return list(
-        dict.fromkeys([*filter(None, own), *(alias for one in service.networks.values() for alias in one.aliases)])
-    )
+def _restart(service: Service) -> dict[str, object]:
+    when, _, limit = service.restart.partition(":")
+    if policy := service.deploy.restart_policy:
+        when, limit = policy.condition, str(policy.max_attempts)
+    when = {"none": "no", "any": "always", "unless-stopped": "always"}.get(when, when)
+    return {"restart": when, "restarts_max": int(limit or 0) or None if when == "on-failure" else None}
 
 
-def _mounts(project: Project, service: Service, node: str) -> list[Mount]:
-    mounts = {at: Mount(at, f"{node}:{at}", temporary=True) for at in service.tmpfs}
-    for one in service.volumes:
-        if one.type == "bind":
-            volume = str(one.source)
-        elif one.type == "volume" and one.source:
-            volume = project.content.volumes[one.source].name or one.source
-        else:
-            volume = f"{node}:{one.target}"
-        source = one.source if one.type == "bind" else None
-        mounts[one.target] = Mount(one.target, volume, source, one.read_only, temporary=one.type == "tmpfs")
-    return list(mounts.values())
+def _stop_signal(defaults: Defaults) -> int:
+    try:
+        return signal_number(defaults.stop_signal or "SIGTERM")
+    except ValueError as problem:
+        raise UsageError(f"the image has an invalid STOPSIGNAL: {problem}") from None
 
 
 def _health(service: Service, defaults: Defaults) -> PlannedHealth | None:

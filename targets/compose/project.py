@@ -3,51 +3,42 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from functools import cache, partial
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from pydantic import ValidationError
 
 from splitbrain.harness.contracts.errors import PlanError
-from splitbrain.harness.contracts.suggestions import did_you_mean
+from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.planning import documents
-from splitbrain.harness.running.planning.documents import Document, Location
-from splitbrain.targets.compose import env_files, extending, references, syntax
-from splitbrain.targets.compose.fields import REMOTE, SETTINGS, ComposeFile, Service, host_path
-from splitbrain.targets.compose.interpolation import Lookup, substitute
+from splitbrain.harness.running.planning.documents import Document
+from splitbrain.targets.compose import env_files, ignoring, loading, references, support, syntax
+from splitbrain.targets.compose.environment import Environment, Journal
+from splitbrain.targets.compose.fields import (
+    DEFAULT_NETWORK,
+    SETTINGS,
+    Attachment,
+    ComposeFile,
+    Content,
+    Dependency,
+    Service,
+)
+from splitbrain.targets.compose.tree import Sourced
 
 
-@dataclass(slots=True)
-class Environment:
-    """The variables that a compose file can refer to.
-
-    `fixed` takes precedence over the environment of this process, which takes precedence over `defaults`. `used`
-    collects the variables that were taken from this process.
-    """
-
-    fixed: Mapping[str, str] = field(default_factory=dict)
-    defaults: dict[str, str] = field(default_factory=dict)
-    used: dict[str, str] = field(default_factory=dict)
-
-    def get(self, name: str) -> str | None:
-        """Returns the value of a variable, or None if it is not set."""
-        if name in self.fixed:
-            return self.fixed[name]
-        if name in os.environ:
-            return self.used.setdefault(name, os.environ[name])
-        return self.defaults.get(name)
+class UnknownProfile(PlanError):
+    """The error for a profile that no service has. It has no file and line, because the caller named the profile."""
 
 
 @dataclass(frozen=True, slots=True)
 class Project:
-    """A compose file with its variables replaced.
+    """A compose file with its variables replaced, and merged with the files that override it or that it includes.
 
     `content` has only the services of the active profiles, with complete environments and absolute host paths. `files`
-    lists every file that was read. `name` is the name of the Compose project.
+    lists every file that was read, beginning with the compose file. `name` is the name of the Compose project. `notes`
+    are warnings for the user.
     """
 
     name: str
@@ -55,6 +46,12 @@ class Project:
     content: ComposeFile
     environment: Environment
     files: Sequence[Path]
+    notes: Sequence[str] = ()
+
+    @property
+    def secret_files(self) -> list[Path]:
+        """The host files of the top-level `secrets`."""
+        return [Path(secret.file) for secret in self.content.secrets.values() if secret.file]
 
 
 def load(
@@ -64,149 +61,117 @@ def load(
     profiles: Collection[str] = (),
     ignored: Collection[str] = (),
     join_networks: bool = False,
+    overrides: Sequence[Path] = (),
 ) -> Project:
-    """Loads a parsed compose file. Raises `PlanError` with file and line.
+    """Loads a parsed compose file, and merges the files in `overrides` into it. Raises `PlanError` with file and line.
 
-    `ignored` lists what to leave out: the names of fields, and the host paths of bind mounts.
+    `ignored` lists what to leave out (see `ignoring`). `join_networks` puts all services on one network.
     """
-    _check_services(document)
-    file = Path(os.path.abspath(document.file))  # noqa: PTH100 - Compose does not resolve symbolic links
-    environment, files = Environment(variables or {}), [file]
-    if (dotenv := file.parent / ".env").is_file():
-        environment.defaults |= env_files.read(dotenv, environment.get)
-        files.append(dotenv)
-    name = interpolated(document, document.value.get("name"), ("name",), environment.get) or file.parent.name
-    environment.defaults.setdefault("COMPOSE_PROJECT_NAME", re.sub(r"[^a-z0-9_-]", "", str(name).lower()).lstrip("_-"))
-    document = replace(document, value=interpolated(document, document.value, (), environment.get))
-    document = extending.resolved(document, cache(partial(_extended_file, environment, files)))
-    active = _active(document, profiles or (environment.get("COMPOSE_PROFILES") or "").replace(" ", "").split(","))
-    active = {name: _without_fields(service, ignored) for name, service in active.items()}
-    content = _validated(document, {**document.value, "services": active}, ignored)
-    services = {
-        name: _completed(document, name, _without_mounts(service, ignored), file.parent, environment, files)
-        for name, service in content.services.items()
-    }
-    content = content.model_copy(update={"services": services})
-    references.check(document, content, join_networks=join_networks)
-    return Project(str(environment.get("COMPOSE_PROJECT_NAME")), document, content, environment, files)
-
-
-def _check_services(document: Document) -> None:
-    if not isinstance(document.value, dict) or not isinstance(document.value.get("services"), dict):
+    environment, journal = Environment(variables or {}), Journal()
+    root = loading.combined([document, *map(syntax.read, overrides)], environment, journal, ignored)
+    document = Sourced.of(ignoring.without(root, ignored), document.file)
+    if not isinstance(document.value.get("services"), dict):
         raise document.error("a compose file needs `services`, a mapping from names to services", ("services",))
+    active, notes = _active(document, profiles, environment)
+    content = _validated(document, {**document.value, "services": active}, ignored)
+    services = {name: _completed(document, content, name, environment, journal) for name in content.services}
+    sections = {
+        "services": services,
+        "secrets": {name: _filled(one, environment) for name, one in content.secrets.items()},
+        "configs": {name: _filled(one, environment) for name, one in content.configs.items()},
+    }
+    content = content.model_copy(update=sections)
+    references.check(document, content)
+    notes = [*journal.notes(), *notes, *support.review(document, content)]
+    name = str(environment.get("COMPOSE_PROJECT_NAME"))
+    content = _on_one_network(content) if join_networks else content
+    return Project(name, document, content, environment, list(dict.fromkeys(journal.files)), notes)
 
 
-def _extended_file(environment: Environment, files: list[Path], file: Path) -> Document:
-    """Reads a file that is named by `extends`, and replaces the variables in its services. Adds the path to `files`."""
-    _check_services(document := syntax.read(file))
-    files.append(file)
-    services = interpolated(document, document.value["services"], ("services",), environment.get)
-    return replace(document, value={"services": services})
-
-
-def _without_mounts(service: Service, ignored: Collection[str]) -> Service:
-    volumes = [one for one in service.volumes if one.type != "bind" or one.source not in ignored]
-    return service.model_copy(update={"volumes": volumes})
-
-
-def _without_fields(service: Any, ignored: Collection[str]) -> Any:
-    return {key: one for key, one in service.items() if key not in ignored} if isinstance(service, dict) else service
-
-
-def interpolated(document: Document, value: Any, location: Location, lookup: Lookup) -> Any:
-    """Replaces the variables in every string of `value`, which was read at `location`. Raises `PlanError`."""
-    if isinstance(value, dict):
-        return {name: interpolated(document, inner, (*location, name), lookup) for name, inner in value.items()}
-    if isinstance(value, list):
-        return [interpolated(document, inner, (*location, place), lookup) for place, inner in enumerate(value)]
-    if not isinstance(value, str):
-        return value
-    try:
-        if "\0" in (text := substitute(value, lookup)):
-            raise ValueError("a value cannot contain a zero byte")
-    except ValueError as problem:
-        raise references.error(document, location, str(problem)) from None
-    return text
-
-
-def _active(document: Document, profiles: Collection[str]) -> dict[str, Any]:
-    """Returns the services that have an active profile, and those without profiles."""
+def _active(document: Document, chosen: Collection[str], environment: Environment) -> tuple[dict[str, Any], list[str]]:
+    """Returns the services that have an active profile or no profiles, and warnings about `COMPOSE_PROFILES`."""
+    profiles = chosen or [
+        name for name in (environment.get("COMPOSE_PROFILES") or "").replace(" ", "").split(",") if name
+    ]
     active, known = {}, set()
     for name, service in document.value["services"].items():
         own = service.get("profiles") if isinstance(service, dict) else None
-        own = set(map(str, own)) if isinstance(own, list) else set()
+        own = {str(syntax.text_of(one)) for one in own if one != ""} if isinstance(own, list) else set()
         known |= own
         if not own or "*" in profiles or not own.isdisjoint(profiles):
             active[name] = service
+    unknown = [no_such("profile", name, known) for name in profiles if name not in (*known, "*")]
+    if unknown and chosen:
+        raise UnknownProfile(f"profiles: {unknown[0]}")
     if not active:
         hint = f": add `profiles: [{min(known)}]` to {SETTINGS}" if known else ""
         raise document.error(f"there is no service to start{hint}", ("services",))
-    return active
+    return active, [f"COMPOSE_PROFILES: {message}" for message in unknown]
 
 
 def _validated(document: Document, value: dict[str, Any], ignored: Collection[str]) -> ComposeFile:
-    """Validates the file. An unsupported field is reported by name, unless it is listed in `ignored`."""
+    """Validates the file. An unsupported field is reported by name, unless it is empty or listed in `ignored`."""
     try:
         return ComposeFile.model_validate(value)
     except ValidationError as problem:
-        unknown = [tuple(one["loc"]) for one in problem.errors() if one["type"] == "extra_forbidden"]
+        unknown = [(tuple(one["loc"]), one["input"]) for one in problem.errors() if one["type"] == "extra_forbidden"]
         if not unknown:
             raise documents.explain(problem, document, ComposeFile) from None
-    if refused := [location for location in unknown if location[-1] not in ignored]:
-        raise _unsupported(document, refused)
-    for location in unknown:
-        del _at(value, location[:-1])[location[-1]]
+    if refused := [at for at, given in unknown if support.matters(at, given) and not ignoring.covers(ignored, at)]:
+        raise support.refusal(document, refused)
+    for location, _ in unknown:
+        parent: Any = value
+        for step in location[:-1]:
+            parent = parent[step]
+        del parent[location[-1]]
     return _validated(document, value, ())
 
 
-def _at(value: Any, location: Location) -> Any:
-    for step in location:
-        value = value[step]
-    return value
-
-
-def _unsupported(document: Document, locations: Sequence[Location]) -> PlanError:
-    errors = []
-    for location in sorted(locations, key=document.line):
-        name = ".".join(map(str, location))
-        known = ComposeFile.model_fields if len(location) == 1 else Service.model_fields
-        hint = did_you_mean(location[-1], known, likeness=0.8).strip()
-        errors.append(document.error(f"{name} is not supported" + (f": {hint}" if hint else ""), location))
-    names = ", ".join(dict.fromkeys(str(location[-1]) for location in locations))
-    joined = PlanError(
-        "\n".join([*map(str, errors), f"to test without these fields, add `ignore: [{names}]` to {SETTINGS}"])
-    )
-    joined.file, joined.line = errors[0].file, errors[0].line
-    return joined
-
-
 def _completed(
-    document: Document, name: str, service: Service, folder: Path, environment: Environment, files: list[Path]
+    document: Document, content: ComposeFile, name: str, environment: Environment, journal: Journal
 ) -> Service:
-    """Reads a service's environment files, sets its inherited variables, and makes its host paths absolute."""
-
-    def inherited(variables: Mapping[str, str | None]) -> dict[str, str | None]:
-        return {key: environment.get(key) if value is None else value for key, value in variables.items()}
-
-    on_host = partial(host_path, folder)
-    own = inherited(service.environment)
-    read: dict[str, str | None] = {}
+    """Reads a service's environment and label files, and adds the dependencies that other fields imply."""
+    service = content.services[name]
 
     def lookup(key: str) -> str | None:
-        return next((value for value in (environment.get(key), own.get(key), read.get(key)) if value is not None), None)
+        return value if (value := environment.get(key)) is not None else service.environment.get(key)
 
-    for place, entry in enumerate(service.env_file):
-        if (file := Path(on_host(entry.path))).is_file():
-            read |= env_files.read(file, lookup)
-            files.append(file)
-        elif entry.required:
-            raise references.error(document, ("services", name, "env_file", place), f"there is no file {file}")
-    build = service.build
-    if build:
-        context = build.context if REMOTE.match(build.context) else on_host(build.context)
-        build = build.model_copy(update={"context": context, "args": inherited(build.args)})
-    volumes = {
-        one.target: one.model_copy(update={"source": on_host(str(one.source))}) if one.type == "bind" else one
-        for one in service.volumes
+    def read(field: str, files: Sequence[tuple[str, bool, str | None]]) -> dict[str, str]:
+        found: dict[str, str] = {}
+        for place, (path, is_required, form) in enumerate(files):
+            if os.path.isfile(path):  # noqa: PTH113 - `Path` raises for a name that is too long
+                journal.files.append(file := Path(path))
+                budget = journal.budget
+                found |= (
+                    env_files.read_raw(file, lookup, budget) if form else env_files.read(file, lookup, found, budget)
+                )
+            elif is_required and path != os.devnull:
+                raise references.error(document, ("services", name, field, place), f"there is no file {path}")
+        return found
+
+    variables = read("env_file", [(one.path, one.required, one.format) for one in service.env_file])
+    labels = read("label_file", [(path, True, None) for path in service.label_file])
+    implied = dict.fromkeys(references.implied_dependencies(content, service), Dependency())
+    fields = {
+        "environment": {**variables, **service.environment},
+        "labels": {**labels, **service.labels},
+        "depends_on": implied | service.depends_on,
+        "volumes": list({one.target: one for one in service.volumes}.values()),
     }
-    return service.model_copy(update={"environment": read | own, "build": build, "volumes": list(volumes.values())})
+    return service.model_copy(update=fields)
+
+
+def _filled(file: Content, environment: Environment) -> Content:
+    return file.model_copy(update={"content": environment.get(file.environment)}) if file.environment else file
+
+
+def _on_one_network(content: ComposeFile) -> ComposeFile:
+    """Puts every service on the networks of all services, and gives it each of its aliases on all of them."""
+    attached = {name: one for name, one in content.services.items() if not one.network_mode}
+    networks = dict.fromkeys(network for one in attached.values() for network in one.networks or [DEFAULT_NETWORK])
+    services = dict(content.services)
+    for name, service in attached.items():
+        aliases = {"aliases": [alias for one in service.networks.values() for alias in one.aliases]}
+        joined = {one: service.networks.get(one, Attachment()).model_copy(update=aliases) for one in networks}
+        services[name] = service.model_copy(update={"networks": joined})
+    return content.model_copy(update={"services": services})

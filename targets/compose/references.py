@@ -1,20 +1,28 @@
-"""Checks the references from the services of a compose file to other services, volumes, networks and addresses."""
+"""Checks the references from the services of a compose file to other services, volumes, secrets and networks."""
 
 from __future__ import annotations
 
 import graphlib
-import itertools
-from ipaddress import IPv4Address
-from pathlib import Path
+from collections.abc import Sequence
+from ipaddress import IPv4Address, IPv4Network
 
 from splitbrain.harness.clusters.supervised.nodes import RESERVED_NAMES
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.planning.documents import Document, Location
 from splitbrain.harness.running.planning.plan import NODES_MAX
-from splitbrain.targets.compose.fields import DEFAULT_NETWORK, NAME, SETTINGS, ComposeFile, Pool, Service
+from splitbrain.targets.compose.fields import (
+    DEFAULT_NETWORK,
+    NAME,
+    SETTINGS,
+    BuildSecret,
+    ComposeFile,
+    Grant,
+    Pool,
+    Service,
+)
 
-_OF_THE_KERNEL = ("/proc", "/sys", "/dev")
+_MODES = ("none", "host", "bridge", "default")
 
 
 def error(document: Document, location: Location, message: str) -> PlanError:
@@ -23,28 +31,55 @@ def error(document: Document, location: Location, message: str) -> PlanError:
 
 
 def check(document: Document, content: ComposeFile, *, join_networks: bool = False) -> None:
-    """Raises `PlanError` if a service refers to something that does not exist or is not supported.
-
-    Services that have no network in common are an error too, unless `join_networks` is true.
-    """
+    """Raises `PlanError` if a service refers to something that does not exist. `join_networks` has no effect."""
     for name, service in content.services.items():
         if not NAME.fullmatch(name):
             raise error(document, ("services", name), "expected a name of at most 63 letters, digits, `.`, `_` and `-`")
-        _check_volumes(document, content, name, service)
+        _check_files(document, content, name, service)
+        _check_networks(document, content, name, service)
         _check_replicas(document, content, name, service)
     if not 0 < sum(service.replicas for service in content.services.values()) <= NODES_MAX:
         raise error(document, ("services",), f"expected between 1 and {NODES_MAX} containers in total")
     _check_dependencies(document, content)
-    _check_networks(document, content)
-    if not join_networks:
-        _check_connected(document, content)
     _check_addresses(document, content)
 
 
 def pool(content: ComposeFile) -> Pool | None:
     """Returns the address pool that the services' static addresses belong to, or None if there is no such pool."""
     network = content.networks.get(next((name for one in content.services.values() for name in one.addresses), ""))
-    return network.ipam.config[0] if network and network.ipam.config else None
+    pools = [one for one in (network.ipam.config if network else ()) if isinstance(one.subnet, IPv4Network)]
+    static = [address for one in content.services.values() for address in one.addresses.values()]
+    return next((one for one in pools if one.subnet and static[0] in one.subnet), pools[0] if pools else None)
+
+
+def named(content: ComposeFile, reference: str) -> str:
+    """Returns the service that `NAME`, `service:NAME` or `container:NAME` refers to. The service may not exist."""
+    kind, _, name = reference.rpartition(":")
+    found = (other for other, one in content.services.items() if kind == "container" and one.container_name == name)
+    return next(found, name)
+
+
+def network_host(content: ComposeFile, service: Service) -> str | None:
+    """Returns the service that the `network_mode` of a service names, if any."""
+    return named(content, mode) if (mode := service.network_mode or "").startswith(("service:", "container:")) else None
+
+
+def volume_sources(content: ComposeFile, service: Service) -> list[tuple[str, bool]]:
+    """Returns the services in a service's `volumes_from`, and whether their volumes are mounted read-only."""
+    return [
+        (named(content, one.removesuffix(":ro").removesuffix(":rw")), one.endswith(":ro"))
+        for one in service.volumes_from
+    ]
+
+
+def implied_dependencies(content: ComposeFile, service: Service) -> dict[str, str]:
+    """Returns the services that must start first although `depends_on` may omit them, with the field that says so."""
+    host = network_host(content, service)
+    return {
+        **{link.partition(":")[0]: "links" for link in service.links},
+        **{other: "volumes_from" for other, _ in volume_sources(content, service)},
+        **({host: "network_mode"} if host else {}),
+    }
 
 
 def nodes_of(name: str, service: Service) -> list[str]:
@@ -59,7 +94,6 @@ def nodes_of(name: str, service: Service) -> list[str]:
 def _check_replicas(document: Document, content: ComposeFile, name: str, service: Service) -> None:
     for field, what, value in (
         ("container_name", "container_name", service.container_name),
-        ("hostname", "hostname", service.hostname),
         ("networks", "ipv4_address", service.addresses),
     ):
         if value and service.replicas > 1:
@@ -70,37 +104,44 @@ def _check_replicas(document: Document, content: ComposeFile, name: str, service
             raise error(document, ("services", name), message)
 
 
-def _check_volumes(document: Document, content: ComposeFile, name: str, service: Service) -> None:
+def _check_files(document: Document, content: ComposeFile, name: str, service: Service) -> None:
     for place, volume in enumerate(service.volumes):
-        location = ("services", name, "volumes", place)
         if volume.type == "volume" and volume.source and volume.source not in content.volumes:
             message = f"the volume {volume.source} is not listed under the top-level `volumes`"
-            raise error(document, location, f"{message}; a host path begins with ./ or /")
-        if volume.type == "bind" and _is_special(Path(str(volume.source))):
-            message = (
-                f"mounting {volume.source} is not supported: a run mounts copies of ordinary files and directories. "
-                f"To test without this mount, add `ignore: [{volume.source}]` to {SETTINGS}"
-            )
-            raise error(document, location, message)
-
-
-def _is_special(path: Path) -> bool:
-    if path == Path("/") or path.name == "docker.sock" or any(map(path.is_relative_to, _OF_THE_KERNEL)):
-        return True
-    try:
-        return path.exists() and not path.is_file() and not path.is_dir()
-    except OSError:  # reported when the path is copied
-        return False
+            raise error(document, ("services", name, "volumes", place), f"{message}; a host path begins with ./ or /")
+    uses: tuple[tuple[Location, str, Sequence[Grant | BuildSecret]], ...] = (
+        (("secrets",), "secrets", service.secrets),
+        (("configs",), "configs", service.configs),
+        (("build", "secrets"), "secrets", service.build.secrets if service.build else []),
+    )
+    for field, kind, grants in uses:
+        for place, grant in enumerate(grants):
+            if (defined := getattr(content, kind).get(grant.source)) is None:
+                message = f"{grant.source} is not listed under the top-level `{kind}`"
+                raise error(document, ("services", name, *field, place), message)
+            if not defined.file and defined.content is None:
+                message = "expected a `file`, an `environment` variable or `content`"
+                if defined.environment:
+                    message = f"the variable {defined.environment} is not set"
+                elif defined.external:
+                    message = "a run cannot read the engine's store: give it a `file` in an override file"
+                raise error(document, (kind, grant.source), message)
 
 
 def _check_dependencies(document: Document, content: ComposeFile) -> None:
     for name, service in content.services.items():
+        implied = implied_dependencies(content, service)
         for other, dependency in service.depends_on.items():
-            location = ("services", name, "depends_on", other)
+            location = (
+                ("services", name, implied[other]) if other in implied else ("services", name, "depends_on", other)
+            )
             if other not in document.value["services"]:
                 raise error(document, location, no_such("service", other, content.services))
-            if other not in content.services and dependency.required:
-                raise error(document, location, f"{other} will not run, because none of its profiles is active")
+            if other not in content.services and (dependency.required or other in implied):
+                message = f"{other} will not run, because none of its profiles is active: see `profiles` in {SETTINGS}"
+                raise error(document, location, message)
+            if implied.get(other, "links") != "links" and not content.services[other].replicas and service.replicas:
+                raise error(document, location, f"{other} will not run, because it has no replicas")
     try:
         graphlib.TopologicalSorter({name: one.depends_on for name, one in content.services.items()}).prepare()
     except graphlib.CycleError as problem:
@@ -109,53 +150,31 @@ def _check_dependencies(document: Document, content: ComposeFile) -> None:
         raise error(document, ("services", cycle[0], "depends_on"), message) from None
 
 
-def _check_networks(document: Document, content: ComposeFile) -> None:
-    """Checks that the networks of the services exist.
-
-    Also checks that the aliases and addresses of the services still work when all networks are joined into one.
-    """
-    static: dict[str, None] = {}
-    aliased: dict[str, tuple[str, str]] = {}
-    for name, service in content.services.items():
-        location = ("services", name, "networks")
-        for network, attachment in service.networks.items():
-            if network != DEFAULT_NETWORK and network not in content.networks:
-                raise error(document, location, f"the network {network} is not listed under the top-level `networks`")
-            for alias in attachment.aliases:
-                other, its_network = aliased.setdefault(alias, (name, network))
-                if alias not in _aliases(content.services[other], network) and other != name:
-                    message = f"the alias {alias} also names {other} on {its_network}, which is not supported"
-                    raise error(document, location, f"{message}: a run joins all networks into one")
-        static |= dict.fromkeys(service.addresses)
-        if len(static) > 1:
-            raise error(
-                document, location, f"static addresses on several networks ({', '.join(static)}) are not supported"
-            )
-
-
-def _check_connected(document: Document, content: ComposeFile) -> None:
-    networks = {name: list(one.networks) or [DEFAULT_NETWORK] for name, one in content.services.items() if one.replicas}
-    for first, second in itertools.combinations(networks, 2):
-        if set(networks[first]).isdisjoint(networks[second]):
-            message = (
-                f"isolated networks are not supported: {first} is on {', '.join(networks[first])}, and {second} is on "
-                f"{', '.join(networks[second])}. To let all services reach each other, add `join_networks: true` to "
-                f"{SETTINGS}"
-            )
-            raise error(document, ("services", second, "networks"), message)
-
-
-def _aliases(service: Service, network: str) -> list[str]:
-    return service.networks[network].aliases if network in service.networks else []
+def _check_networks(document: Document, content: ComposeFile, name: str, service: Service) -> None:
+    for network in service.networks:
+        if network != DEFAULT_NETWORK and network not in content.networks:
+            message = f"the network {network} is not listed under the top-level `networks`"
+            raise error(document, ("services", name, "networks"), message)
+    if service.network_mode not in (None, *_MODES) and not network_host(content, service):
+        message = f"expected service:NAME, none, bridge or host, got {service.network_mode!r:.80}"
+        raise error(document, ("services", name, "network_mode"), message)
 
 
 def _check_addresses(document: Document, content: ComposeFile) -> None:
     found = pool(content)
     taken: dict[IPv4Address, str] = {}
     static = [(name, *item) for name, service in content.services.items() for item in service.addresses.items()]
+    for name, network, _ in static:
+        location = ("services", name, "networks", network, "ipv4_address")
+        if network != static[0][1]:
+            message = (
+                f"static addresses on several networks ({static[0][1]}, {network}) are not supported, because a node "
+                "has one address: keep those of one network, and refer to the other services by name"
+            )
+            raise error(document, location, message)
     for name, network, address in static:
         location = ("services", name, "networks", network, "ipv4_address")
-        if found is None:
+        if found is None or found.subnet is None:
             raise error(document, location, "a static address needs a subnet in the network's `ipam.config`")
         subnet = found.subnet
         if address not in subnet or address in (subnet.network_address, subnet.broadcast_address):

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
+from dataclasses import replace
+from functools import reduce
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -11,14 +14,16 @@ from pydantic import BaseModel, Field, ValidationError
 from splitbrain.harness.contracts.scalars import Record, conform
 from splitbrain.harness.running.planning import documents
 from splitbrain.harness.running.planning.documents import Document
-from splitbrain.targets.compose import project, syntax
+from splitbrain.targets.compose import loading, merging, project, syntax
+from splitbrain.targets.compose.environment import Environment, interpolated
 from splitbrain.targets.compose.fields import SETTINGS
 from splitbrain.targets.compose.project import Project
+from splitbrain.targets.compose.tree import Sourced, tree_of
 from splitbrain.targets.program.field_types import Names, Strict, Text
 from splitbrain.targets.program.fields import TestFields
 
 COMPOSE = "compose"
-"""The field in a separate settings file that holds the path of the compose file."""
+"""The field in a separate settings file that holds the path of the compose file, or a list of files to merge."""
 
 _Model = TypeVar("_Model", bound=BaseModel)
 
@@ -27,8 +32,8 @@ class Reading(Strict):
     """The settings that control how to read the compose file.
 
     - `variables`: values for `${NAME}`, which take precedence over the environment and over `.env`.
-    - `ignore`: the fields, and the host paths of the bind mounts, to leave out.
-    - `join_networks`: whether to accept services that have no network in common, and to connect them.
+    - `ignore`: the fields, the services and the host paths of the bind mounts to leave out.
+    - `join_networks`: whether to put all services on one network.
     - `images`: replacements for images, by the name of the image or of a service.
     """
 
@@ -57,27 +62,44 @@ def read(file: Path, options: Mapping[str, Any]) -> tuple[Project, Document]:
     """
     document = syntax.read(file)
     top = document.value if isinstance(document.value, dict) else {}
-    is_separate = COMPOSE in top and "services" not in top
-    if is_separate:
-        own = documents.read(file, Record({COMPOSE: str, **_types()}))
-        if not isinstance(named := own.value.pop(COMPOSE), str) or not (file.parent / named).is_file():
-            raise own.error(f"{COMPOSE}: expected the path of one compose file, got {named!r:.200}", (COMPOSE,))
-        document = syntax.read(file.parent / named)
+    if is_separate := COMPOSE in top and "services" not in top:
+        own = documents.read(file, Record({COMPOSE: str | list[str], **_types()}))
+        first, *overrides = _files(own, file.parent)
+        document = syntax.read(first)
     else:
-        own = _section(document)
+        overrides = loading.automatic_overrides(file)
+        trees = [tree_of(one) for one in (document, *map(syntax.read, overrides))]
+        sections = [tree.holding({SETTINGS: tree.value[SETTINGS]}) for tree in trees if SETTINGS in tree.entries]
+        own = _section(Sourced.of(reduce(merging.merged, sections, trees[0].holding({})), document.file))
     given = {name: value for name, value in {**own.value, **options}.items() if name in Reading.model_fields}
-    reading = validated(Reading, project.interpolated(own, given, (), project.Environment().get), own)
+    reading = validated(Reading, interpolated(own, given, (), Environment().get), own)
     # A compose file that uses ${PWD} expects to be run from its own directory, not from that of the separate file.
     directory = {"PWD": str(Path(document.file).resolve().parent)} if is_separate else {}
-    loaded = project.load(
-        document,
-        variables=directory | reading.variables,
-        profiles=reading.profiles,
-        ignored=reading.ignore,
-        join_networks=reading.join_networks,
-    )
+    try:
+        loaded = project.load(
+            document,
+            variables=directory | reading.variables,
+            profiles=reading.profiles,
+            ignored=reading.ignore,
+            join_networks=reading.join_networks,
+            overrides=overrides,
+        )
+    except project.UnknownProfile as problem:
+        raise own.error(str(problem), ("profiles",)) from None
     own = own if is_separate else _section(loaded.document)
-    return loaded, Document(own.file, {**own.value, **options, **reading.model_dump(exclude_unset=True)}, own.lines)
+    return loaded, replace(own, value={**own.value, **options, **reading.model_dump(exclude_unset=True)})
+
+
+def _files(settings: Document, folder: Path) -> list[Path]:
+    """Removes the field `compose` from separate settings, and returns the compose file and its overrides."""
+    named = settings.value.pop(COMPOSE)
+    names = named if isinstance(named, list) else [named]
+    for place, name in enumerate(names or [named]):
+        if not isinstance(name, str) or not os.path.isfile(folder / name):  # noqa: PTH113 - `Path` raises for a long name
+            message = f"{COMPOSE}: expected the path of a compose file, or a list of such paths, got {name!r:.200}"
+            raise settings.error(message, (COMPOSE, place))
+    files = [folder / name for name in names]
+    return files if isinstance(named, list) else [*files, *loading.automatic_overrides(files[0])]
 
 
 def validated(model: type[_Model], value: Any, document: Document, **context: Any) -> _Model:
@@ -97,4 +119,6 @@ def _section(document: Document) -> Document:
     if not isinstance(value, dict):
         raise document.error(f"{SETTINGS}: expected a mapping of settings, got {value!r:.80}", (SETTINGS,))
     lines = {path[1:]: line for path, line in document.lines.items() if path[:1] == (SETTINGS,)}
-    return Document(document.file, conform(value, Settings), lines)
+    nodes = document.nodes if isinstance(document, Sourced) else {}
+    nodes = {path[1:]: node for path, node in nodes.items() if path[:1] == (SETTINGS,)}
+    return Sourced(document.file, conform(value, Settings), lines, nodes)

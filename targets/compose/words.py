@@ -20,17 +20,26 @@ def split(command: str) -> list[str]:
 
     Compose discards everything from the first unquoted `;`, `&`, `|`, `<` or `>`, and so does this function.
     """
+    return _split(command)[0]
+
+
+def discarded(command: str) -> str:
+    """Returns the end of a command that `split` discards. Raises ValueError."""
+    return _split(command)[1]
+
+
+def _split(command: str) -> tuple[list[str], str]:
     words: list[str] = []
     word: str | None = None
     position = 0
     while position < len(command):
         if (piece := _PIECE.match(command, position)) is None:
             raise ValueError(f"cannot split the command into words at {command[position : position + 30]!r}")
-        position = piece.end()
         if piece["operator"]:
             if piece["operator"] == ">" and word and word.isdigit():  # the 2 of 2>&1
                 word = None
             break
+        position = piece.end()
         if piece["blank"]:
             words += [] if word is None else [word]
             word = None
@@ -38,7 +47,7 @@ def split(command: str) -> list[str]:
             word = (word or "") + piece["single"]
         else:
             word = (word or "") + _ESCAPE.sub(_unescaped, piece["plain"] or piece["double"])
-    return words if word is None else [*words, word]
+    return words if word is None else [*words, word], command[position:]
 
 
 def _unescaped(pair: re.Match[str]) -> str:

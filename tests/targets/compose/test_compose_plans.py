@@ -89,6 +89,7 @@ def test_text_for_a_shell_is_stored_without_references(text: str) -> None:
 
 def test_services_become_nodes_with_roles_order_and_policies(tmp_path: Path) -> None:
     text = """
+name: shop
 services:
   init: {image: IMAGE}
   db-1: &db
@@ -110,7 +111,8 @@ x-splitbrain: {port: 8080, spare: {api: kill}}
     assert (experiment.plan.nodes, system.serving, system.subnet) == (5, ["api"], "172.28.0.0/24")
     assert system.roles == {"db": ["db-1", "db-2"], "api": ["api"], "tool": ["tool"]}
     assert (first.after, api.after) == ({"init": "completed"}, {"db-1": "healthy", "db-2": "started"})
-    assert (first.address, first.names, second.names) == ("172.28.0.5", ("db-1", "primary"), ("db-2", "second"))
+    assert (first.address, first.names) == ("172.28.0.5", ("db-1", "shop-db-1-1", "primary"))
+    assert second.names == ("db-2", "second")
     assert first.health is not None and second.health is None
     assert (first.health.command.argv, first.health.interval_s, first.health.retries) == (
         ("/bin/sh", "-c", "check"),

@@ -4,16 +4,14 @@ from __future__ import annotations
 
 import codecs
 import json
-import os
 import random
-import subprocess
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from benchmarks.compose_files import differences, resolved
 from splitbrain.harness.contracts.errors import PlanError
-from splitbrain.harness.contracts.units import duration_s
 from splitbrain.targets.compose import project, syntax, words
 from splitbrain.targets.compose.fields import Service
 from splitbrain.targets.compose.interpolation import substitute
@@ -239,39 +237,43 @@ def test_settings_choose_variables_profiles_and_ignored_fields(tmp_path: Path) -
 @pytest.mark.parametrize(
     ("lines", "line", "message"),
     [
-        ("    deploy: {resources: {}}", 4, "services.a.deploy.resources is not supported\n.*`ignore: .resources.`"),
         ("    extends: b", 4, "services.a.extends: no service is called 'b'"),
         ("    extends: a", 4, "a extends itself"),
         ("    extends: {file: compose.yaml, service: a}", 4, "a extends itself"),
         ("    extends: {file: none.yaml, service: a}", 4, "there is no file .*none.yaml"),
         ("    extends: [b]", 4, "expected the name of a service"),
-        ("    extends: b\n  b: {image: b, pid: host}", 4, "services.a.pid is not supported"),
+        ("    extends: b\n  b: {image: b, pid: host}", 5, "services.a.pid is not supported"),
         ("    scale: 2\n    container_name: c", 5, "2 replicas cannot share one container_name"),
         ("    scale: 2\n    deploy: {replicas: 3}", 2, "scale is 2, but deploy.replicas is 3"),
         ("    scale: 2\n  a-2: {image: b}", 2, "the replica a-2 .* also the name of a service"),
         ("    scale: 101", 1, "between 1 and 100 containers"),
-        ("    network_mode: host", 4, "services.a.network_mode is not supported"),
+        ("    network_mode: service:b", 4, "services.a.network_mode: no service is called 'b'"),
+        ("    network_mode: elsewhere", 4, "expected service:NAME, none, bridge or host"),
+        ("    links: ['b:c']", 4, "services.a.links: no service is called 'b'"),
+        ("    volumes_from: [a]", 2, "wait for each other: a -> a"),
+        ("    extra_hosts: [db=nowhere]", 4, "expected NAME=ADDRESS with an IP address"),
+        ("    shm_size: big", 4, "expected a size such as 128m"),
+        ("    ulimits: {files: 1}", 4, "expected a resource such as nofile"),
+        ("    ulimits: {nofile: {soft: 2, hard: 1}}", 4, "the soft limit 2 is above the hard limit 1"),
+        ("    stop_signal: SIGNONE", 4, "expected a signal"),
+        ("    secrets: [s]", 4, "s is not listed under the top-level `secrets`"),
+        ("    secrets: [s]\nsecrets: {s: {external: true}}", 5, "give it a `file` in an override file"),
+        ("    configs: [c]\nconfigs: {c: {environment: NO}}", 5, "configs.c: the variable NO is not set"),
         ("    enviroment: {}", 4, "is not supported: did you mean environment?"),
-        ("    build:\n      secrets: [a]", 5, "services.a.build.secrets is not supported"),
-        ("include: [b.yaml]", 4, "include is not supported"),
+        ("    build:\n      secrets: [a]", 5, "a is not listed under the top-level `secrets`"),
+        ("include: [b.yaml]", 4, "include: there is no file .*b.yaml"),
+        ("include: [compose.yaml]", 4, "compose.yaml includes itself"),
+        ("include: [{paths: b.yaml}]", 4, "expected a path, or a mapping with path"),
         ("x-a: &a\n  pid: host\nvolumes:\n  v:\n    <<: *a", 5, "volumes.v.pid is not supported"),
-        ("volumes: {v: {external: true}}", 4, "volumes.v.external is not supported"),
         (
             "    networks: {m: {ipv4_address: 10.1.0.2}, n: {ipv4_address: 10.2.0.2}}\nnetworks: {m: , n: }",
             4,
             r"static addresses on several networks \(m, n\) are not supported",
         ),
-        (
-            "    networks: {m: {aliases: [c]}}\n  b: {image: b, networks: {n: {aliases: [c]}}}\nnetworks: {m: , n: }",
-            5,
-            "the alias c also names a on m",
-        ),
-        ("  b: {image: b, networks: [m]}\nnetworks: {m: }", 4, "a is on default, and b is on m.*join_networks: true"),
         ("    networks: [m]", 4, "the network m is not listed"),
         ("    networks: {default: {ipv4_address: 10.0.0.2}}", 4, "needs a subnet"),
         ("    volumes: [/var/run/docker.sock:/s]", 4, "mounting /var/run/docker.sock is not supported"),
         ("    volumes:\n      - conf:/conf", 5, "the volume conf is not listed"),
-        ("    volumes: [./a:/a:rshared]", 4, "the mount option rshared is not supported"),
         ("    volumes: [./a:a]", 4, "expected an absolute path in the container, got 'a'"),
         ("    depends_on: [b]", 4, "no service is called 'b'"),
         ("    depends_on: [b]\n  b: {image: b, depends_on: [a]}", 4, "wait for each other: a -> b -> a"),
@@ -288,13 +290,13 @@ def test_settings_choose_variables_profiles_and_ignored_fields(tmp_path: Path) -
         ("    platform: linux/s390x", 4, "linux/s390x is not supported"),
         ("    image: b", 4, "'image' is given twice"),
         ("    user: *nowhere", 4, "the anchor &nowhere is not defined"),
-        ("    ports: !reset []", 4, "the tag !reset is not supported"),
+        ("    ports: !keep []", 4, "the tag !keep is not supported"),
         ("\tuser: x", 4, "there is a tab"),
         ("  b:", 4, "a service needs an image or a build"),
         ("  ../b: {image: b}", 4, "expected a name of at most 63"),
         ("---\nservices: {}", 5, "a second YAML document"),
         ("x-deep: " + "[" * 60 + "]" * 60, 4, "more than 50 levels"),
-        ("x-0: &a [" + "1, " * 300 + "]\nx-1: [" + "*a, " * 300 + "]", 4, "more than 50000 values"),
+        ("x-0: &a [" + "1, " * 400 + "]\nx-1: [" + "*a, " * 300 + "]", 5, "the limit of 100000 values"),
     ],
     ids=lambda value: str(value).strip()[:24],
 )
@@ -322,41 +324,11 @@ def test_a_value_of_any_shape_in_any_field_is_read_or_refused(tmp_path: Path) ->
     assert {4} <= set(refused) <= {1, 2, 4}
 
 
-def compose_config(folder: Path) -> dict[str, Any]:
-    argv = ["docker-compose", "--file", "compose.yaml", "config", "--format", "json"]
-    done = subprocess.run(argv, cwd=folder, capture_output=True, text=True, env={**os.environ, "PWD": str(folder)})
-    assert done.returncode == 0, done.stderr
-    return json.loads(done.stdout.replace("$$", "$"))["services"]
-
-
-def in_long_form(service: Service) -> dict[str, Any]:
-    """Returns what splitbrain has read in the form that `docker compose config` prints."""
-    read = service.model_dump(mode="json", exclude_defaults=True)
-    read["ports"] = [port for first, last in service.ports for port in range(first, last + 1)]
-    read["depends_on"] = {name: one.condition for name, one in service.depends_on.items()}
-    read["build"] = service.build and service.build.model_dump(include={"context", "dockerfile", "args", "target"})
-    read["volumes"] = [(one.type, one.source, one.target, one.read_only) for one in service.volumes]
-    read["networks"] = {name: one or None for name, one in read.get("networks", {}).items()}
-    return {"command": None, "entrypoint": None, **read, "env_file": None, "restart": service.restart}
-
-
 @needs("docker-compose")
 @pytest.mark.parametrize("windows", [False, True])
 def test_every_supported_feature_agrees_with_compose(tmp_path: Path, windows: bool) -> None:
-    ours = {name: in_long_form(one) for name, one in with_every_feature(tmp_path, windows=windows).items()}
-    theirs = compose_config(tmp_path)
-    for read in theirs.values():
-        read["ports"] = [port["target"] for port in read.get("ports", [])]
-        read["depends_on"] = {name: one["condition"] for name, one in read.get("depends_on", {}).items()}
-        read["build"] = read.get("build") and {"args": {}, "target": None, **read["build"]}
-        mounts = read.get("volumes", [])
-        read["volumes"] = [(one["type"], one.get("source"), one["target"], "read_only" in one) for one in mounts]
-        read |= {"env_file": None, "restart": read.get("restart", "no")}
-        if "deploy" in read:
-            read["deploy"] = {"replicas": read["deploy"]["replicas"]}
-        for name in read.get("healthcheck", {}).keys() & {"interval", "timeout", "start_period"}:
-            read["healthcheck"][name] = duration_s(read["healthcheck"][name])
-    assert ours == theirs
+    with_every_feature(tmp_path, windows=windows)
+    assert differences(project.load(syntax.read(tmp_path / "compose.yaml")), resolved(tmp_path)) == []
 
 
 @needs("docker-compose")
@@ -375,7 +347,7 @@ def test_generated_commands_and_variables_agree_with_compose(tmp_path: Path) -> 
     cases = {f"s{number}": (text(*pieces), expression()) for number in range(examples(150, 1500))}
     services = {name: {"image": "a", "command": one, "environment": {"A": two}} for name, (one, two) in cases.items()}
     (tmp_path / "compose.yaml").write_text(json.dumps({"services": services}))
-    for name, theirs in compose_config(tmp_path).items():
+    for name, theirs in json.loads(resolved(tmp_path, "--format", "json").replace("$$", "$"))["services"].items():
         command, value = cases[name]
         assert words.split(command) == theirs["command"], command
         assert substitute(value, VARIABLES.get) == theirs["environment"]["A"], value
