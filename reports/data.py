@@ -250,6 +250,12 @@ class RunData:
         return show(self.target, 80) + (f" with the planted bug {show(self.bug, 80)}" if self.bug else "")
 
     @property
+    def file_system(self) -> str:
+        """The file system on which faults lost unsynced data, such as `ext4`. Empty if no evidence names one."""
+        named = (one.measured.get("file_system") for fault in self.faults for one in fault.nodes.values())
+        return show(next(filter(None, named), ""), 40)
+
+    @property
     def anomalies(self) -> list[tuple[ClaimRecord, Anomaly]]:
         """All distinct anomalies, each paired with its claim. Anomalies of violated claims come first."""
         return violations(self.claims)

@@ -74,6 +74,9 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
         yield f"\n{count(len(faults) - FAULTS_MAX, 'more fault follows', 'more faults follow')}."
     if not faults:
         yield "No fault was injected."
+    if run.file_system:
+        caveat = "" if run.file_system == "ext4" else " The failure may be impossible on ext4."
+        yield f"\nUnsynced data was lost as on the file system {_code(run.file_system)}.{caveat}"
     if anomaly and (operations := witness(run.history, anomaly)):
         lead = (
             "The program's log ends with" if quoted_log(anomaly) else "These events of the history show the violation"

@@ -90,12 +90,12 @@ def _replay(folder: RunFolder, runs_root: Path, as_json: bool) -> int:
     from splitbrain.harness.cli.live import Live, replay_for_messages
     from splitbrain.harness.contracts.history import History
     from splitbrain.harness.contracts.verdict import Verdict
-    from splitbrain.harness.running.planning import plan as plans
+    from splitbrain.harness.running.planning import plan_file
     from splitbrain.harness.running.planning.experiment import resolve
     from splitbrain.harness.running.replay import differences
     from splitbrain.harness.running.run import decide
 
-    plan = plans.load(folder.plan)
+    plan = plan_file.to_repeat(folder)
     experiment = resolve(plan)
     History.read(folder.history)  # refuses a damaged history before anything starts
     with Live(plan) as live:
@@ -121,10 +121,10 @@ def _replay(folder: RunFolder, runs_root: Path, as_json: bool) -> int:
 def _keep_moment(folder: RunFolder, at_s: float, last: int, core_nodes: Sequence[str], as_json: bool) -> int:
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli.live import Live
-    from splitbrain.harness.running.planning import plan as plans
+    from splitbrain.harness.running.planning import plan_file
     from splitbrain.harness.running.replay import replay_until
 
-    with Live(plans.load(folder.plan)) as live:
+    with Live(plan_file.to_repeat(folder)) as live:
         kept = replay_until.keep(folder, at_s, last=last, progress=live, core_nodes=core_nodes)
     if as_json:
         echo(json.dumps(kept.to_json() | {"exit_code": 0}))
@@ -139,11 +139,11 @@ def _keep_moment(folder: RunFolder, at_s: float, last: int, core_nodes: Sequence
 def _compare_traces(folder: RunFolder, as_json: bool) -> int:
     from splitbrain.harness.cli.live import Live
     from splitbrain.harness.contracts.verdict import Verdict
-    from splitbrain.harness.running.planning import plan as plans
+    from splitbrain.harness.running.planning import plan_file
     from splitbrain.harness.running.planning.experiment import resolve
     from splitbrain.harness.running.replay import traces
 
-    plan = plans.load(folder.plan)
+    plan = plan_file.to_repeat(folder)
     with Live(plan) as live:
         compared = traces.compare_executions(resolve(plan), folder, live)
     code = Verdict.ERROR.exit_code if compared.differing else 0

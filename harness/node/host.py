@@ -35,8 +35,8 @@ class Disk(Protocol):
 
     File names consist of letters, digits, `.`, `_` and `-`, and do not start with a dot. Only data covered by a
     completed `sync(name)` is guaranteed to survive a crash. Later changes to the file survive in order up to an
-    arbitrary point, and that point may be in the middle of an append or write. Files are independent of each other.
-    Disk errors raise OSError.
+    arbitrary point, and that point may be in the middle of an append or write. The order between files depends
+    on the file system. Disk errors raise OSError.
     """
 
     def write(self, name: str, data: bytes) -> None:

@@ -25,6 +25,7 @@
 //! | `limit_ms` | The maximum virtual time. Default: one hour. |
 //! | `control` | The address on which the supervisor accepts commands. Default: `"10.0.0.254:1"`. |
 //! | `latency_us`, `sync_us` | The ranges of the network latency and of the duration of a sync. Defaults: `[200, 2000]` and `[100, 1000]`. |
+//! | `file_system` | The file system whose rules a power loss follows: `"ext4"` (the default) or `"btrfs"`. |
 //! | `latency` | If `"exponential"`, latency is exponentially distributed, with the midpoint of `latency_us` as its mean. |
 //! | `stall` | `{"reads": 300, "ms": [10, 40]}`: the mean number of clock reads between stalls, and the range of their duration. Default: no stalls. Many bugs appear only when a thread stalls at the wrong moment. |
 //! | `slack_us`, `call_ns` | The timer slack that is added to sleeps, and the virtual duration of a system call. Default: 1000 each. |
@@ -72,7 +73,7 @@
 //! | `{"do": "shape", "fault": "f2", "links": [["n1", "n2"]], "delay_ms": 9, "jitter_ms": 3, "loss": 0.1, "duplicate": 0.1, "reorder": 0.1, "rate_kbit": 100}` | Degrades the links. Every numeric parameter is optional. |
 //! | `{"do": "mend", "fault": "f1"}` | Removes a network fault. Returns `{"links": [["n1", "n2", 12]]}`, the number of affected messages per link. |
 //! | `{"do": "clock", "node": "n1", "offset_ms": 200.5}` | Sets the wall-clock offset and returns `{"offset_ms": 200.5}`. `"drift_ppm": 1000` makes the clock drift from its current value. With neither field, only reads the offset. |
-//! | `{"do": "power", "node": "n1", "loses": "some"}` | Cuts power until the next program starts on the node. The disk loses `some` or `all` of its unsynced changes. In the reply, `bytes` and `names` count what was lost, and `kept_bytes` and `kept_names` count what survived. The reply also has the fields `torn_pages`, `reordered`, `reverted` and `files`. |
+//! | `{"do": "power", "node": "n1", "loses": "some"}` | Cuts power until the next program starts on the node. The disk loses `some` or `all` of its unsynced changes. In the reply, `bytes` and `names` count what was lost, and `kept_bytes` and `kept_names` count what survived. The reply also has the fields `file_system`, `torn_pages`, `reordered`, `reverted` and `files`. |
 //! | `{"do": "aim", "fault": "f4", "node": "n1", "at": "during-sync", "selective_ms": 0, "sync_delay_ms": 0}` | Pauses the node when it reaches the event. Returns `false` if another fault is already aimed at the node. |
 //! | `{"do": "hits", "fault": "f4"}`, `disarm` | Returns the file at which each node was paused. `disarm` also removes the fault, but leaves the nodes paused. |
 //! | `{"do": "impair", "fault": "f3", "node": "n1", "kind": "slow", "delay_ms": 200}` | Injects a disk fault: `full`, `read-only`, `hang`, `slow`, or `error` with `"error": "EIO"`. A disk can have one fault at a time. |

@@ -15,7 +15,7 @@ from splitbrain.harness.batch.worker_processes import WorkerPool
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning import plan as plans
+from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.experiment import check_nodes, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import attempt
@@ -27,7 +27,7 @@ def aim(folder: RunFolder, claim: str | None) -> Plan:
 
     `claim` defaults to the first claim that the run violated. Raises `UsageError` if the run did not violate the claim.
     """
-    plan = plans.load(folder.plan)
+    plan = plan_file.to_repeat(folder)
     violated = _violated(folder)
     if not violated:
         raise UsageError(f"{folder.path} violated no claim: there is nothing to shrink")

@@ -15,7 +15,9 @@ from typing import Any, ClassVar, TypeVar
 from splitbrain.harness.clusters.sim.clock import SimClocks
 from splitbrain.harness.clusters.sim.connection import SimConnection
 from splitbrain.harness.clusters.sim.cpu_watchdog import Pulse, Stuck
+from splitbrain.harness.clusters.sim.disk import SimDisk
 from splitbrain.harness.clusters.sim.disks import SimDisks
+from splitbrain.harness.clusters.sim.ext4_disk import Ext4Disk
 from splitbrain.harness.clusters.sim.link import MS_NS, Link
 from splitbrain.harness.clusters.sim.loop import SimLoop, Timer
 from splitbrain.harness.clusters.sim.machine import STOPPED, Machine
@@ -24,7 +26,7 @@ from splitbrain.harness.clusters.sim.processes import SimProcesses
 from splitbrain.harness.clusters.sim.tapped import TappedConnection, TappedLink
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, PACKETS, Cluster, Shape
 from splitbrain.harness.contracts.errors import ClusterError, Unsupported, UsageError
-from splitbrain.harness.contracts.options import flag, number
+from splitbrain.harness.contracts.options import choices, flag, number
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.service import CommandService, Deployable, LineService, NodeService
 from splitbrain.harness.contracts.system import Exit
@@ -53,6 +55,8 @@ class SimCluster(Cluster):
         reorder: Probability that a message between nodes is delivered after later ones.
         sync_ms_min: Minimum duration of a disk sync.
         sync_ms_max: Maximum duration of a disk sync.
+        file_system: The ordering of changes after a kill or a power loss: `ext4`, or `unordered` for files that are
+            independent of each other. For real programs: `ext4`, or the weaker `btrfs`.
         programs: Run the nodes as real processes even if the store is a Python class. Targets made of real programs
             always run as processes.
     """
@@ -79,6 +83,7 @@ class SimCluster(Cluster):
         reorder: float = 0.0,
         sync_ms_min: float = 0.1,
         sync_ms_max: float = 1.0,
+        file_system: str = "ext4",
         programs: bool = False,
     ) -> None:
         assert not programs, "kind_for selects another class for programs"
@@ -93,8 +98,10 @@ class SimCluster(Cluster):
         self._clients_made = 0
         self._exits: list[Exit] = []
         sync_ns = _range_ns("sync", sync_ms_min, sync_ms_max)
+        disks = {disk.name: disk for disk in (Ext4Disk, SimDisk)}
+        disk = disks[choices(self.name, "file_system", [file_system], disks)[0]]
         self._machines = {
-            name: Machine(self._loop, name, self.nodes, streams, sync_ns=sync_ns, exits=self._exits)
+            name: Machine(self._loop, name, self.nodes, streams, sync_ns=sync_ns, exits=self._exits, disk=disk)
             for name in self.nodes
         }
         self._connection: Callable[..., SimConnection] = SimConnection

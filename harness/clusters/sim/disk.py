@@ -5,8 +5,9 @@ A kill is modelled as a power loss, because a missing fsync would otherwise go u
 file loses all changes since its last completed sync. Otherwise the file keeps a random number of the earliest changes,
 plus a random part of the next append or write (a torn write).
 
-Each file is treated independently, as on a disk without write barriers. A random number of the earliest unsynced
-renames also survive, regardless of file content. A sync that is still in progress guarantees nothing.
+This disk is `unordered`: it treats each file independently, which is weaker than any common Linux file system. A random
+number of the earliest unsynced renames also survive, regardless of file content. A sync that is still in progress
+guarantees nothing. The default disk, in `ext4_disk`, adds the ordering of ext4.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ import random
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, ClassVar
 
 from splitbrain.harness.clusters import damage
 from splitbrain.harness.clusters.sim.file import Change, File, Rename
@@ -35,11 +36,13 @@ class _SyncPoint:
     """The data that becomes durable when a sync completes.
 
     The sync covers the first `changes` changes to `file`. `rename` is the last rename that the sync covers.
+    `stamp` identifies the disk's latest change when the sync began.
     """
 
     file: File
     changes: int
     rename: Rename | None
+    stamp: int
 
 
 def _error(code: str, name: str) -> OSError:
@@ -51,6 +54,8 @@ class SimDisk:
     """The disk of one node. The files persist across restarts. `sync_ns` holds the minimum and maximum duration of a
     sync."""
 
+    name: ClassVar[str] = "unordered"
+
     def __init__(self, loop: SimLoop, stream: random.Random, *, sync_ns: tuple[int, int]) -> None:
         self._loop = loop
         self._stream = stream
@@ -58,6 +63,7 @@ class SimDisk:
         self._files: dict[str, File] = {}
         self._renames: list[Rename] = []
         self._power = 0
+        self._stamp = 0
         self._waiting: list[tuple[str, _SyncPoint, asyncio.Future[None]]] = []
         self._kept: dict[tuple[str, int], bytes] = {}
         self.syncs = 0
@@ -72,6 +78,8 @@ class SimDisk:
         if change.kind == "truncate" and file.current is None:
             raise FileNotFoundError(errno.ENOENT, "no such file", name)
         file.current = change.apply(file.current)
+        self._stamp += 1
+        change.stamp, change.time_ns = self._stamp, self._loop.now_ns
         file.changes.append(change)
 
     def rename(self, source: str, dest: str) -> None:
@@ -83,6 +91,7 @@ class SimDisk:
         if source != dest:
             rename.do(self._files)
             self._renames.append(rename)
+            self._stamp += 1
 
     def _refuse(self, kind: str, name: str) -> None:
         if self.impairment is not None and kind in _REFUSED.get(self.impairment.kind, ()):
@@ -104,7 +113,7 @@ class SimDisk:
         duration_ns = self._min_ns + ((self._max_ns - self._min_ns) * self._stream.getrandbits(16) >> 16)
         file = self._file(name)
         renames = self._renames and [rename for rename in self._renames if name in (rename.source, rename.dest)]
-        goal = _SyncPoint(file, file.settled + len(file.changes), renames[-1] if renames else None)
+        goal = _SyncPoint(file, file.settled + len(file.changes), renames[-1] if renames else None, self._stamp)
         if self.impairment is not None and self.impairment.kind == "slow":
             duration_ns += round(self.impairment.delay_ms * 1e6)
         self._loop.post(self._loop.now_ns + duration_ns, self._settle, name, goal, self._power, future)
@@ -128,19 +137,25 @@ class SimDisk:
         file = goal.file
         if kind == "error" or (kind == "read-only" and file.settled < goal.changes):
             assert self.impairment is not None
+            self._age()
             for place in range(max(0, goal.changes - file.settled)):
                 file.changes[place].lose()
             if not future.done():
                 future.set_exception(_error(self.impairment.error or "EROFS", name))
             return
         self.syncs += 1
-        while file.settled < goal.changes:
-            file.durable = file.changes.popleft().apply(file.durable)
-            file.settled += 1
+        self._commit(goal.stamp)
+        file.settle(goal.changes)
         if goal.rename in self._renames:
             del self._renames[: self._renames.index(goal.rename) + 1]
         if not future.done():
             future.set_result(None)
+
+    def _commit(self, stamp: float) -> None:
+        """Commits the journal up to `stamp`. This disk has no journal."""
+
+    def _age(self) -> None:
+        """Makes old changes durable. This disk never writes a change without a sync."""
 
     # Called by the machine
 
@@ -214,11 +229,10 @@ class SimDisk:
             if content is not None:
                 act(content)
 
-    def cut_power(self) -> dict[str, int]:
+    def cut_power(self) -> dict[str, int | str]:
         """Simulates a power loss by discarding a random part of the unsynced changes. Returns the counts
         `unsynced_writes`, `lost_writes` and `torn_writes`."""
-        self._power += 1
-        self._waiting.clear()
+        self._stop_syncs()
         unsynced = len(self._renames)
         lost = self._undo_renames()
         torn = 0
@@ -227,16 +241,17 @@ class SimDisk:
             count = len(file.changes)
             if count:
                 keeps_prefix = bool(self._stream.getrandbits(1))
-                for _ in range(self._stream.randrange(count + 1) if keeps_prefix else 0):
-                    file.durable = file.changes.popleft().apply(file.durable)
+                file.settle(file.settled + (self._stream.randrange(count + 1) if keeps_prefix else 0))
                 lost += len(file.changes)
                 if file.changes and keeps_prefix:
                     torn += self._tear(file, file.changes[0])
                 unsynced += count
-                file.changes.clear()
-                file.settled = 0
-            file.current = None if file.durable is None else bytearray(file.durable)
+            file.revert()
         return {"unsynced_writes": unsynced, "lost_writes": lost, "torn_writes": torn}
+
+    def _stop_syncs(self) -> None:
+        self._power += 1
+        self._waiting.clear()
 
     def _undo_renames(self) -> int:
         """Reverts a random number of the most recent unsynced renames, and returns that number."""

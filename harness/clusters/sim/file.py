@@ -21,16 +21,29 @@ class File:
         self.changes: deque[Change] = deque()
         self.settled = 0  # the number of changes that have become durable
 
+    def settle(self, count: int) -> None:
+        """Makes the file's first `count` changes durable. Changes that are already durable are counted too."""
+        while self.settled < count:
+            self.durable = self.changes.popleft().apply(self.durable)
+            self.settled += 1
+
+    def revert(self) -> None:
+        """Discards the changes that are not durable."""
+        self.changes.clear()
+        self.settled = 0
+        self.current = None if self.durable is None else bytearray(self.durable)
+
 
 class Change:
-    """An operation on the content of a file."""
+    """An operation on the content of a file. The disk sets `stamp`, its sequence number, and `time_ns`."""
 
-    __slots__ = ("data", "kind", "size")
+    __slots__ = ("data", "kind", "size", "stamp", "time_ns")
 
     def __init__(self, kind: str, data: bytes = b"", size: int = 0) -> None:
         self.kind = kind
         self.data = data
         self.size = size
+        self.stamp = self.time_ns = 0
 
     def lose(self) -> None:
         """Replaces the data with zeros, as if the kernel had acknowledged a write that never reached the disk."""

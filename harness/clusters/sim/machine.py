@@ -177,12 +177,13 @@ class Machine:
         *,
         sync_ns: tuple[int, int],
         exits: list[Exit] | None = None,
+        disk: type[SimDisk] = SimDisk,
     ) -> None:
         self.root = root
         self.name = name
         self.nodes = nodes
         self.clock = SimClock(root)
-        self.disk = SimDisk(root, streams.stream(f"disk/{name}"), sync_ns=sync_ns)
+        self.disk = disk(root, streams.stream(f"disk/{name}"), sync_ns=sync_ns)
         self.links: Mapping[str, Link] = {}
         self.connections: dict[str, ClientConnection] = {}
         self.lines: deque[str] = deque()
@@ -213,7 +214,7 @@ class Machine:
         self.process.start(node_class, options)
         return self.process
 
-    def kill(self, why: str = KILLED) -> dict[str, int]:
+    def kill(self, why: str = KILLED) -> dict[str, int | str]:
         """Kills the process, breaks the client connections and discards unsynced data. Returns the counts of unsynced,
         lost and torn writes. Call this method only if the machine has a process."""
         process, self.process = self.process, None

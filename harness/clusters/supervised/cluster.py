@@ -36,7 +36,7 @@ from splitbrain.harness.clusters.supervised.processes import Processes
 from splitbrain.harness.clusters.supervised.view import View, is_native
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
-from splitbrain.harness.contracts.options import flag, integer, number
+from splitbrain.harness.contracts.options import choices, flag, integer, number
 from splitbrain.harness.contracts.service import CommandService, Daemon, LineService, NodeService, has_system, system_of
 from splitbrain.harness.contracts.system import Command, Exit, Finished, Place
 from splitbrain.harness.node.connection import TcpConnection
@@ -74,6 +74,7 @@ class ProgramsCluster(Cluster):
         latency_ms_max: Maximum latency of a message between two nodes.
         sync_ms_min: Minimum duration of a disk sync.
         sync_ms_max: Maximum duration of a disk sync.
+        file_system: The file system whose rules a power loss follows: `ext4`, or the weaker `btrfs`.
         stall_reads: Mean number of clock reads between thread stalls, which let other threads run ahead as on a busy
             machine. 0 disables stalls.
         stall_ms_min: Minimum duration of a thread stall.
@@ -99,6 +100,7 @@ class ProgramsCluster(Cluster):
         stall_ms_min: float = 10.0,
         stall_ms_max: float = 40.0,
         split_input: bool = False,
+        file_system: str = "ext4",
     ) -> None:
         if not programs:
             raise UsageError("sim: the option `programs` must be true, because this target's nodes are real programs")
@@ -107,6 +109,7 @@ class ProgramsCluster(Cluster):
         self._settings = {
             "latency_us": _range_us("latency", latency_ms_min, latency_ms_max),
             "sync_us": _range_us("sync", sync_ms_min, sync_ms_max),
+            "file_system": choices(self.name, "file_system", [file_system], ("ext4", "btrfs"))[0],
             "split_input": flag(self.name, "split_input", split_input),
             "stall": {
                 "reads": integer(self.name, "stall_reads", stall_reads, min=0, max=READS_MAX),

@@ -15,7 +15,7 @@ from splitbrain.harness import __version__
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.run_directory import RunFolder
 
-REVISION = 2
+REVISION = 3
 """The version of the simulators' behaviour. Increase it whenever a change alters the history of a given seed."""
 
 DEPTH_MAX = 200

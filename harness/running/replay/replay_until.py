@@ -18,7 +18,7 @@ from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.judging.messages import Message, Tapped, Transcript
 from splitbrain.harness.running.execution.lifecycle import Progress
-from splitbrain.harness.running.planning import plan as plans
+from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
 from splitbrain.harness.running.replay import cores
 from splitbrain.harness.running.replay.cores import Core
@@ -67,7 +67,7 @@ def keep(
     If the run is shorter than `at_s`, the snapshot shows the end of the run. Replaces an earlier snapshot of the same
     time. Raises `Unsupported` for a run on a real cluster, and `ClusterError` if the replay diverges.
     """
-    experiment = resolve(plans.load(run.plan))
+    experiment = resolve(plan_file.to_repeat(run))
     if not issubclass(experiment.cluster_class, Tapped | SupervisedCluster):
         raise Unsupported(
             f"a run on the cluster {experiment.plan.cluster.name} cannot be replayed to a given time, because it is "

@@ -63,10 +63,11 @@ async def each_fault_is_seen_from_inside(made: Any, shell: Shell, data: str) -> 
     assert (await ask(made, "hoard"))["type"] == "hoard_ok"
     assert shell(f"cat {data}/log") == "storehoard"
     lost = (await disks.lose_power(["n1"]))["n1"]
-    assert lost.status is Status.APPLIED and lost.measured["lost_bytes"] == 5
-    assert shell(f"cat {data}/log") == "store"
+    assert lost.status is Status.APPLIED and lost.measured["file_system"] == "ext4"
+    # A periodic commit of the journal saves the new size, but not the data.
+    assert (lost.measured["lost_bytes"], shell(f"tr '\\0' . <{data}/log")) in [(5, "store"), (0, "store.....")]
     await made.processes.start(["n1"])
-    assert (await ask(made, "look"))["found"] == "store"
+    assert (await ask(made, "look"))["found"].rstrip("\0") == "store"
 
     # full
     assert (await disks.impair("f", ["n1"], Impairment("full")))["n1"].status is Status.APPLIED

@@ -1,7 +1,9 @@
 //! Parsing and validation of the JSON configuration. The crate documentation describes its fields.
+mod file_system;
 mod mounts;
 mod network;
 
+pub use file_system::FileSystem;
 pub use mounts::{Image, Mount, MountSource};
 pub use network::Network;
 use serde_json::Value;
@@ -26,6 +28,7 @@ pub struct Config {
     /// Whether latencies are exponentially distributed. The mean latency is then the midpoint of `latency_ns`.
     pub is_latency_exponential: bool,
     pub sync_ns: (u64, u64),
+    pub file_system: FileSystem,
     /// The mean number of clock reads between stalls. A stall suspends a thread briefly. Zero disables stalls.
     pub stall_reads: u64,
     pub stall_ns: (u64, u64),
@@ -117,6 +120,7 @@ impl Config {
             latency_ns: range(&value, "latency_us", (200.0, 2000.0), 1e3)?,
             is_latency_exponential: value["latency"] == "exponential",
             sync_ns: range(&value, "sync_us", (100.0, 1000.0), 1e3)?,
+            file_system: FileSystem::read(&value["file_system"])?,
             stall_reads: integer(&stall["reads"]).unwrap_or(0),
             stall_ns: range(stall, "ms", (10.0, 40.0), 1e6)?,
             slack_ns: nanoseconds(&value, "slack_us", 1000.0, 1e3)?,

@@ -2,7 +2,7 @@
 use super::clock::shortcuts::PROCESSES_MAX;
 use super::clock::{Clock, START};
 use super::cpu_affinity::CpuClaim;
-use super::disk::Disk;
+use super::disk::disks_of;
 use super::kernel::{procfs, sys};
 use super::random::Random;
 use super::record::Record;
@@ -63,16 +63,13 @@ impl Engine {
             false => Latency::Within(least, most),
         };
         let links = Links::new(latency, Random::stream(config.seed, LINKS_STREAM));
-        let disks = config.nodes.iter().enumerate();
-        let disks =
-            disks.filter(|(_, node)| !node.disk.is_empty()).map(|(i, node)| (i + 1, Disk::of(node.disk.clone())));
         let mut engine = Engine {
             world: World::new(clock, nodes, links, config.control),
             is_isolated,
             roots,
             files: Default::default(),
             semaphores: Default::default(),
-            disks: disks.collect(),
+            disks: disks_of(&config),
             shared_files: BTreeMap::new(),
             clock,
             clock_file,

@@ -6,7 +6,7 @@
 #include <sys/sendfile.h>
 #include <sys/syscall.h>
 
-static char verb[32], path[64], second[64], data[1 << 16];
+static char verb[32], path[64], second[64], data[1 << 16] __attribute__((aligned(4096)));
 static long at, length;
 
 static int is(const char *name) { return strcmp(verb, name) == 0; }
@@ -32,6 +32,8 @@ static long execute(void) {
     if (is("append")) return write(file(O_APPEND), data, length);
     if (is("seek-write")) return lseek(held = file(0), at, SEEK_SET), write(held, data, length);
     if (is("replace")) return write(file(O_TRUNC), data, length);
+    if (is("rewrite")) return write(held = file(O_TRUNC), data, length), close(held);
+    if (is("direct")) return pwrite(file(O_DIRECT), data, length, at);
     if (is("dsync")) return pwrite(file(O_DSYNC), data, length, at);
     if (is("rwf-dsync")) return pwritev2(file(0), &buffer, 1, at, RWF_DSYNC);
     if (is("aio")) return submit(0);
@@ -55,6 +57,7 @@ static long execute(void) {
     if (is("fsync-in-child")) return fork() ?: (fsync(file(0)), pause());
     if (is("sync-range"))
         return sync_file_range(file(0), at, length, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+    if (is("sync-wait")) return sync_file_range(file(0), 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE);
     if (is("syncfs")) return syncfs(open(".", O_RDONLY));
     if (is("rename")) return rename(path, second);
     if (is("rename-new")) return renameat2(AT_FDCWD, path, AT_FDCWD, second, RENAME_NOREPLACE);
@@ -62,6 +65,7 @@ static long execute(void) {
     if (is("link")) return link(path, second);
     if (is("symlink")) return symlink(path, second);
     if (is("remove")) return remove(path);
+    if (is("chmod")) return chmod(path, 0600);
     if (is("mkdir")) return mkdir(path, 0755);
     if (is("sleep")) return sleep_ms(atol(path)), 0;
     errno = ENOSYS;

@@ -5,21 +5,27 @@ use serde_json::json;
 use std::os::unix::fs::symlink;
 
 fn check(name: &str, script: &str, expected: &str) {
-    if let Some(text) = is_possible().then(|| simulate(&Folder::new(&format!("disks-{name}")), script)).flatten() {
+    check_on("ext4", name, script, expected);
+}
+
+fn check_on(file_system: &str, name: &str, script: &str, expected: &str) {
+    let folder = Folder::new(&format!("disks-{name}-{file_system}"));
+    if let Some(text) = is_possible().then(|| simulate(&folder, file_system, script)).flatten() {
         assert_eq!(text.trim(), expected.trim());
     }
 }
 
 /// Asserts that each script leaves the given state if the power loss takes everything that it may take.
-fn check_worst_cases(name: &str, cases: &[(&str, &str)]) {
+fn check_worst_cases(file_system: &str, name: &str, cases: &[(&str, &str)]) {
     let script = cases.iter().map(|(script, _)| format!("print({script:?}, '|', outcome({script:?}, 'all'))\n"));
     let expected = cases.iter().map(|(script, state)| format!("{script} | {state}\n"));
-    check(name, &script.collect::<String>(), &expected.collect::<String>());
+    check_on(file_system, name, &script.collect::<String>(), &expected.collect::<String>());
 }
 
 #[test]
 fn what_was_synced_survives() {
     check_worst_cases(
+        "btrfs",
         "synced",
         &[
             ("write f 0 3 a; fsync f", "f=a3"),
@@ -39,6 +45,7 @@ fn what_was_synced_survives() {
 #[test]
 fn what_was_not_synced_can_be_lost() {
     check_worst_cases(
+        "ext4",
         "unsynced",
         &[
             ("write f 0 3 a; syncfs; seek-write f 1 5 b; append f 0 2 c; aio f 0 1 d", "f=a3"),
@@ -51,7 +58,6 @@ fn what_was_not_synced_can_be_lost() {
                 "write f 0 9000 a; syncfs; punch f 0 4096; truncate f 5000; replace f 0 1 b; fallocate f 0 20000",
                 "f=a9000",
             ),
-            ("mkdir d; hold d/old; syncfs; rename d/old d/new; write other 0 1 a; fsync other", "d/ d/old= other=a1"),
             ("write f 0 3 a; syncfs; rename f g; write g 0 3 b; fdatasync g", "f=b3"),
             ("write f 0 3 a; fsync .", "f="),
             ("mkdir d; write d/f 0 1 a; syncfs; write d/f 0 1 b; rename d e; mkdir d; link e/f d/g", "d/ d/f=a1"),
@@ -66,6 +72,47 @@ fn what_was_not_synced_can_be_lost() {
             ),
         ],
     );
+}
+
+#[test]
+fn ext4_commits_the_changes_of_other_files_and_btrfs_does_not() {
+    let cases = [
+        ("hold s; write l 0 3 a; syncfs; rename s t; append l 0 3 b; fdatasync l", "l=a3,b3 t=", "l=a3,b3 s="),
+        ("hold s; mkdir d; syncfs; remove s; fsync d", "d/", "d/ s="),
+        ("hold s; syncfs; rename s t; write f 0 3 a; sleep 5000", "f= t=", "s="),
+        ("write f 0 3 a; syncfs; write n 0 3 b; rename n f; fsync .", "f=b3", "f="),
+        ("write f 0 3 a; syncfs; rewrite f 0 2 b; write g 0 1 c; fsync g", "f=b2 g=c1", "f=a3 g=c1"),
+        ("write f 0 3 a; syncfs; append f 0 2 b; write g 0 1 c; fsync g", "f=a3,.2 g=c1", "f=a3 g=c1"),
+        // Every sync flushes the cache of the device.
+        ("write f 0 3 a; hold g; syncfs; write f 0 3 b; sync-range f; fdatasync g", "f=b3 g=", "f=b3 g="),
+    ];
+    check_worst_cases("ext4", "others", &cases.map(|(script, ext4, _)| (script, ext4)));
+    check_worst_cases("btrfs", "others", &cases.map(|(script, _, btrfs)| (script, btrfs)));
+}
+
+#[test]
+fn a_sync_in_a_shared_volume_covers_the_changes_of_other_nodes() {
+    if !splitbrain_supervisor::support().is_ok_and(|support| support.is_isolated) {
+        return skip("namespaces are unavailable");
+    }
+    let Some(python) = python() else { return };
+    let folder = Folder::new("disks-shared");
+    let volume = folder.path("volume");
+    std::fs::create_dir(&volume).expect("the directory should be writable");
+    let node = |name, address| json!({"name": name, "address": address, "disk": ["/volume"], "mounts": [{"at": "/volume", "from": volume}]});
+    let harness = json!({"name": "harness", "address": "10.0.0.3", "harness": true});
+    let script = r#"
+for node, script in (("n1", "printf a >f; printf b >g"), ("n2", "sync f")):
+    do("start", name=node, node=node, directory="/volume", argv=["/bin/sh", "-c", script], env={"PATH": "/bin"})
+    time.sleep(1)
+do("power", node="n1", loses="all"); print(state())
+"#;
+    let script = format!("{HELPERS}\n{script}");
+    let simulation = Simulation { programs: vec![], ..Simulation::of(&folder, 1, &[]) };
+    let simulation = simulation.and("main", "harness", 0, &[&python, "-BSc", &script, "", &volume]);
+    let (report, text) =
+        simulation.with("nodes", json!([node("n1", "10.0.0.1"), node("n2", "10.0.0.2"), harness])).run();
+    assert_eq!(text, "f=a1 g=\n", "{}", report["why"]);
 }
 
 #[test]
@@ -112,11 +159,11 @@ print(do("power", node="n1", loses="all"))
 print(do("power", node="n1", loses="most"))
 "#;
     let expected =
-        "{'bytes': 5, 'files': [{'file': 'f', 'kept_bytes': 0, 'lost_bytes': 5, 'size': 3, 'size_before': 8, \
+        "{'bytes': 5, 'file_system': 'btrfs', 'files': [{'file': 'f', 'kept_bytes': 0, 'lost_bytes': 5, 'size': 3, 'size_before': 8, \
         'synced_size': 3, 'torn_pages': 0}], 'kept_bytes': 0, 'kept_names': 0, 'names': 2, 'reordered': True, \
         'reverted': ['rename old to new', 'create h'], 'torn_pages': 0}\n\
         {'error': 'loses: expected some or all, found \"most\"'}";
-    check("reply", script, expected);
+    check_on("btrfs", "reply", script, expected);
 }
 
 #[test]

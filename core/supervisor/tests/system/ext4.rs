@@ -1,18 +1,18 @@
 //! Validates the disk model against ext4 on a loop device: every state that ext4 shows after a cut must be one that a
-//! simulated power loss produces.
+//! simulated power loss produces, and the worst simulated power loss must lose exactly what ext4 loses.
 use crate::power_cycles::{simulate, HELPERS};
 use crate::support::{compile, is_possible, needed, python, skip, Folder};
 use std::process::Command;
 
 /// Each script's operations before `syncfs` set the scene. `disk_script.c` describes the operations.
-const SCRIPTS: [&str; 20] = [
+const SCRIPTS: [&str; 44] = [
     "write f 0 3 a; fsync f",
     "mkdir d; write d/f 0 3 a; fdatasync d/f",
     "write f 0 3 a; fsync .",
     "write f 0 3 a; syncfs; append f 0 5 b",
     "write f 0 3 a; syncfs; write f 0 3 b; sync-range f; write f 0 3 c",
     "write f 0 8192 a; syncfs; write f 0 8192 b; sync-range f 4096 4096",
-    "write f 0 3 a; syncfs; write n 0 3 b; rename n f",
+    "write f 0 3 a; syncfs; write n 0 3 b; rename n f; sync-wait f",
     "write f 0 3 a; syncfs; write n 0 3 b; fsync n; rename n f",
     "write f 0 3 a; syncfs; write n 0 3 b; fsync n; rename n f; fsync .",
     "write f 0 3 a; syncfs; replace f 0 2 b",
@@ -26,15 +26,42 @@ const SCRIPTS: [&str; 20] = [
     "write f 0 3 a; syncfs; store f 0 0 a; aio-dsync f 0 3 b",
     "hold f; syncfs; fallocate f 0 8192; write f 0 3 a",
     "write s 0 3 a; hold f; syncfs; sendfile f s; link s t; remove s",
+    // Syncs that commit the changes of other files.
+    "write s 0 1 a; write l 0 1 a; syncfs; write n 0 1 b; fsync n; rename n s; append l 0 1 b; fsync l",
+    "hold s; write l 0 4096 a; syncfs; rename s t; append l 0 1 b; fdatasync l",
+    "hold s; write l 0 3 a; syncfs; append l 0 1 b; remove s; fdatasync l",
+    "hold s; write l 0 3 a; syncfs; rename s t; dsync l 3 1 b",
+    "hold s; write l 0 3 a; syncfs; sleep 20; rename s t; write l 0 3 b; fsync l",
+    "hold s; hold l; syncfs; rename s t; chmod l; fsync l",
+    "hold s; fallocate l 0 8192; syncfs; rename s t; write l 0 3 a; fdatasync l",
+    "hold s; truncate s 8192; syncfs; mkdir d; store s 0 3 a; msync s 0 3",
+    "write s 0 3 a; hold l; syncfs; truncate s 1; fallocate l 0 4096; fdatasync l",
+    "mkdir d; hold d/s; mkdir e; syncfs; rename d/s d/t; hold e/f; fsync e",
+    // Syncs that commit nothing.
+    "hold s; write l 0 3 a; syncfs; rename s t; write l 0 3 b; fdatasync l",
+    "hold s; write l 0 3 a; syncfs; rename s t; dsync l 0 3 b",
+    "hold s; fallocate l 0 8192; write l 0 3 a; syncfs; rename s t; write l 3 3 b; fdatasync l",
+    // Data that a commit does and does not include. `sync-wait` starts no write-back.
+    "write f 0 3 a; write g 0 3 b; fsync g",
+    "write f 0 3 a; syncfs; append f 0 2 b; write g 0 1 c; fsync g",
+    "write f 0 4000 a; syncfs; append f 0 200 b; write g 0 1 c; fsync g",
+    "write f 0 4096 a; syncfs; append f 0 2 b; write g 0 1 c; fsync g",
+    "write n 0 3 b; rename n f; write g 0 1 c; fsync g",
+    "write f 0 3 a; syncfs; write n 0 3 b; rename n f; sync-wait f; write g 0 1 c; fsync g",
+    "write f 0 3 a; syncfs; rewrite f 0 2 b; sync-wait f; write g 0 1 c; fsync g",
+    "hold f; syncfs; rewrite f 0 2 b; sync-wait f; write g 0 1 c; fsync g",
+    "write f 0 3 a; syncfs; replace f 0 2 b; write g 0 1 c; fsync g",
+    "write f 0 3 a; sync-range f; write g 0 1 c; fsync g",
+    "direct f 0 4096 a; write g 0 1 c; fsync g",
 ];
 
 /// Prints the states in which ext4 leaves each script. The file system is shut down once without and once with a commit
-/// of its journal, and neither writes any more data.
+/// of its journal, and neither writes any more data. The long commit interval keeps the clock out of the result.
 const CUT_EXT4: &str = r#"
 import fcntl, struct, subprocess
 SHUTDOWN, COMMIT, NO_COMMIT = 0x8004587D, 1, 2
 image, mounted = DISK + ".image", DISK
-def mount(): subprocess.run(["mount", "-o", "loop", image, mounted], check=True)
+def mount(): subprocess.run(["mount", "-o", "loop,commit=600", image, mounted], check=True)
 def unmount(): subprocess.run(["umount", mounted], check=True)
 os.mkdir(mounted)
 with open(image, "w") as file: file.truncate(16 << 20)
@@ -54,10 +81,14 @@ for number, (script, how) in enumerate(itertools.product(sys.argv[3:], (NO_COMMI
 print(json.dumps(found))
 "#;
 
-/// Prints each of ext4's states that the model does not produce.
+/// Prints each of ext4's states that the model does not produce, and each script whose worst outcomes differ. A loop
+/// device has no volatile cache, so an unflushed `sync-range` survives only there.
 const SEARCH_MODEL: &str = r#"
 for script, states in ON_EXT4.items():
-    missing = set(states) - {outcome(script, "all")}
+    worst = outcome(script, "all")
+    if worst != states[0] and ("sync-range" not in script or "; fsync" in script):
+        print(script, "| the worst state of the model:", worst)
+    missing = set(states) - {worst}
     for _ in range(500):
         if missing: missing.discard(outcome(script))
     if missing: print(script, "| not in the model:", missing)
@@ -79,6 +110,6 @@ fn the_model_allows_every_state_that_ext4_shows() {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let states = String::from_utf8_lossy(&output.stdout);
 
-    let text = simulate(&folder, &format!("ON_EXT4 = {states}\n{SEARCH_MODEL}"));
+    let text = simulate(&folder, "ext4", &format!("ON_EXT4 = {states}\n{SEARCH_MODEL}"));
     assert_eq!(text, Some(format!("{} scripts, True\n", SCRIPTS.len())), "{states}");
 }

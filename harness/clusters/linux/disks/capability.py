@@ -229,6 +229,7 @@ class Disks:
             after = files.sizes(own.data)
         lost = {file: size - after.get(file, 0) for file, size in before.items() if size > after.get(file, 0)}
         measured = {
+            "file_system": "ext4",
             "write_without_power": refused.get("errno", "went through"),
             **killed.measured,
             "lost_bytes": sum(lost.values()),

@@ -2,8 +2,8 @@
 simulate a power loss.
 
 If splitbrain runs as root, the volume is ext4 in an image file and supports every fault. In a user namespace, the
-volume is a size-limited tmpfs, which can only be filled. ext4 is mounted with `commit=300`, so unsynced data stays in
-memory for minutes and is lost in a power loss. FUSE file systems that drop data on demand (lazyfs) were rejected: users
+volume is a size-limited tmpfs, which can only be filled. ext4 keeps its default ordering and commit interval, so a
+power loss loses no more than in production. FUSE file systems that drop data on demand (lazyfs) were rejected: users
 must install them, they halve throughput, and they differ from the file system used in production.
 
 A volume does not outlive its node. The loop device frees itself, the mount ends with the node's mount namespace, and
@@ -91,7 +91,7 @@ class Volume:
                 raise ClusterError(f"{self.name}: its file system is still in use, on loop device {others[0]}")
             device, self._loop = kernel.attach(self._image)
             try:
-                options = {"source": f"/dev/loop{self._loop}", "commit": "300", "errors": "remount-ro"}
+                options = {"source": f"/dev/loop{self._loop}", "errors": "remount-ro"}
                 self._place(kernel.detached_mount("ext4", options))
             finally:
                 os.close(device)

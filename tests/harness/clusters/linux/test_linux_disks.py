@@ -115,14 +115,16 @@ def test_a_power_loss_takes_what_was_not_synced_and_nothing_else(lab: Lab) -> No
         evidence = (await lab.disks.lose_power(["n1"]))["n1"]
         assert evidence.status is Status.APPLIED
         assert evidence.measured["write_without_power"] == "EIO"
-        assert (evidence.measured["lost_bytes"], evidence.measured["files_cut_short"]) == (15, ["log"])
-        assert lab.node.pids() == [] and lab.node.log() == ["acknowledged"]
+        found = (evidence.measured["lost_bytes"], evidence.measured["files_cut_short"], lab.node.log())
+        # A periodic commit of the journal saves the new size, but not the data.
+        assert found in [(15, ["log"], ["acknowledged"]), (0, [], ["acknowledged", "\0" * 15])]
+        assert lab.node.pids() == []
         again = (await lab.disks.lose_power(["n1"]))["n1"]
         assert (again.status, again.why) == (Status.SKIPPED, "the node was not running")
         await lab.services.start(["n1"])
-        assert lab.tell("store after") == "ok" and lab.node.log() == ["acknowledged", "after"]
+        assert lab.tell("store after") == "ok"
         await lab.disks.lose_power(["n1"])
-        assert lab.node.log() == ["acknowledged", "after"]
+        assert [line.lstrip("\0") for line in lab.node.log()] == ["acknowledged", "after"]
 
     lab.run(main)
 

@@ -3,6 +3,7 @@ use super::aim::{Aim, Moment};
 use super::faults::Impairment;
 use super::power::{FileLoss, Loss};
 use super::{Disk, Scope};
+use crate::config::FileSystem;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::random::Random;
 use crate::engine::Engine;
@@ -66,7 +67,7 @@ impl Engine {
         let mut random = Random::stream(seed, POWER_STREAMS + ((node as u64) << 32) + disk.power_losses);
         let loss = disk.lose_power(&root, &mut random, loses_all);
         self.files.after_power_loss(node, &loss.replaced);
-        Ok(describe(&loss))
+        Ok(describe(&loss, self.config.file_system))
     }
 
     fn impair_disk(&mut self, command: &Value) -> Reply {
@@ -120,7 +121,7 @@ impl Engine {
     }
 }
 
-fn describe(loss: &Loss) -> Value {
+fn describe(loss: &Loss, file_system: FileSystem) -> Value {
     let total = |count: fn(&FileLoss) -> u64| loss.files.iter().map(count).sum::<u64>();
     let file = |file: &FileLoss| {
         let [synced, before, after] = file.sizes;
@@ -133,6 +134,7 @@ fn describe(loss: &Loss) -> Value {
     // A lost rename explains many failures, so it must not be crowded out by temporary files.
     let (renames, others): (Vec<_>, Vec<_>) = loss.lost_names.iter().partition(|name| name.starts_with("rename "));
     json!({
+        "file_system": file_system.name(),
         "bytes": total(|file| file.lost),
         "kept_bytes": total(|file| file.kept),
         "torn_pages": total(|file| file.torn_pages),

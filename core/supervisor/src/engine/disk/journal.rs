@@ -36,8 +36,11 @@ pub enum Action {
     Rename(PathBuf, PathBuf, Option<Removed>),
     /// A swap of two paths (`RENAME_EXCHANGE`). The ID identifies the file that was at the second path.
     Exchange(PathBuf, PathBuf, FileId),
-    /// A truncation or an `fallocate`, and the bytes that it discarded.
+    /// A change of size, such as a truncation or an `fallocate`, and the bytes that it discarded.
     Resize(Range<u64>),
+    /// The allocation of blocks for a range that was sent to the device. The second field is the file's size at that
+    /// time, as in `Scope::File`.
+    Allocate(Range<u64>, u64),
 }
 
 pub struct Entry {
@@ -57,7 +60,7 @@ impl Entry {
         let paths = match &self.action {
             Action::Create(path) | Action::Remove(path, _) => [Some(path), None],
             Action::Rename(from, to, _) | Action::Exchange(from, to, _) => [Some(from), Some(to)],
-            Action::Resize(_) => [None, None],
+            Action::Resize(_) | Action::Allocate(..) => [None, None],
         };
         paths.into_iter().flatten()
     }
@@ -95,7 +98,7 @@ impl Entry {
 #[derive(Default)]
 pub struct Journal {
     pub entries: Vec<Entry>,
-    /// The stamp of the latest entry that is durable.
+    /// The stamp of the latest entry that `take` has made durable, possibly ahead of earlier entries.
     pub latest_durable: Stamp,
 }
 
@@ -115,6 +118,11 @@ impl Journal {
     }
     pub fn forget(&mut self, file: FileId) {
         self.entries.retain(|entry| entry.file != file);
+    }
+    /// Removes and returns all entries up to `stamp`.
+    pub fn take_all(&mut self, stamp: Stamp) -> Vec<Entry> {
+        let count = self.entries.partition_point(|entry| entry.stamp <= stamp);
+        self.entries.drain(..count).collect()
     }
     /// Removes and returns the entries up to `stamp` that match `is_selected`. Also removes and returns the entries on
     /// which they depend.
@@ -163,7 +171,7 @@ impl<'a> Reverter<'a> {
                 replaced.as_ref().map_or(Ok(()), |replaced| self.restore(to, replaced))
             }
             Action::Exchange(first, second, _) => self.rename(first, second, libc::RENAME_EXCHANGE),
-            Action::Resize(_) => Ok(()),
+            Action::Resize(_) | Action::Allocate(..) => Ok(()),
         }
     }
     /// Translates the node's `path` to a host path. Also returns the open parent directory of the file. The host path

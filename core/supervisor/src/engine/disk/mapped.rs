@@ -40,7 +40,7 @@ impl Shadow {
             for (page, now) in (first..).zip(chunk.chunks(PAGE as usize)) {
                 let before = self.pages.get(&page).map_or(&[0; PAGE as usize][..], |before| before);
                 if before != now {
-                    changes.push(Change::of(page * PAGE, before));
+                    changes.push(Change::of(page * PAGE, before, || true));
                     match is_zero(now) {
                         true => self.pages.remove(&page),
                         false => self.pages.insert(page, now.into()),

@@ -31,14 +31,20 @@ pub type Overwritten = (u64, Change);
 impl Change {
     /// Creates the undo record for a write at the file offset `at`. `old` holds the overwritten bytes, which must lie
     /// within one page.
-    pub fn of(at: u64, old: &[u8]) -> Overwritten {
-        let (start, needs_journal) = ((at % PAGE) as u16, is_zero(old));
+    ///
+    /// A page that holds only zeros counts as a hole, because the host's real holes depend on its file system.
+    pub fn of(at: u64, old: &[u8], is_rest_zero: impl FnOnce() -> bool) -> Overwritten {
+        let (start, was_zero) = ((at % PAGE) as u16, is_zero(old));
         let within = start..start + old.len() as u16;
-        let old = if needs_journal { Box::default() } else { old.into() };
+        let needs_journal = was_zero && is_rest_zero();
+        let old = if was_zero { Box::default() } else { old.into() };
         (at / PAGE, Change { stamp: 0, within, old, needs_journal, failed_at: Stamp::MAX })
     }
     pub fn has_failed(&self) -> bool {
         self.failed_at != Stamp::MAX
+    }
+    fn is_dirty_at(&self, stamp: Stamp) -> bool {
+        self.stamp <= stamp && stamp < self.failed_at
     }
     pub fn revert(&self, page: &mut [u8]) {
         let bytes = &mut page[self.within.start.into()..self.within.end.into()];
@@ -57,6 +63,12 @@ pub fn pages_of(bytes: Range<u64>) -> Range<u64> {
     bytes.start / PAGE..bytes.end.div_ceil(PAGE).max(bytes.start / PAGE)
 }
 
+fn is_zero_page(file: &File, page: u64) -> bool {
+    let mut bytes = [0; PAGE as usize];
+    read_padded(file, &mut bytes, page * PAGE);
+    is_zero(&bytes)
+}
+
 /// Returns the undo records for overwriting the range `bytes` of a file whose size is `size`.
 pub fn overwritten(file: &File, bytes: Range<u64>, size: u64) -> Vec<Overwritten> {
     let mut changes = vec![];
@@ -70,7 +82,8 @@ pub fn overwritten(file: &File, bytes: Range<u64>, size: u64) -> Vec<Overwritten
         absent.fill(0);
         while !rest.is_empty() {
             let (old, after) = rest.split_at_mut(rest.len().min((PAGE - at % PAGE) as usize));
-            changes.push(Change::of(at, old));
+            let is_rest_zero = || old.len() as u64 == PAGE || at - at % PAGE >= size || is_zero_page(file, at / PAGE);
+            changes.push(Change::of(at, old, is_rest_zero));
             (at, rest) = (at + old.len() as u64, after);
         }
     }
@@ -137,19 +150,29 @@ impl DirtyFile {
         self.sizes.first().is_some_and(|(first, _)| *first <= stamp)
             || self.pages.values().flatten().any(|change| change.stamp <= stamp && change.needs_journal)
     }
+    /// Returns whether `page` is dirty, and has a block on the device.
+    pub fn is_allocated(&self, page: u64) -> bool {
+        self.pages.get(&page).is_some_and(|changes| !changes.iter().any(|change| change.needs_journal))
+    }
 
     /// Makes the changes up to `stamp` durable in every page that overlaps the range `bytes`. `size` is the size that
     /// the file had at `stamp`.
     pub fn write_back(&mut self, stamp: Stamp, bytes: Range<u64>, size: u64) {
         // A page is written whole, so rewriting any part of it also saves the changes that failed earlier.
-        let is_dirty = |change: &Change| change.stamp <= stamp && stamp < change.failed_at;
-        self.drop_changes(stamp, bytes.clone(), |changes| changes.iter().any(is_dirty));
+        self.drop_changes(stamp, bytes.clone(), |changes| changes.iter().any(|change| change.is_dirty_at(stamp)));
         if bytes.end >= size {
             return self.sizes.retain(|(changed, _)| *changed > stamp);
         }
         for (_, before) in self.sizes.iter_mut().filter(|(changed, _)| *changed <= stamp) {
             *before = bytes.end.max(*before);
         }
+    }
+    /// Makes the changes up to `stamp` durable in those pages of the range `bytes` that need no journal entry.
+    pub fn write_in_place(&mut self, stamp: Stamp, bytes: Range<u64>) {
+        self.drop_changes(stamp, bytes, |changes| {
+            changes.iter().any(|change| change.is_dirty_at(stamp))
+                && !changes.iter().any(|change| change.stamp <= stamp && change.needs_journal)
+        });
     }
     /// Makes the truncation or `fallocate` at `stamp` durable. After that, a power loss cannot bring back the data that
     /// the call discarded.

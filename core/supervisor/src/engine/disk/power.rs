@@ -37,7 +37,7 @@ pub struct Loss {
     /// A description of each lost directory change, such as a rename.
     pub lost_names: Vec<String>,
     pub kept_names: usize,
-    /// Whether the power loss kept a directory change but discarded an earlier one.
+    /// Whether the power loss kept a journal entry but discarded an earlier one. Never true on ext4.
     pub is_reordered: bool,
     /// The files that the power loss deleted or recreated. See [`Reverter::replaced`].
     pub replaced: Vec<(FileId, Option<FileId>)>,
@@ -152,7 +152,7 @@ impl Disk {
         let has_name = |entry: &&Entry| entry.paths().next().is_some();
         let kept_names = self.journal.entries[..surviving].iter().filter(has_name).count();
         let horizon = self.journal.entries.get(surviving).map_or(Stamp::MAX, |entry| entry.stamp);
-        self.commit(horizon - 1, |_| true);
+        self.commit_all(horizon - 1);
 
         let paths = self.find_dirty_files(root);
         let mut dirty: Vec<_> = std::mem::take(&mut self.files).into_iter().collect();
@@ -180,7 +180,7 @@ impl Disk {
         lost.reverse();
         let lost_names = lost.iter().filter_map(|entry| self.describe(entry)).collect();
         let is_reordered = lost.first().is_some_and(|entry| entry.stamp < journal.latest_durable);
-        (self.ages, self.memory, self.has_protected_mapping) = Default::default();
+        (self.ages, self.memory, self.has_protected_mapping, self.write_cache, self.rewrites) = Default::default();
         Loss { files, lost_names, kept_names, is_reordered, replaced: reverter.replaced }
     }
 
@@ -191,7 +191,7 @@ impl Disk {
             Action::Remove(path, _) => format!("remove {}", name(path)),
             Action::Rename(from, to, _) => format!("rename {} to {}", name(from), name(to)),
             Action::Exchange(first, second, _) => format!("exchange {} and {}", name(first), name(second)),
-            Action::Resize(_) => return None,
+            Action::Resize(_) | Action::Allocate(..) => return None,
         })
     }
 

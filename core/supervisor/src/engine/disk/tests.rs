@@ -1,6 +1,8 @@
 //! Seeded property tests of the disk model, on real files.
+use super::durability::DIRTY_EXPIRY;
 use super::handles::{id_of, pin};
 use super::*;
+use crate::engine::clock::SECOND;
 use crate::engine::random::Random;
 use std::collections::BTreeSet;
 use std::fs;
@@ -15,11 +17,11 @@ struct Scene {
 }
 
 impl Scene {
-    fn new(name: &str) -> Scene {
+    fn new(name: &str, file_system: FileSystem) -> Scene {
         let temporary = std::env::temp_dir().canonicalize().expect("a temporary directory");
         let directory = temporary.join(format!("splitbrain-disk-{name}-{}", std::process::id()));
         fs::create_dir_all(&directory).expect("the directory should be writable");
-        Scene { disk: Disk::of(vec![directory.display().to_string()]), directory }
+        Scene { disk: Disk::of(vec![directory.display().to_string()], file_system), directory }
     }
     fn id(&self, name: &str) -> Option<FileId> {
         fs::symlink_metadata(self.directory.join(name)).ok().as_ref().map(id_of)
@@ -100,10 +102,20 @@ impl Drop for Scene {
 }
 
 /// Runs `program` and cuts the power, once for each seed. Returns the distinct states in which these runs leave the
-/// files listed in `names`.
+/// files listed in `names`, on the weaker file system.
 fn outcomes(test: &str, names: &[&str], seeds: u64, program: impl Fn(&mut Scene)) -> BTreeSet<String> {
+    outcomes_on(FileSystem::Btrfs, test, names, seeds, program)
+}
+
+fn outcomes_on(
+    on: FileSystem,
+    test: &str,
+    names: &[&str],
+    seeds: u64,
+    program: impl Fn(&mut Scene),
+) -> BTreeSet<String> {
     let outcome = |seed| {
-        let mut scene = Scene::new(test);
+        let mut scene = Scene::new(test, on);
         program(&mut scene);
         scene.lose_power(seed);
         scene.describe(names)
@@ -120,7 +132,8 @@ fn synced_data_and_names_always_survive() {
     const NAMES: [&str; 8] = ["a", "b", "d/a", "d/b", "e/a", "e/b", "d", "e"];
     let seeds = if std::env::var_os("SPLITBRAIN_TEST_LONG").is_some() { 10_000 } else { 200 };
     for seed in 0..seeds {
-        let (mut scene, mut random) = (Scene::new("random"), Random::stream(seed, 1));
+        let file_system = [FileSystem::Ext4, FileSystem::Btrfs][seed as usize % 2];
+        let (mut scene, mut random) = (Scene::new("random", file_system), Random::stream(seed, 1));
         // After each step: the file that has each name, and the contents of each file. The files are kept open so that
         // their IDs stay distinct.
         let mut owners = vec![NAMES.map(|_| None)];
@@ -128,6 +141,7 @@ fn synced_data_and_names_always_survive() {
         let mut pinned = vec![];
         // The earliest step to which a power loss may return each name and each file.
         let (mut name_floors, mut file_floors) = ([0; NAMES.len()], BTreeMap::new());
+        let mut journal_floor = 0;
         let mut syncing: Option<(Sync, &str, usize, FileId)> = None;
         for step in 0..40 {
             let mut below = |end: u64| random.within((0, end));
@@ -153,6 +167,7 @@ fn synced_data_and_names_always_survive() {
                     Some((sync, name, began, id)) => {
                         scene.disk.finish_sync(sync);
                         file_floors.insert(id, began);
+                        journal_floor = began;
                         for (floor, path) in name_floors.iter_mut().zip(NAMES) {
                             if path == name || path.split_once('/').map_or(".", |(parent, _)| parent) == name {
                                 *floor = began;
@@ -173,6 +188,8 @@ fn synced_data_and_names_always_survive() {
 
         let loss = scene.lose_power(seed);
         let original = |id| loss.replaced.iter().rfind(|(_, copy)| *copy == Some(id)).map_or(id, |(old, _)| *old);
+        let is_a_prefix = owners[journal_floor..].contains(&NAMES.map(|name| scene.id(name).map(original)));
+        assert!(is_a_prefix || file_system != FileSystem::Ext4, "seed {seed}: the names never existed together");
         for (place, name) in NAMES.into_iter().enumerate() {
             let owner = scene.id(name).map(original);
             let had_it = owners[name_floors[place]..].iter().any(|then| then[place] == owner);
@@ -226,6 +243,8 @@ fn replacing_a_file_is_atomic_but_needs_a_sync_of_its_data() {
     assert_eq!(outcomes("synced", &["file", "next"], 40, replace(true)), set(&["o n", "n -"]));
     let careless = set(&["o -", "o ", "o .", "o n", " -", ". -", "n -"]);
     assert_eq!(outcomes("careless", &["file", "next"], 300, replace(false)), careless);
+    let on_ext4 = outcomes_on(FileSystem::Ext4, "careless", &["file", "next"], 300, replace(false));
+    assert_eq!(on_ext4, set(&["o -", "o ", "o .", "o n", "n -"]));
 }
 
 #[test]
@@ -277,7 +296,7 @@ fn old_changes_are_written_back() {
 
 #[test]
 fn memory_and_descriptors_are_bounded() {
-    let mut scene = Scene::new("bounded");
+    let mut scene = Scene::new("bounded", FileSystem::Ext4);
     scene.touch("file");
     for _ in 0..(MEMORY_MAX >> 20) + 8 {
         scene.write("file", 0, &vec![1; 1 << 20]);

@@ -288,9 +288,7 @@ impl Engine {
                     self.world.events.add(later, Event::Disk);
                     continue;
                 }
-                if let Some(disk) = self.disks.get_mut(&c.node) {
-                    disk.finish_sync(sync);
-                }
+                self.finish_sync(c.node, sync);
                 self.reach(c.node, Moment::AfterSync, &site);
                 let file = self.processes[c.process].files.get(&request.descriptor).cloned().flatten();
                 request.result = file.and_then(|file| file.error.take()).map_or(request.result, Err);

@@ -1,7 +1,7 @@
 //! The `fsync` family. A sync takes virtual time, takes effect when it returns, and never reaches the real disk.
 use super::paths::descriptor_link;
 use super::waits::{retry_at, Work};
-use crate::engine::disk::{Access, FileId, Moment, OpenFile, Scope, WHOLE};
+use crate::engine::disk::{Access, FileId, Moment, OpenFile, Scope, PAGE, WHOLE};
 use crate::engine::syscalls::{sleep_until, Answer, Caller, Outcome::*};
 use crate::engine::Engine;
 use libc::*;
@@ -83,8 +83,8 @@ impl Engine {
             return retry_at(Some(self.clock.now()));
         }
         let work = self.files.waits.remove(&c.tid).map(|wait| wait.work);
-        if let (Some(Work::Syncs(syncs)), Some(disk)) = (work, self.disks.get_mut(&c.node)) {
-            syncs.into_iter().for_each(|sync| disk.finish_sync(sync));
+        if let Some(Work::Syncs(syncs)) = work {
+            syncs.into_iter().for_each(|sync| self.finish_sync(c.node, sync));
         }
         self.reach(c.node, Moment::AfterSync, &site);
         let file =
@@ -117,18 +117,26 @@ impl Engine {
         tids.into_iter().map(|(process, tid)| Caller { process, tid, ..c }).collect()
     }
 
-    /// Handles `sync_file_range`, which makes nothing durable: it commits no metadata and does not flush the disk's
-    /// cache.
+    /// Handles `sync_file_range`, which sends data to the device. It commits no metadata and does not flush the
+    /// device's cache.
     pub(crate) fn sync_file_range(&mut self, c: Caller) -> Answer {
         let file =
             self.file_to_sync(c, c.args[0] as i32).map_err(|error| if error == EINVAL { ESPIPE } else { error })?;
         let known = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
-        if c.args[3] as u32 & !known != 0 || (c.args[1] as i64) < 0 || (c.args[2] as i64) < 0 {
+        if c.args[3] as u32 & !known != 0
+            || [c.args[1], c.args[2], c.args[1].wrapping_add(c.args[2])].iter().any(|at| (*at as i64) < 0)
+        {
             return Err(EINVAL);
         }
-        match if file.is_on_disk { self.disk_effect(c, Access::Read) } else { Ok(0) } {
-            Ok(_) => Ok(Return(0)),
-            Err(answer) => answer,
+        if let Some(Err(answer)) = file.is_on_disk.then(|| self.disk_effect(c, Access::Read)) {
+            return answer;
         }
+        if let Some(disk) = self.disks.get_mut(&c.node).filter(|_| c.args[3] as u32 & SYNC_FILE_RANGE_WRITE != 0) {
+            let size = fs::metadata(descriptor_link(c, c.args[0] as i32)).map_or(0, |data| data.len());
+            // Whole pages are written, and a length of zero means the rest of the file.
+            let end = if c.args[2] == 0 { WHOLE.end } else { (c.args[1] + c.args[2]).next_multiple_of(PAGE) };
+            disk.submit(file.id, c.args[1]..end, size);
+        }
+        Ok(Return(0))
     }
 }

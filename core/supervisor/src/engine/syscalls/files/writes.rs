@@ -123,20 +123,27 @@ impl Engine {
         self.execute_then(move |engine| {
             if let Some(disk) = engine.disks.get_mut(&c.node) {
                 let sync = disk.begin_sync(write.scope(&file, &now, bytes));
-                disk.finish_sync(sync);
+                engine.finish_sync(c.node, sync);
             }
             engine.reach(c.node, Moment::AfterSync, &file.path);
         })
     }
-    fn record_write(&mut self, node: usize, file: &OpenFile, now: &Snapshot, bytes: Range<u64>) {
+    fn record_write(&mut self, node: usize, file: &Rc<OpenFile>, now: &Snapshot, bytes: Range<u64>) {
         self.files.inodes.modified(file.id, self.file_time(node));
         if let Some(disk) = self.disks.get_mut(&node).filter(|_| file.is_on_disk) {
-            disk.before_write(now.file(), &now.data, &file.path, bytes);
+            disk.before_write(now.file(), &now.data, &file.path, bytes.clone());
+            disk.written_through(file, now.flags, bytes, now.data.len());
         }
     }
 
     /// Executes a write in the supervisor, without a sync, and returns the number of bytes written.
-    pub(super) fn write_for(&mut self, c: Caller, file: &OpenFile, now: &Snapshot, write: &Write) -> Result<u64, i32> {
+    pub(super) fn write_for(
+        &mut self,
+        c: Caller,
+        file: &Rc<OpenFile>,
+        now: &Snapshot,
+        write: &Write,
+    ) -> Result<u64, i32> {
         let bytes = write.bytes(now);
         let target = reopen(&link_to(now.file()), true).map_err(errno)?;
         let mut at = bytes.start;
@@ -242,8 +249,7 @@ impl Engine {
             if let Err(answer) = self.disk_effect(c, access_for(&(0..size.unwrap_or(0)), &data)) {
                 return answer;
             }
-            let readable =
-                reopen(&link_to(&file), false).ok().filter(|_| size != Some(data.len()) && !bytes.is_empty());
+            let readable = reopen(&link_to(&file), false).ok();
             resize =
                 self.disks.get_mut(&c.node).zip(readable).map(|(disk, file)| disk.before_resize(&file, &data, bytes));
         }
