@@ -25,7 +25,7 @@ static void calibrate(const char *name, long (*now)(void), long goal_ns) {
     if (fork()) return (void)wait(NULL);
     int rounds = 1;
     for (long began = now(); since(now, began) < goal_ns && rounds < 1000; began = now()) rounds++;
-    printf("%s: %s\n", name, rounds <= 32 ? "ends" : "goes on");
+    printf("%s: %s\n", name, rounds <= 26 ? "ends" : "goes on");
     _exit(0);
 }
 

@@ -14,9 +14,12 @@ use super::{Clock, COST, EXTRA_TIME, MILLISECOND, SITES, STREAK, STREAK_MAX};
 /// The virtual time that a clock read normally takes, in nanoseconds.
 pub const READ_COST: u64 = 25;
 pub const SLOW_READ_COST: u64 = 1600;
-/// A calibration loop reads the clock twice per round, so its work doubles 22 times before the cost rises. A lower
+/// A calibration loop reads the clock twice per round, so its work doubles 16 times before the cost rises. A lower
 /// value would affect ordinary programs: a JVM has streaks of about 30 reads.
-const CHEAP_READS: u64 = 44;
+const CHEAP_READS: u64 = 32;
+/// The number of cheap reads in a thread's later streaks. A system call can interrupt a calibration whose work has
+/// already grown.
+pub const CHEAP_READS_LATER: u64 = 4;
 /// The total time that a process may spend in reads that cost more than `SLOW_READ_COST`.
 pub const EXTRA_TIME_MAX: u64 = 64 * MILLISECOND;
 
@@ -26,6 +29,7 @@ pub struct Streak {
     reads: u64,
     last_cost: u64,
     sites: [u64; 2],
+    has_been_slow: bool,
 }
 
 impl Clock {
@@ -36,13 +40,15 @@ impl Clock {
         self.set(COST, streak.last_cost);
         self.set(SITES, streak.sites[0]);
         self.set(SITES + 1, streak.sites[1]);
-        self.set(STREAK_MAX, extra_time.map_or(u64::MAX, |_| CHEAP_READS));
+        let cheap_reads = if streak.has_been_slow { CHEAP_READS_LATER } else { CHEAP_READS };
+        self.set(STREAK_MAX, extra_time.map_or(u64::MAX, |_| cheap_reads));
         self.set(EXTRA_TIME, extra_time.unwrap_or(0));
     }
     /// Returns the streak of the thread that ran last, and the rest of its process's allowance.
     pub fn streak(&self) -> (Streak, u64) {
         let sites = [self.word(SITES), self.word(SITES + 1)];
-        (Streak { reads: self.word(STREAK), last_cost: self.word(COST), sites }, self.word(EXTRA_TIME))
+        let has_been_slow = self.word(STREAK_MAX) == CHEAP_READS_LATER;
+        (Streak { reads: self.word(STREAK), last_cost: self.word(COST), sites, has_been_slow }, self.word(EXTRA_TIME))
     }
     pub fn end_streak(&self) {
         self.set(STREAK, 0);
@@ -60,6 +66,7 @@ impl Clock {
             self.set(COST, READ_COST);
             return None;
         }
+        self.set(STREAK_MAX, CHEAP_READS_LATER);
         let doubled = self.word(COST).saturating_mul(2);
         match self.word(EXTRA_TIME).checked_sub(doubled).filter(|_| doubled > SLOW_READ_COST) {
             Some(rest) => {
