@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from weakref import WeakKeyDictionary
 
-from splitbrain.harness.contracts.cluster import Cluster, Processes
+from splitbrain.harness.contracts.cluster import Cluster, Processes, whole
 from splitbrain.harness.contracts.faults import Evidence, Status, family_of
 
 _wanted: WeakKeyDictionary[Cluster, dict[str, list[str]]] = WeakKeyDictionary()
@@ -21,7 +21,7 @@ def _record(cluster: Cluster) -> dict[str, list[str]]:
 
     All views of a cluster share one map.
     """
-    return _wanted.setdefault(getattr(cluster, "whole", cluster), {})
+    return _wanted.setdefault(whole(cluster), {})
 
 
 def want(cluster: Cluster, fault: str, nodes: Sequence[str]) -> None:

@@ -1,4 +1,4 @@
-"""The option `when`, which sets whether a fault is injected on schedule or at the next leader election.
+"""The option `when`, which sets whether a fault is injected on schedule, at a leader election or during a command.
 
 Waiting for an election finds bugs that appear only during a change of leader. The wait begins at the scheduled time and
 lasts for at most twice the nemesis's `interval` (`harness.running.execution.faults.schedule`).
@@ -10,9 +10,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.contracts import options
-from splitbrain.harness.running.execution.faults.schedule import ELECTION
+from splitbrain.harness.running.execution.faults.schedule import COMMAND, ELECTION
 
-MOMENTS = ("scheduled", ELECTION)
+MOMENTS = ("scheduled", ELECTION, COMMAND)
 
 
 def part_of_draw(owner: str, when: Any, moments: Sequence[str] = MOMENTS) -> Mapping[str, str]:

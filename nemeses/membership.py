@@ -51,7 +51,7 @@ class Members(Targeted):
         {Effect.REMOVES}, "Remove {nodes} from the cluster", "add it again", like=["membership"], nodes_min=LEAST + 1
     )
     usual_targets: ClassVar[Sequence[str]] = TARGETS
-    needs: ClassVar[frozenset[str]] = frozenset()
+    needs: frozenset[str] = frozenset()
 
     def __init__(self, *, interval: float | str = 10, targets: Any = None, patience: float | str = 20) -> None:
         super().__init__(interval=interval, targets=targets)
@@ -64,6 +64,7 @@ class Members(Targeted):
         self._membership = optional(target, "membership") or None
         if self._membership is None:
             raise Unsupported(f"{target.name} does not support membership changes: its members are fixed")
+        self.needs = getattr(self._membership, "needs", self.needs)
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
         """Counts the leaving node as down, because it serves no clients until it rejoins."""

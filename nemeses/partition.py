@@ -11,7 +11,7 @@ from splitbrain.harness.contracts.cluster import Cluster, Network
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection
 from splitbrain.harness.contracts.nemesis import FaultImpact
-from splitbrain.harness.running.execution.faults.schedule import FAILOVER, HANDOVER, PRIMARIES
+from splitbrain.harness.running.execution.faults.schedule import COMMAND, FAILOVER, HANDOVER, OPERATED, PRIMARIES
 from splitbrain.nemeses import fault_timing, grudges
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import SEED_BITS, Victims, require_nodes, resolve
@@ -42,7 +42,8 @@ class Partition:
             separately), `primaries`, `followers`, a list of node names, or a list of several of these.
         manner: `drop` to lose packets silently, as when a cable is pulled, `reject` to respond with a reset, as a
             firewall does, or a list of both.
-        when: `scheduled`; `election` to wait for the next leader election, for at most two intervals; `failover` to
+        when: `scheduled`; `election` to wait for the next leader election, for at most two intervals; `command` to
+            interrupt the next operator command, by default by isolating its node; `failover` to
             isolate one leader after another, while reconnecting the previous one; or `handover` to do so in series of
             three, in which the second leader is isolated as soon as it is elected.
     """
@@ -70,6 +71,8 @@ class Partition:
             targets = PRIMARIES
         self.victims = None if targets is None else Victims.of(self.family, targets, ())
         self.grudges = () if targets is not None and grudges is None else _grudges(grudges)
+        if when == COMMAND and targets is None and grudges is None:
+            self.victims, self.grudges = Victims(self.family, (OPERATED,)), ()
         self._by_default = grudges is None
         self.manners = options.choices(self.family, "manner", manner, MANNERS)
         self.when = fault_timing.part_of_draw(self.family, when, (*fault_timing.MOMENTS, FAILOVER, HANDOVER))

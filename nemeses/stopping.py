@@ -9,16 +9,17 @@ from __future__ import annotations
 import random as _random
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Evidence, Fault, Injection
 from splitbrain.harness.contracts.simulated_disks import AIMED_FAULTS, EVENTS, Aim, SimulatedDisks
-from splitbrain.harness.running.execution.faults.schedule import ROTATION
+from splitbrain.harness.running.execution.faults.schedule import COMMAND, OPERATED, ROLLING, ROTATION
 from splitbrain.nemeses import fault_timing
 from splitbrain.nemeses.targeted import Targeted
+from splitbrain.nemeses.victims import Victims
 
 ANY = "any"
 
@@ -70,7 +71,8 @@ class Stopping(Targeted):
     """A nemesis whose faults stop the service on selected nodes.
 
     Args:
-        when: `scheduled`; `election` to wait for the next leader election, for at most two intervals; or `rotation` to
+        when: `scheduled`; `election` to wait for the next leader election, for at most two intervals; `command` to
+            interrupt the next operator command, by default on its node; or `rotation` to
             stop all running nodes each time and continue with a different bare majority, which excludes `targets`.
         aim: the event that triggers a fault: `before-sync`, `during-sync`, `after-sync`, `before-rename`,
             `after-rename`, `unsynced-send` (to another node), `unsynced-reply` (to a client), `any`, or a list from
@@ -79,14 +81,18 @@ class Stopping(Targeted):
     """
 
     needs: frozenset[str]
+    moments: ClassVar[Sequence[str]] = (*fault_timing.MOMENTS, ROTATION)
+    """The values of the option `when`."""
 
     def __init__(
         self, *, interval: float | str = 10, targets: Any = None, when: Any = "scheduled", aim: Any = None
     ) -> None:
         super().__init__(interval=interval, targets=targets)
-        self.when = fault_timing.part_of_draw(self.family, when, (*fault_timing.MOMENTS, ROTATION))
-        if when == ROTATION and targets is not None:
-            raise UsageError(f"{self.family}: `when: {ROTATION}` chooses the nodes itself; remove the option `targets`")
+        self.when = fault_timing.part_of_draw(self.family, when, self.moments)
+        if when in (ROTATION, ROLLING) and targets is not None:
+            raise UsageError(f"{self.family}: `when: {when}` chooses the nodes itself; remove the option `targets`")
+        if when == COMMAND and targets is None:
+            self.victims = Victims(self.family, (OPERATED,))
         events = () if aim is None else options.choices(self.family, "aim", aim, (*EVENTS, ANY))
         self.events = tuple(EVENTS) if ANY in events else events
         if self.events:

@@ -16,6 +16,7 @@ from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.nemesis import ROLES, TooFewNodes
+from splitbrain.harness.running.execution.faults.schedule import OPERATED
 
 _SIZES: Mapping[str, Callable[[int], int]] = {
     "one": lambda count: 1,
@@ -94,6 +95,9 @@ def resolve(draw: Mapping[str, Any], nodes: Sequence[str]) -> list[str]:
         led = draw.get("primaries") or resolve({**draw, "targets": "one"}, nodes)
         others = [node for node in nodes if node not in led]
         picked = led if spec == "primaries" or not others else others
+    elif spec == OPERATED:
+        operated = [node for node in draw.get(OPERATED, ()) if node in nodes]
+        picked = operated or resolve({**draw, "targets": "one"}, nodes)
     elif isinstance(spec, str):
         picked = _sample(spec, nodes, draw.get(ROLES, ()), _random.Random(draw["seed"]))
     else:

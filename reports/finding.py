@@ -34,7 +34,7 @@ FAULTS_MAX = 20
 
 _FIELD = re.compile(r"\{(\w+)\}")
 
-_DESCRIBED = ("nodes", "drops", "elected", "aimed", "roles")
+_DESCRIBED = ("nodes", "drops", "elected", "aimed", "timed", "roles")
 """The fault parameters that the report describes in words. `_step` omits them when it lists the other parameters."""
 
 
@@ -122,8 +122,8 @@ def _step(fault: FaultRecord) -> str:
     described = (*_DESCRIBED, *_FIELD.findall(action))
     if fault.resolved.get("elected"):
         text += ", just after an election"
-    if aimed := fault.resolved.get("aimed"):
-        text += f", {_escaped(str(aimed))}"
+    for moment in filter(None, map(fault.resolved.get, ("timed", "aimed"))):
+        text += f", {_escaped(str(moment))}"
     if details := {name: value for name, value in fault.resolved.items() if name not in described}:
         text += f", with {_code(_plain(details))}"
     ended = "" if fault.end_ns is None or not undo else f"; {undo} at {fault.end_ns / 1e9:.3f} s"

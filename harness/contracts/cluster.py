@@ -21,6 +21,7 @@ from splitbrain.harness.contracts.faults import Evidence
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.service import Deployable
     from splitbrain.harness.contracts.system import Command, Exit, Finished, Place
+    from splitbrain.harness.contracts.volumes import Volumes
 
 T = TypeVar("T")
 
@@ -35,6 +36,7 @@ CAPABILITIES = (
     "reject",
     *PACKETS,
     "kill",
+    "signal",
     "pause",
     "memory",
     "cpu",
@@ -42,6 +44,7 @@ CAPABILITIES = (
     *(f"disk-{kind}" for kind in IMPAIRMENTS),
     "power-loss",
     "corrupt",
+    "wipe",
 )
 """The capabilities that a nemesis may require. `Cluster.probe` reports each capability separately. For example, a
 kernel may support packet loss but not delay."""
@@ -141,7 +144,7 @@ class Network(Protocol):
 class Processes(Protocol):
     """The capability to kill, start and pause the service on each node.
 
-    A killed node keeps its address. In the simulator, a killed node also loses unsynced data.
+    A killed node keeps its address. A simulated Python store also loses unsynced data.
     """
 
     async def kill(self, nodes: Sequence[str]) -> Mapping[str, Evidence]: ...
@@ -166,6 +169,20 @@ class Processes(Protocol):
         """Returns, for each node, whether its service is running or paused.
 
         Commands started through `RunsCommands` are ignored. The call is cheap enough for polling.
+        """
+        ...
+
+
+@runtime_checkable
+class Signals(Processes, Protocol):
+    """The `Processes` of a cluster with the capability `signal`."""
+
+    async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
+        """Asks a running node's programs to exit, and waits up to `wait_s` seconds until they have.
+
+        The signal goes to all their processes, as in systemd. With `main_only`, only each program's first process gets
+        the signal and is awaited, as in Docker. `ReportsExits` does not report these exits, and the node's commands
+        count as killed. The evidence has `exited`, `stop_ms` and, if known, `exit_status`.
         """
         ...
 
@@ -227,6 +244,18 @@ class Disks(Protocol):
     async def corrupt(self, nodes: Sequence[str], corruption: Corruption) -> Mapping[str, Evidence]:
         """Corrupts files, whether or not the service is running. The evidence lists the file, offset and length of each
         change."""
+        ...
+
+
+@runtime_checkable
+class WipesDisks(Protocol):
+    """The `Disks` of a cluster with the capability `wipe`."""
+
+    async def wipe(self, node: str, volumes: Volumes | None = None) -> Evidence:
+        """Empties the data directory of a stopped node, or else the given volumes of a container.
+
+        The evidence has `erased_files` and `erased_bytes`.
+        """
         ...
 
 
@@ -323,6 +352,11 @@ class Cluster(Protocol):
 
     async def destroy(self) -> None:
         """Removes everything that the cluster created. Idempotent, and safe after an incomplete `create`."""
+
+
+def whole(cluster: Cluster) -> Cluster:
+    """Returns the cluster with all its nodes. A nemesis that is limited to some nodes is given a view of only those."""
+    return getattr(cluster, "whole", cluster)
 
 
 @runtime_checkable

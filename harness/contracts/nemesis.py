@@ -142,6 +142,15 @@ class MeetsTarget(Protocol):
 
 
 @runtime_checkable
+class ChoosesLate(Protocol):
+    """A nemesis whose faults depend on what it observes when a fault is due."""
+
+    async def choose(self, cluster: Cluster, draw: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Returns more parameters for the fault, which `toll` and `inject` then receive. Must not disturb anything."""
+        ...
+
+
+@runtime_checkable
 class CutsLinks(Protocol):
     """A nemesis that can cut off the nodes of one role from the nodes of other roles."""
 

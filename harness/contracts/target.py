@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 class Membership(Protocol):
     """The interface for changing which nodes are members of a target's cluster during a run.
 
-    The set of machines stays the same.
+    The set of machines stays the same. The optional attribute `needs` names the capabilities that the changes require.
     """
 
     async def members(self, cluster: Cluster) -> Sequence[str]:
@@ -49,6 +49,27 @@ class Replicated(Protocol):
         """Returns the node's local copy of the data as a map from keys to strings, without contacting other nodes.
         Returns None if the node does not respond."""
         ...
+
+
+@runtime_checkable
+class ReportsReadiness(Protocol):
+    """A target that can tell when a restarted node is ready. Rolling restarts wait for that."""
+
+    async def node_ready(self, cluster: Cluster, node: str) -> None:
+        """Waits until the node serves requests. Must not change the system. May raise `NodeError` on timeout."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class OperatorCommand:
+    """A maintenance command under which the target's claims must hold, such as a compaction or a planned failover.
+
+    `run(cluster, node)` returns when the command has ended. It raises `Failed` if the command certainly had no effect,
+    and otherwise `Indeterminate`. `on` is a role, a node, `primaries` or `followers`; by default, any node may run it.
+    """
+
+    run: Callable[[Cluster, str], Awaitable[object]]
+    on: str = ""
 
 
 @runtime_checkable
@@ -133,7 +154,7 @@ def optional(target: Target, member: str) -> Any:
     The optional attributes are `trials`, `bugs`, `membership`, `nodes_needed` (a fixed node count), `node_names` (fixed
     names, one for each of `nodes_needed`) and `recovery_s` (the approximate recovery time after a fault). Campaigns
     scale their faults to `recovery_s`. They also test each set of target options in the optional attribute `variants`,
-    and a single node if `standalone` is true.
+    and a single node if `standalone` is true. `operator_commands` maps names to instances of `OperatorCommand`.
     """
     return getattr(target, member, ())
 

@@ -25,7 +25,7 @@ TEMPLATES = "/opt/antithesis/test/v1"
 SPARING_LABELS = ("com.antithesis.exclude_from_faults", "com.antithesis.exclude.faults")
 """The labels and annotations that list the faults from which a service is exempt."""
 
-_FAMILIES = {"network": ("partition", "packet"), "kill": ("kill", "power"), "stop": (), "pause": ("pause",)}
+_FAMILIES = {"network": ("partition", "packet"), "kill": ("kill", "power"), "stop": ("restart",), "pause": ("pause",)}
 """Maps Antithesis' fault names, such as `network`, to splitbrain's fault families."""
 
 _CONDITIONS: Mapping[str, Condition] = {

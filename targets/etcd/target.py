@@ -13,11 +13,12 @@ from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageError
 from splitbrain.harness.contracts.options import duration, integer
-from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, Trial
+from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, OperatorCommand, Trial
 from splitbrain.targets.etcd.asking import ask, leaders, statuses
 from splitbrain.targets.etcd.clients import CLIENTS, EtcdClient
 from splitbrain.targets.etcd.daemons import CLIENT_PORT, SNAPSHOT_COUNT, etcd_daemon
 from splitbrain.targets.etcd.keys import copy, everything, get
+from splitbrain.targets.etcd.maintenance import COMMANDS
 from splitbrain.targets.etcd.membership import EtcdMembership
 from splitbrain.targets.request_errors import Malformed
 from splitbrain.targets.versions import downloads
@@ -43,6 +44,7 @@ class Etcd:
     bugs: Sequence[Bug] = ()
     recovery_s: float = 1
     standalone: ClassVar[bool] = True
+    operator_commands: ClassVar[Mapping[str, OperatorCommand]] = COMMANDS
     variants: ClassVar[Sequence[Mapping[str, int]]] = ({"snapshot_count": 20, "catch_up_entries": 10},)
 
     @property
@@ -80,6 +82,10 @@ class Etcd:
             raise NodeError(
                 f"etcd did not become ready: not every node answered a read within {READY_S_MAX:g} s"
             ) from None
+
+    async def node_ready(self, cluster: Cluster, node: str) -> None:
+        """Waits until the node has served a linearizable read, for which it must have caught up."""
+        await _answers(cluster, node)
 
     async def primaries(self, cluster: Cluster) -> Sequence[str]:
         """Returns the nodes that report being the leader.

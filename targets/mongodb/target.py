@@ -6,16 +6,18 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageError
 from splitbrain.harness.contracts.options import choices, duration, integer
-from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, Trial
+from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, OperatorCommand, Trial
 from splitbrain.targets.mongodb.clients import CLIENTS, DATABASE, Concerns, MongoClient
 from splitbrain.targets.mongodb.daemons import server
-from splitbrain.targets.mongodb.replica_set import ask, initiate, leaders, statuses
+from splitbrain.targets.mongodb.replica_set import ask, connection, initiate, leaders, statuses
+from splitbrain.targets.operator_commands import operator_command
 from splitbrain.targets.versions import downloads
 
 FAULTS = ("partition", "kill", "pause", "clock", "packet", "power")
@@ -60,6 +62,14 @@ class MongoDB:
         if self.concerns.read == "linearizable":
             claims += [_claim("register", "linearizable"), _claim("append", "snapshot-isolation")]
         return claims
+
+    @property
+    def operator_commands(self) -> Mapping[str, OperatorCommand]:
+        """The commands that make the primary step down, and that flush a node's data files."""
+        return {
+            "step-down": operator_command(partial(_command, {"replSetStepDown": 11}), "primaries"),
+            "fsync": operator_command(partial(_command, {"fsync": 1})),
+        }
 
     def client(self, workload: str, cluster: Cluster, node: str) -> MongoClient:
         """Returns a client for the workload. The client asks `node` which node is primary."""
@@ -147,3 +157,11 @@ def mongodb(
 
 def _claim(workload: str, expect: Any, suffix: str = "") -> Claim:
     return Claim.of(f"mongodb-{workload}{suffix}", expect, workload=workload, nemeses=FAULTS)
+
+
+async def _command(command: Mapping[str, Any], cluster: Cluster, node: str) -> None:
+    line = connection(cluster, node)
+    try:
+        await line.call(command, "admin")
+    finally:
+        line.drop()

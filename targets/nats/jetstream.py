@@ -65,6 +65,10 @@ class JetStream:
         """Returns the stream information that the stream's leader reports."""
         return await self._call(f"$JS.API.STREAM.INFO.{STREAM}", {})
 
+    async def step_down(self) -> None:
+        """Makes the stream's leader hand over to another replica."""
+        await self._call(f"$JS.API.STREAM.LEADER.STEPDOWN.{STREAM}", {})
+
     async def remove_peer(self, server: str) -> None:
         """Moves the stream's replica from `server` to a server that has no replica. The new replica starts empty."""
         await self._call(f"$JS.API.STREAM.PEER.REMOVE.{STREAM}", {"peer": server})

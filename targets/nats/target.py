@@ -14,12 +14,13 @@ from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName
 from splitbrain.harness.contracts.options import duration, integer
-from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, Trial
+from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, OperatorCommand, Trial
 from splitbrain.targets.membership import MovedReplicas
 from splitbrain.targets.nats.clients import CLIENTS, NatsClient
 from splitbrain.targets.nats.daemons import CLIENT_PORT, nats_daemon
 from splitbrain.targets.nats.jetstream import JetStream
 from splitbrain.targets.nats.protocol import Connection
+from splitbrain.targets.operator_commands import operator_command
 from splitbrain.targets.request_errors import NotSent, Unanswered
 from splitbrain.targets.versions import downloads
 
@@ -57,6 +58,11 @@ class Nats:
             Claim.of("nats-set", "set-full", workload="set", nemeses=nemeses),
             Claim.of("nats-log", "log", workload="log", nemeses=nemeses),
         )
+
+    @property
+    def operator_commands(self) -> Mapping[str, OperatorCommand]:
+        """The command that makes the stream's leader step down."""
+        return {"step-down": operator_command(_step_down)}
 
     def client(self, workload: str, cluster: Cluster, node: str) -> NatsClient:
         if workload not in CLIENTS:
@@ -165,3 +171,11 @@ async def _move(cluster: Cluster, node: str) -> None:
 
 def _connection(cluster: Cluster, node: str) -> Connection:
     return Connection(partial(cluster.dial, node, CLIENT_PORT), f"q{next(_clients)}")
+
+
+async def _step_down(cluster: Cluster, node: str) -> None:
+    connection = _connection(cluster, node)
+    try:
+        await JetStream(connection).step_down()
+    finally:
+        connection.drop()

@@ -33,6 +33,12 @@ DIALECT = Dialect(
     isolate="SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL {level}",
     upsert="ON CONFLICT (id) DO UPDATE SET",
     definite=definite,
+    maintenance=(
+        ("checkpoint", "CHECKPOINT"),
+        ("vacuum", "VACUUM"),
+        ("vacuum-full", "VACUUM FULL"),
+        ("switch-wal", "SELECT pg_switch_wal()"),
+    ),
 )
 
 PROMISED = {

@@ -33,6 +33,7 @@ from splitbrain.targets.program.http_client import HttpClient
 from splitbrain.targets.program.http_results import HttpResults
 from splitbrain.targets.program.line_client import LineClient, Programs
 from splitbrain.targets.program.node_fields import Peers
+from splitbrain.targets.program.operating import DescribedMembership, described_command
 from splitbrain.targets.program.operations import DELETING, OPERATIONS
 from splitbrain.targets.program.placeholders import Placeholders
 from splitbrain.targets.program.result_paths import text_at
@@ -69,7 +70,8 @@ class Described:
         self.claims: Sequence[Claim] = _distinct(one for promise in self._promises() for one in self._claims(promise))
         self.trials: Sequence[Trial] = ()
         self.bugs: Sequence[Bug] = ()
-        self.membership = None
+        self.membership = DescribedMembership(self, fields.membership) if fields.membership else None
+        self.operator_commands = {name: described_command(self, entry) for name, entry in fields.operator.items()}
         self.log_files: Sequence[str] = fields.logs
         self._programs: Programs | None = None
         self._results = {name: HttpResults(name) for name in fields.client.served}
@@ -183,6 +185,12 @@ class Described:
                 for wait in waits:
                     wait.cancel()
 
+    async def node_ready(self, cluster: Cluster, node: str) -> None:
+        """Waits until the `ready` check succeeds on a restarted node, if it applies to that node."""
+        check, system = self._fields.ready, system_of(self, cluster.nodes)
+        if check and node in (system.select(check.nodes) or system.serving):
+            await self._wait_for(cluster, node, check)
+
     async def primaries(self, cluster: Cluster) -> Sequence[str]:
         """Returns the leaders, as determined by the `leader` field."""
         leader = self._fields.leader
@@ -212,6 +220,7 @@ class Described:
         able = [one for one in self.workloads if name in (*plugins.load("workloads", one).expectations, NO_CRASH)]
         described = {name: installed_description(name) for name in plugins.names("nemeses")}
         faults = [name for name, one in described.items() if one.claimed_by_default and not one.on_request]
+        faults += ["operator"] * bool(self._fields.operator)
         return [
             Claim.of(name, promise.expect, workload=workload, nemeses=promise.nemeses or faults)
             for workload in ([promise.workload] if promise.workload else able or self.workloads[:1])

@@ -44,6 +44,7 @@ from splitbrain.targets.program.field_types import Words as Words
 from splitbrain.targets.program.node_fields import NodeFields, NodeList, Override, Role, RoleName, check_nodes, nodes_of
 from splitbrain.targets.program.node_fields import Peers as Peers
 from splitbrain.targets.program.operations import DELETING, OPERATIONS
+from splitbrain.targets.program.operator_fields import LEADERSHIP, MembershipFields, OperatorEntries
 from splitbrain.targets.program.suite_fields import DroppedClaims, SuiteEntries
 
 PORT = 8080
@@ -338,6 +339,8 @@ class TestFields(Strict):
     drop_claims: DroppedClaims = []
     test: SuiteEntries = []
     test_timeout: Seconds | None = None
+    operator: OperatorEntries = {}
+    membership: MembershipFields | None = None
 
     @model_validator(mode="after")
     def _lists_exist(self) -> Self:
@@ -353,6 +356,9 @@ class TestFields(Strict):
         yield from ((("spare", name), name) for name in self.spare)
         yield from ((("setup", place, "node"), step.node) for place, step in enumerate(self.setup) if step.node)
         yield from ((("test", place, "node"), entry.node) for place, entry in enumerate(self.test) if entry.node)
+        operated = {key: one.node for key, one in self.operator.items() if one.node not in LEADERSHIP}
+        yield from ((("operator", key, "node"), name) for key, name in operated.items() if name)
+        yield from ((("membership", "node"), one.node) for one in [self.membership] if one and one.node)
         yield from ((("ready", "nodes"), name) for name in (self.ready.nodes if self.ready else ()))
         yield from ((("lists", key, "nodes"), name) for key, one in self.lists.items() for name in one.nodes)
 

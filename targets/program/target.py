@@ -74,6 +74,9 @@ class Program(Described):
             yield from (program.command for program in self._programs_of(node).values())
             yield from filter(None, [node.fields.health])
         yield from (step.command for step in self._file.setup)
+        yield from (entry.command for entry in self._file.operator.values() if entry.command)
+        if changes := self._file.membership:
+            yield from (changes.members, changes.leave, changes.join)
         yield from (entry.command for entry in self._file.test if entry.command)
         yield from ((f"{entry.templates}/{path}",) for entry in self._file.test for path in entry.files)
         yield from filter(None, [self._file.ready and self._file.ready.command])

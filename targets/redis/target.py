@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 
@@ -12,9 +13,10 @@ from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageError
 from splitbrain.harness.contracts.options import duration, integer
-from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, Trial
+from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, OperatorCommand, Trial
+from splitbrain.targets.operator_commands import operator_command
 from splitbrain.targets.redis.clients import CLIENTS, RedisClient
-from splitbrain.targets.redis.daemons import SENTINEL_PORT, sentinel, server, server_port
+from splitbrain.targets.redis.daemons import GROUP, SENTINEL_PORT, sentinel, server, server_port
 from splitbrain.targets.redis.resp import Line
 from splitbrain.targets.redis.sentinel import epoch, open_primary, primary_of, role
 from splitbrain.targets.request_errors import Unanswered
@@ -69,6 +71,15 @@ class Redis:
             _converges("redis-converges", self.settles_s + TILT_S, FAULTS),
             _converges("redis-converges-soon", self.settles_s, calm),
         )
+
+    @property
+    def operator_commands(self) -> Mapping[str, OperatorCommand]:
+        """The commands that rewrite the append-only file, save a snapshot, and force a failover."""
+        return {
+            "rewrite-aof": operator_command(partial(_command, ["BGREWRITEAOF"])),
+            "snapshot": operator_command(partial(_command, ["BGSAVE", "SCHEDULE"])),
+            "failover": operator_command(partial(_command, ["SENTINEL", "FAILOVER", GROUP])),
+        }
 
     def client(self, workload: str, cluster: Cluster, node: str) -> RedisClient:
         """Returns a client for the workload. The client asks the sentinel on `node` which server is primary."""
@@ -208,3 +219,9 @@ async def _latest(cluster: Cluster, node: str) -> tuple[int, str] | None:
             return latest, await primary_of(cluster, node)
     except (TimeoutError, Unanswered):
         return None
+
+
+async def _command(words: Sequence[str], cluster: Cluster, node: str) -> None:
+    port = SENTINEL_PORT if words[0] == "SENTINEL" else server_port(cluster.nodes, node)
+    with closing(await Line.open(partial(cluster.dial, node, port))) as line:
+        await line.call(*words)

@@ -21,3 +21,5 @@ class Dialect:
     isolate: str
     upsert: str
     definite: Callable[[Refusal], bool]
+    maintenance: tuple[tuple[str, str], ...] = ()
+    """The operator commands, each as its name and its statement. `{tables}` stands for the result of `SHOW TABLES`."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
 from socket import socket
@@ -12,7 +13,8 @@ from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import UnknownName
-from splitbrain.harness.contracts.target import Bug, CommandService, Membership, Trial
+from splitbrain.harness.contracts.target import Bug, CommandService, Membership, OperatorCommand, Trial
+from splitbrain.targets.operator_commands import operator_command
 from splitbrain.targets.readiness import until_ready
 from splitbrain.targets.sql.clients import CLIENTS, SqlClient
 from splitbrain.targets.sql.dialect import Dialect
@@ -74,6 +76,13 @@ class Database:
                 claims.append(Claim.of(f"{name}-crash", weaker, workload=workload, nemeses=covered))
         return claims
 
+    @property
+    def operator_commands(self) -> Mapping[str, OperatorCommand]:
+        """The maintenance statements of the dialect, which run on the node that accepts writes."""
+        return {
+            name: operator_command(partial(self._maintain, one), "primaries") for name, one in self.dialect.maintenance
+        }
+
     def client(self, workload: str, cluster: Cluster, node: str) -> Client:
         """Returns a client for the workload. The client connects to the node that accepts writes."""
         return self.client_on(workload, partial(self.primary, cluster, node), self.isolation)
@@ -103,6 +112,13 @@ class Database:
 
     async def primaries(self, cluster: Cluster) -> Sequence[str]:
         return cluster.nodes[:1]
+
+    async def _maintain(self, statement: str, cluster: Cluster, node: str) -> None:
+        with closing(await self.session(cluster, node)) as session:
+            if "{tables}" in statement:
+                tables = (await session.run("SHOW TABLES")).rows
+                statement = statement.format(tables=", ".join(str(row[0]) for row in tables))
+            await session.run(statement)
 
     async def _create_tables(self, cluster: Cluster) -> None:
         session = await self.primary(cluster, cluster.nodes[0])

@@ -75,6 +75,17 @@ async def lose_power(cluster: Any) -> Mapping[str, Evidence]:
     return dict(await cluster.disks.lose_power(["n1"]))
 
 
+async def incarnation(cluster: Any) -> Any:
+    return await ask(cluster, "n1", "who")
+
+
+async def wipe(cluster: Any) -> Mapping[str, Evidence]:
+    await cluster.processes.kill(["n1"])
+    first, second = await cluster.disks.wipe("n1"), await cluster.disks.wipe("n1")
+    assert first.measured["erased_bytes"] > 0 == second.measured["erased_files"]
+    return {"n1": first}
+
+
 def forgot(seen: Any, first: Any) -> bool:
     """Whether what was synced is there, and not all of what was not: some of it may be."""
     return seen is not None and 0 <= seen["bytes"] - first["bytes"] - len(KEPT) < 10 * len(LOST)
@@ -125,6 +136,7 @@ FAULTS = [
         start,
         forgot,
     ),
+    Fault("wipe", "wipe", incarnation, lambda seen, _: bool(seen), wipe, lambda seen, _: seen is None, start),
     corrupted("flip", lambda seen, _: seen["flipped_bits"] >= 1 and not seen["missing_bytes"]),
     corrupted("truncate", lambda seen, _: seen["missing_bytes"] >= 1),
     corrupted("restore", lambda seen, _: seen["flipped_bits"] >= 1 and not seen["missing_bytes"]),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import signal
 from collections.abc import Mapping
 from typing import Any
 
@@ -49,6 +50,12 @@ async def start(cluster: Any) -> Mapping[str, Evidence]:
     return dict(await cluster.processes.start(["n1"]))
 
 
+async def terminate(cluster: Any) -> Mapping[str, Evidence]:
+    evidence = await cluster.processes.signal("n1", signal.SIGTERM.value, 60)
+    assert evidence.measured["exited"]
+    return {"n1": evidence}
+
+
 async def pause(cluster: Any) -> Mapping[str, Evidence]:
     await asyncio.gather(*(ask(cluster, node, "forget") for node in NODES))
     return dict(await cluster.processes.pause(["n1"]))
@@ -71,6 +78,16 @@ FAULTS = [
         answers,
         lambda seen, _: None not in seen,
         lambda made: made.processes.kill(["n1"]),
+        lambda seen, first: seen == [None, *first[1:]],
+        start,
+        lambda seen, first: None not in seen and seen[0] != first[0] and seen[1:] == first[1:],
+    ),
+    Fault(
+        "signal",
+        "signal",
+        answers,
+        lambda seen, _: None not in seen,
+        terminate,
         lambda seen, first: seen == [None, *first[1:]],
         start,
         lambda seen, first: None not in seen and seen[0] != first[0] and seen[1:] == first[1:],

@@ -67,6 +67,7 @@
 //! | `{"do": "programs"}` | Returns the report's `programs` field, with `cpu_s` set to null. |
 //! | `{"do": "start", ...}` | Starts a program, specified as in the configuration. If the command has only a `name`, restarts that program. |
 //! | `{"do": "kill", "node": "n1"}` | Kills the node's processes and returns `{"killed": 3}`. With `"name": "n1.etcd"` in place of `node`, kills only that program's main process. |
+//! | `{"do": "signal", "node": "n1", "number": 15, "main_only": false}` | Signals the processes of the node's programs, or only their main processes. Returns `{"signalled": 3}`. |
 //! | `{"do": "reap", "name": "command:1", "kill": false}` | If the program has exited, returns `{"status": 0}` and forgets the program. Otherwise returns `{"status": null}`. With `kill`, kills the program first. Programs named `command:...` do not count in `state`. |
 //! | `{"do": "pause", "node": "n1"}`, `resume` | Suspends or resumes the node's threads. |
 //! | `{"do": "cut", "fault": "f1", "links": [["n1", "n2"]], "reject": false}` | Drops all traffic from n1 to n2. With `reject`, the sender receives an error. |

@@ -251,6 +251,15 @@ SCHEDULES = (
         crowds=0,
         rates=RATES[:2],
     ),
+    # Shutdown code runs only in a planned restart, and each node stops while the previous one is still catching up.
+    Schedule("rolling-restart", [[_fault("restart", when="rolling")]], paces=(1, 2)),
+    # Maintenance rewrites files and moves leadership, and is rarely tested for a crash halfway.
+    Schedule(
+        "interrupted-command",
+        [[_fault("operator")], [_fault(family, when="command") for family in ("kill", "kill", "power", "partition")]],
+        others=0,
+        paces=(0.25, 0.5, 1),
+    ),
     # A single node cannot repair its state from a replica. It also restarts quickly, so a run has many faults.
     Schedule(
         "standalone",

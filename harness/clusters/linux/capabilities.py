@@ -73,6 +73,7 @@ def problems(*, at_bridge: bool) -> dict[str, str | None]:
         "partition": None if None in refused else refused[-1],
         **packets.problems(),
         "kill": None,
+        "signal": None,
         "pause": None,
         "memory": cgroups.problem("memory"),
         "cpu": cgroups.problem("cpu"),

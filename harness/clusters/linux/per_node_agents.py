@@ -8,10 +8,20 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Iterable, Mapping, Sequence
-from typing import TypeVar
+from typing import TypeVar, cast
 
 from splitbrain.harness.clusters.linux.fanout import Asked, ask, check
-from splitbrain.harness.contracts.cluster import Clocks, Corruption, Disks, Files, Impairment, Limits, Processes
+from splitbrain.harness.contracts.cluster import (
+    Clocks,
+    Corruption,
+    Disks,
+    Files,
+    Impairment,
+    Limits,
+    Processes,
+    Signals,
+    WipesDisks,
+)
 from splitbrain.harness.contracts.errors import HarnessError, NodeError
 from splitbrain.harness.contracts.faults import Evidence, Status
 
@@ -40,6 +50,10 @@ class SpreadProcesses:
         check(self._at, nodes)
         self.wanted -= set(nodes)
         return await ask({node: self._at[node].kill([node]) for node in nodes})
+
+    async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
+        check(self._at, [node])
+        return await cast(Signals, self._at[node]).signal(node, number, wait_s, main_only=main_only)
 
     async def start(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         check(self._at, nodes)
@@ -137,6 +151,10 @@ class SpreadDisks:
     async def lose_power(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         check(self._at, nodes)
         return await ask({node: self._at[node].lose_power([node]) for node in nodes})
+
+    async def wipe(self, node: str, volumes: Mapping[str, Sequence[str]] | None = None) -> Evidence:
+        check(self._at, [node])
+        return await cast(WipesDisks, self._at[node]).wipe(node, volumes)
 
     async def corrupt(self, nodes: Sequence[str], corruption: Corruption) -> Mapping[str, Evidence]:
         check(self._at, nodes)

@@ -8,12 +8,14 @@ import signal
 import time
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from signal import Signals
 from typing import Any, Protocol
 
 from splitbrain.harness.clusters.linux import processes
 from splitbrain.harness.clusters.linux.clocks import PatchedClocks
 from splitbrain.harness.clusters.linux.limits import CgroupLimits
 from splitbrain.harness.clusters.linux.node import ServiceNode, TracksPrograms
+from splitbrain.harness.clusters.linux.tracked_node import TrackedNode
 from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.contracts.errors import ClusterError, NodeError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
@@ -81,6 +83,22 @@ class Services:
         """Sends SIGKILL to every process of each service, and returns evidence once all of those processes have
         exited."""
         return await self._on_each(nodes, self.end)
+
+    async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
+        """See `harness.contracts.cluster.Signals`. The node is not locked during the wait."""
+        check_nodes(self._nodes, [node])
+        service, began = self._nodes[node], time.monotonic()
+        async with self._locks[node]:
+            first, pids = await to_its_end(partial(_ask_to_exit, service, number, main_only))
+        if not pids:
+            return Evidence(Status.SKIPPED, why="the node was paused or not running")
+        while (runs := any(map(processes.alive, pids))) and time.monotonic() - began < wait_s:  # noqa: ASYNC110
+            await asyncio.sleep(POLL_S)
+        measured = {"signalled_pids": pids, "exited": not runs, "stop_ms": round((time.monotonic() - began) * 1000)}
+        if isinstance(service, TrackedNode):
+            statuses = await to_its_end(lambda: [one for one in map(service.status, first) if one is not None])
+            measured |= {"exit_status": max(statuses)} if statuses else {}
+        return Evidence(Status.APPLIED, measured)
 
     async def start(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         """Starts each service that is not running, and waits until it responds. A node's clock offset is applied as
@@ -230,7 +248,7 @@ class Services:
             time.sleep(POLL_S)
 
     def _signal_all(
-        self, node: ServiceNode, number: signal.Signals, wait: Callable[[Sequence[int], float], list[int]]
+        self, node: ServiceNode, number: Signals, wait: Callable[[Sequence[int], float], list[int]]
     ) -> list[int]:
         """Sends a signal to all processes of a node's service, and repeats until no new process appears. Returns the
         signalled pids."""
@@ -246,6 +264,18 @@ class Services:
                 )
             hit += [pid for pid in new if pid not in hit]
         raise ClusterError(f"{node.name}: processes were still starting after {number.name} was sent {ROUNDS} times")
+
+
+def _ask_to_exit(node: ServiceNode, number: int, main_only: bool) -> tuple[list[int], list[int]]:
+    """Signals a running service. Returns the handles of its programs, and the pids that were signalled."""
+    pids = _program_pids(node)
+    if all(map(processes.stopped, pids)):
+        return [], []
+    first = node.before_signal() if isinstance(node, TrackedNode) else {}
+    if main_only:
+        pids = [pid for pid in pids if pid in first.values()] or pids
+    processes.send(pids, Signals(number))
+    return list(first), pids
 
 
 def _program_pids(node: ServiceNode) -> list[int]:

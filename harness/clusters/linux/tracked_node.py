@@ -85,6 +85,14 @@ class TrackedNode(ABC):
             self._started.clear()
             self.kills += 1
 
+    def before_signal(self) -> dict[int, int]:
+        """Acts like `before_kill`, and returns the pid of each running program's first process by its handle."""
+        with self._asking:
+            self._collect_exits()
+            first = {handle: self._outer(handle) for handle in self._started if self.status(handle) is None}
+            self.before_kill()
+        return first
+
     def take_exits(self) -> list[Exit]:
         """Returns the programs that have exited by themselves since the previous call."""
         with self._asking:

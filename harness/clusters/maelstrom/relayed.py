@@ -70,7 +70,7 @@ class RelayedLines(NamespaceCluster):
     @classmethod
     def probe(cls) -> Mapping[str, str | None]:
         """See `harness.contracts.cluster.Cluster`."""
-        return NamespaceCluster.probe()
+        return {**NamespaceCluster.probe(), "signal": "a signal would reach the relay too; use --cluster sim"}
 
     async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
         service = line_service(target)

@@ -35,7 +35,7 @@ from splitbrain.harness.judging.messages import MessageObserver
 T = TypeVar("T")
 
 _DISK = (*(f"disk-{kind}" for kind in IMPAIRMENTS), "power-loss", "corrupt")
-_SUPPORTED = ("partition", *PACKETS, "kill", "pause", "clock", *_DISK)
+_SUPPORTED = ("partition", *PACKETS, "kill", "signal", "pause", "clock", "wipe", *_DISK)
 
 RANGE_MS_MAX = 3_600_000.0
 

@@ -229,6 +229,19 @@ class SimDisk:
             if content is not None:
                 act(content)
 
+    def write_back(self) -> None:
+        """Makes every change durable, as the kernel does after a process has exited."""
+        self._commit(self._stamp)
+        self._renames.clear()
+        for file in self._files.values():
+            file.settle(file.settled + len(file.changes))
+
+    def erase(self) -> dict[str, int]:
+        """Removes all files. Returns the counts `erased_files` and `erased_bytes`."""
+        sizes = [len(file.current) for file in self._files.values() if file.current is not None]
+        self._files.clear()
+        return {"erased_files": len(sizes), "erased_bytes": sum(sizes)}
+
     def cut_power(self) -> dict[str, int | str]:
         """Simulates a power loss by discarding a random part of the unsynced changes. Returns the counts
         `unsynced_writes`, `lost_writes` and `torn_writes`."""

@@ -93,6 +93,11 @@ class SimDisks:
             evidence[machine.name] = Evidence(Status.APPLIED, {corruption.kind: changes})
         return evidence
 
+    async def wipe(self, node: str, volumes: Mapping[str, Sequence[str]] | None = None) -> Evidence:
+        """See `harness.contracts.cluster.WipesDisks`."""
+        self._damaged.discard(node)
+        return Evidence(Status.APPLIED, self._named([node])[0].disk.erase())
+
     def _named(self, nodes: Sequence[str]) -> list[Machine]:
         return [self._machines[node] for node in check_nodes(self._machines, nodes)]
 

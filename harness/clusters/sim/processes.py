@@ -42,6 +42,15 @@ class SimProcesses:
             evidence[machine.name] = _read(machine, STOPPED, cost)
         return evidence
 
+    async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
+        """See `harness.contracts.cluster.Signals`. A store has no shutdown code, but its unsynced data survives."""
+        [machine] = self._named([node])
+        if machine.state != RUNNING:
+            return _skipped(f"the node was {machine.state}")
+        machine.disk.write_back()
+        machine.kill()
+        return _read(machine, STOPPED, {"exited": True, "stop_ms": 0})
+
     async def start(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         """Starts the stopped nodes and waits until they serve requests.
 

@@ -17,6 +17,7 @@ from splitbrain.harness.contracts.cluster import IMPAIRMENTS, Corruption, Impair
 from splitbrain.harness.contracts.errors import UsageError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.simulated_disks import Aim
+from splitbrain.harness.contracts.volumes import Volumes
 from splitbrain.harness.images import node_roots
 
 POLL_S = 0.01
@@ -132,6 +133,14 @@ class Disks:
                 self._damaged.add(node)
             evidence[node] = Evidence(Status.APPLIED, {corruption.kind: [place.to_json() for place in places]})
         return evidence
+
+    async def wipe(self, node: str, volumes: Volumes | None = None) -> Evidence:
+        """See `harness.contracts.cluster.WipesDisks`."""
+        self._control.ask("sync", node=node)  # so that a later power loss has nothing to restore
+        self._damaged.discard(node)
+        stored = _directories(self._processes.nodes[node])
+        volumes = {"": ()} if volumes is None else volumes
+        return files.wipe(node, {stored[at]: kept for at, kept in volumes.items()})
 
 
 def _directories(node: Node) -> Mapping[str, Path]:

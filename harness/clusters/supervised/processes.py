@@ -17,6 +17,7 @@ from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.clusters.supervised.launching import launch
 from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.refusals import with_refusals
+from splitbrain.harness.clusters.supervised.signals import signalled
 from splitbrain.harness.clusters.supervised.view import View
 from splitbrain.harness.contracts.errors import NodeError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
@@ -76,6 +77,17 @@ class Processes:
     async def kill(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         """Kills all processes of the nodes immediately."""
         return self._change("kill", nodes, allowed=(RUNNING, PAUSED), wanted=STOPPED)
+
+    async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
+        """See `harness.contracts.cluster.Signals`."""
+        [named] = self._named([node])
+        if (state := self.states()[node]) != RUNNING:
+            return Evidence(Status.SKIPPED, why=f"the node was {state}")
+        self._collect_exits()
+        programs = [named.program(daemon) for daemon in named.daemons]
+        self._started = {name: one for name, one in self._started.items() if name not in programs}
+        self.killed(node)
+        return await signalled(self._control, node, programs, number, wait_s, main_only=main_only)
 
     async def pause(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         """Suspends running nodes, preserving their state."""

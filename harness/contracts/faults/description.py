@@ -32,6 +32,8 @@ class Effect(StrEnum):
     """Links are slow or unreliable."""
     SKEWS = "skews"
     """The node's wall clock is wrong."""
+    OPERATES = "operates"
+    """An operator command runs while the fault is injected."""
 
 
 STOPPING = frozenset({Effect.RESTARTS, Effect.PAUSES, Effect.REMOVES})

@@ -52,9 +52,11 @@ def _faults(experiment: Experiment, injector: FaultInjector) -> Generator:
     systems would never recover, so an ordinary schedule takes over.
     """
     plan, streams, nemesis = experiment.plan, experiment.streams, injector.nemesis
-    peers = _peers(experiment, nemesis)
+    timing = timing_of(when_of(nemesis, streams))
+    groups = _exposed_roles(experiment, nemesis)
+    peers = [node for group in groups for node in group] if timing.visits_all_roles else max(groups, key=len)
     planned = faults_of(nemesis, streams, plan.faults, plan.fault_times, plan.await_recovery, peers)
-    if plan.fault_times or not plan.extend or not timing_of(when_of(nemesis, streams)).never_heals_all:
+    if plan.fault_times or not plan.extend or not timing.never_heals_all:
         return planned
 
     def ordinary(_: object) -> Generator:
@@ -64,7 +66,7 @@ def _faults(experiment: Experiment, injector: FaultInjector) -> Generator:
     return concat(time_limit(plan.time, planned), healing([injector]), ordinary)
 
 
-def _peers(experiment: Experiment, nemesis: Nemesis) -> Sequence[str]:
-    """Returns the largest group of nodes with the same role. Only nodes that the nemesis may affect are included."""
+def _exposed_roles(experiment: Experiment, nemesis: Nemesis) -> list[list[str]]:
+    """Returns, for each role, the nodes that the nemesis may affect."""
     exposed = nemesis.nodes if isinstance(nemesis, Aimed) else experiment.plan.node_names
-    return max(([node for node in role if node in exposed] for role in experiment.system.roles.values()), key=len)
+    return [[node for node in role if node in exposed] for role in experiment.system.roles.values()]

@@ -18,6 +18,7 @@ from splitbrain.harness.contracts.faults.description import description_of
 from splitbrain.harness.contracts.nemesis import (
     ROLES,
     ChecksNodes,
+    ChoosesLate,
     CutsLinks,
     FaultImpact,
     MeetsTarget,
@@ -93,6 +94,11 @@ class Aimed:
 
     def draw(self, random: Random) -> Mapping[str, Any]:
         return self._nemesis.draw(random)
+
+    async def choose(self, cluster: Cluster, draw: Mapping[str, Any]) -> Mapping[str, Any]:
+        if isinstance(self._nemesis, ChoosesLate):
+            return await self._nemesis.choose(self._part(cluster), self._restricted(draw))
+        return {}
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
         return self._nemesis.toll(self.nodes, self._restricted(draw))

@@ -21,7 +21,7 @@ from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, HasKind
 from splitbrain.harness.contracts.command_suite import HasCommandSuite
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults import family_of
-from splitbrain.harness.contracts.faults.description import STOPPING, description_of
+from splitbrain.harness.contracts.faults.description import STOPPING, Effect, description_of
 from splitbrain.harness.contracts.nemesis import AlwaysSkipped, ChecksNodes, MeetsTarget, Nemesis
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.service import system_of
@@ -312,6 +312,10 @@ def check_nodes(experiment: Experiment) -> None:
                 _check_nemesis(nemesis, experiment.plan)
             except AlwaysSkipped as problem:
                 skipped.append(problem)
+        waiting = [part.name for part in experiment.plan.nemeses if part.options.get("when") == "command"]
+        operates = any(description_of(nemesis).has(Effect.OPERATES) for nemesis in experiment.nemeses)
+        if waiting and not operates and not experiment.plan.faults:  # shrinking may remove all commands
+            raise UsageError(f"{waiting[0]}: `when: command` waits for an operator command: add the nemesis operator")
         if skipped and len(skipped) == len(experiment.nemeses):
             raise skipped[0]
 

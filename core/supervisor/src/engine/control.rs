@@ -35,6 +35,7 @@ impl Engine {
             "programs" => Ok(self.list_programs(false)),
             "start" => self.start_program(command),
             "kill" => self.kill_command(command),
+            "signal" => self.signal_command(command),
             "reap" => self.reap_program(command),
             "pause" => self.set_paused(command, true),
             "resume" => self.set_paused(command, false),
@@ -139,6 +140,21 @@ impl Engine {
         };
         self.kill_all(&killed);
         Ok(json!({"killed": killed.len()}))
+    }
+    /// Sends a signal to the processes of a node's programs, or with `main_only` to each program's main process.
+    fn signal_command(&mut self, command: &Value) -> Reply {
+        let node = self.node(&command["node"])?;
+        let number = command["number"].as_i64().filter(|number| (1..=64).contains(number));
+        let number = number.ok_or("number: expected a signal number")? as i32;
+        let mut receivers = self.processes_of(node);
+        receivers.retain(|process| {
+            let process = &self.processes[*process];
+            !process.program.starts_with(COMMAND) && (process.is_main || command["main_only"] != true)
+        });
+        for process in &receivers {
+            self.send_signal(*process, number);
+        }
+        Ok(json!({"signalled": receivers.len()}))
     }
     /// Returns a program's exit status and then forgets the program. Returns null if the program is still running.
     ///

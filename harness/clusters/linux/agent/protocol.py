@@ -31,10 +31,10 @@ from splitbrain.harness.contracts.system import Command, Exit, Finished
 
 METHODS: Mapping[str, tuple[str, ...]] = {
     "network": ("cut", "reject", "shape", "mend"),
-    "processes": ("kill", "start", "pause", "resume", "alive"),
+    "processes": ("kill", "signal", "start", "pause", "resume", "alive"),
     "clocks": ("skew", "drift", "offsets"),
     "limits": ("limit", "lift"),
-    "disks": ("impair", "repair", "lose_power", "corrupt"),
+    "disks": ("impair", "repair", "lose_power", "corrupt", "wipe"),
     "files": ("get", "put"),
     "nodes": ("prepare", "dial", "logs", "read", "start_client", "end_client", "execute", "exits", "reports"),
 }

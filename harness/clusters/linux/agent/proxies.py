@@ -37,6 +37,10 @@ class RemoteProcesses:
     async def kill(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         return await self._agent.evidence("processes.kill", nodes)
 
+    async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
+        evidence: Evidence = await self._agent.call("processes.signal", node, number, wait_s, main_only=main_only)
+        return evidence
+
     async def start(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         return await self._agent.evidence("processes.start", nodes)
 
@@ -99,6 +103,10 @@ class RemoteDisks:
 
     async def lose_power(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         return await self._agent.evidence("disks.lose_power", nodes)
+
+    async def wipe(self, node: str, volumes: Mapping[str, Sequence[str]] | None = None) -> Evidence:
+        evidence: Evidence = await self._agent.call("disks.wipe", node, volumes)
+        return evidence
 
     async def corrupt(self, nodes: Sequence[str], corruption: Corruption) -> Mapping[str, Evidence]:
         return await self._agent.evidence("disks.corrupt", nodes, corruption)

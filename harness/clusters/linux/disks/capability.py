@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import os
 import subprocess
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.clusters.damage import PROBE, Place
@@ -36,7 +38,7 @@ OF_A_VOLUME = frozenset({"disk-full", "disk-read-only", "disk-hang", "power-loss
 service starts."""
 
 
-NEEDS = (*(f"disk-{kind}" for kind in IMPAIRMENTS), "power-loss", "corrupt")
+NEEDS = (*(f"disk-{kind}" for kind in IMPAIRMENTS), "power-loss", "corrupt", "wipe")
 """The capabilities that this module provides."""
 
 
@@ -132,6 +134,10 @@ class Disks:
 
     async def corrupt(self, nodes: Sequence[str], corruption: Corruption) -> Mapping[str, Evidence]:
         return await self._on_each(nodes, partial(self._corrupt, corruption))
+
+    async def wipe(self, node: str, volumes: Mapping[str, Sequence[str]] | None = None) -> Evidence:
+        """See `harness.contracts.cluster.WipesDisks`."""
+        return (await self._on_each([node], partial(self._wipe, volumes)))[node]
 
     def close(self) -> None:
         """Thaws frozen file systems and detaches strace, so that neither blocks the removal of a node. Idempotent."""
@@ -249,6 +255,17 @@ class Disks:
             return Evidence(Status.SKIPPED, why="there is no data that could be damaged")
         state.damaged = state.damaged or corruption.kind != "snapshot"
         return Evidence(Status.APPLIED, {corruption.kind: [place.to_json() for place in places]})
+
+    def _wipe(self, volumes: Mapping[str, Sequence[str]] | None, node: ServiceNode) -> Evidence:
+        state = self._states[node.name]
+        if state.trouble is not None and state.trouble.impairment.kind in ("hang", "read-only", "full"):
+            return Evidence(Status.SKIPPED, why=f"{state.trouble.fault} impairs this disk already")
+        state.damaged = False
+        if volumes is None:
+            return files.wipe(node.name, {node.data: ()})
+        root = node.data.parts[:4]
+        assert root[1::2] == ("proc", "root"), "a container's files are reached through /proc/PID/root"
+        return files.wipe(node.name, {Path(*root, os.path.normpath(at).lstrip("/")): volumes[at] for at in volumes})
 
     def _volume(self, node: ServiceNode) -> Volume:
         own = self._volumes.get(node.name)

@@ -12,15 +12,16 @@ import errno
 import os
 import stat
 import time
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import Any
 
 from splitbrain.harness.clusters import damage
 from splitbrain.harness.clusters.damage import PROBE, Place
 from splitbrain.harness.contracts.cluster import Corruption
 from splitbrain.harness.contracts.errors import ClusterError
+from splitbrain.harness.contracts.faults import Evidence, Status
 
 FILES_MAX = 100_000
 """The maximum number of files to examine in a data directory."""
@@ -104,6 +105,39 @@ def corrupt(directory: Path, corruption: Corruption, kept: dict[Place, bytes]) -
             elif before:
                 os.pwrite(file, damage.flipped(before, place), place.offset)
     return places
+
+
+def wipe(node: str, directories: Mapping[Path, Collection[str]]) -> Evidence:
+    """Empties directories for good. Each maps to the relative paths that must stay. Raises `ClusterError`."""
+    erased: list[int] = []
+    with explained(f"{node}: erasing its files"):
+        for directory, kept in directories.items():
+            with opened(directory) as top:
+                _empty(top, [PurePosixPath(path).parts for path in (*kept, "lost+found")], erased)
+                os.fsync(top)
+    return Evidence(Status.APPLIED, {"erased_files": len(erased), "erased_bytes": sum(erased)})
+
+
+def _empty(here: int, kept: Sequence[Sequence[str]], erased: list[int]) -> None:
+    """Removes the entries of a directory, and appends the size of each regular file to `erased`."""
+    for name in sorted(os.listdir(here)):
+        inside = [parts[1:] for parts in kept if parts[0] == name]
+        if not all(inside):
+            continue
+        status = os.stat(name, dir_fd=here, follow_symlinks=False)
+        if not stat.S_ISDIR(status.st_mode):
+            os.unlink(name, dir_fd=here)
+            erased += [status.st_size] * stat.S_ISREG(status.st_mode)
+            continue
+        below = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=here)
+        try:
+            if not status.st_mode & stat.S_IWUSR:
+                os.fchmod(below, 0o700)
+            _empty(below, inside, erased)
+        finally:
+            os.close(below)
+        if not inside:
+            os.rmdir(name, dir_fd=here)
 
 
 def probe(directory: Path) -> dict[str, Any]:

@@ -21,11 +21,12 @@ from splitbrain.harness.contracts.generators import concat, synchronize
 from splitbrain.harness.contracts.generators import nemesis as on_nemesis
 from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, node
-from splitbrain.harness.contracts.nemesis import Nemesis
+from splitbrain.harness.contracts.nemesis import ChoosesLate, Nemesis
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.renamed import renamed_arguments, renamed_attributes
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.running.execution.active_faults import InForce
+from splitbrain.harness.running.execution.faults.interrupting import board_of
 from splitbrain.harness.running.execution.faults.timing import Scene, timing_of
 
 _NETWORK = frozenset({"partition", "reject", *PACKETS})
@@ -92,7 +93,8 @@ class FaultInjector:
     ) -> None:
         self.nemesis = nemesis
         self._cluster = cluster
-        self._scene = Scene(leaders or (lambda: target.primaries(cluster)), nemesis.interval_s, recovery_s)
+        leaders = leaders or (lambda: target.primaries(cluster))
+        self._scene = Scene(leaders, nemesis.interval_s, recovery_s, board_of(cluster))
         self._account = in_force
         self._faults: dict[str, Fault] = {}
         self.last_number = 0
@@ -149,6 +151,8 @@ class FaultInjector:
     async def _start(self, value: Mapping[str, Any]) -> dict[str, Any]:
         draw, since = dict(value["draw"]), self._account.changes
         aim = await timing_of(draw.get("when")).wait(self._scene, draw)
+        if isinstance(self.nemesis, ChoosesLate):
+            draw |= await self.nemesis.choose(self._cluster, draw)
         fault = Fault(value["fault"], self.nemesis.family, draw)
         toll = self.nemesis.toll(self._account.nodes, draw)
         if why := await self._account.enter(fault.id, toll, since):

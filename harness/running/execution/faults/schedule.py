@@ -47,6 +47,15 @@ FAILOVER = "failover"
 ROTATION = "rotation"
 """The value of `when` that keeps a different majority of the nodes running in each round (see `rotation`)."""
 
+ROLLING = "rolling"
+"""The value of `when` that visits every node in turn (see `rolling`)."""
+
+COMMAND = "command"
+"""The value of `when` that delays a fault until an operator command is running (see `interrupting`)."""
+
+OPERATED = "operated"
+"""A value of `targets` that selects the node on which that command runs. The node is stored under this key."""
+
 OPENING_DRAWS = 64
 """The number of random candidates that are generated to choose the first fault of a nemesis.
 

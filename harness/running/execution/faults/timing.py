@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass
+from random import Random
 from typing import Any
 
 from splitbrain.harness.contracts.generators.protocol import Generator
@@ -13,14 +14,19 @@ from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.running.execution.faults.election import election
 from splitbrain.harness.running.execution.faults.failover import failovers
 from splitbrain.harness.running.execution.faults.handover import handovers, quiet_in_handovers
+from splitbrain.harness.running.execution.faults.interrupting import CommandBoard
 from splitbrain.harness.running.execution.faults.pacing import paced
+from splitbrain.harness.running.execution.faults.rolling import rolling
 from splitbrain.harness.running.execution.faults.rotation import rotation
 from splitbrain.harness.running.execution.faults.schedule import (
+    COMMAND,
     ELECTION,
     FAILOVER,
     FOLLOWERS,
     HANDOVER,
+    OPERATED,
     PRIMARIES,
+    ROLLING,
     ROTATION,
     schedule,
 )
@@ -31,6 +37,9 @@ PATIENCE_INTERVALS = 2.0
 PATIENCE_S_MAX = 60.0
 """The maximum wait for a leader election. It must be below the two-minute timeout of nemesis operations."""
 
+_COMMAND_SHARE_MAX = 1.2
+"""The latest moment of a fault, as a share of a command's duration. Above 1, so that some faults follow the command."""
+
 
 @dataclass(slots=True)
 class Scene:
@@ -39,6 +48,7 @@ class Scene:
     leaders: Callable[[], Awaitable[Sequence[str]]]
     interval_s: float
     recovery_s: float
+    commands: CommandBoard
     deposed: Sequence[str] = ()
 
     def patience_s(self, least_s: float = 0) -> float:
@@ -56,6 +66,9 @@ class Timing:
 
     never_heals_all = False
     """Whether some fault is active at all times."""
+
+    visits_all_roles = False
+    """Whether the schedule needs all nodes that the nemesis may affect, instead of only those of the largest role."""
 
     def faults(
         self, nemesis: Nemesis, streams: Streams, nodes: Sequence[str], only: Collection[str], patience_s: float
@@ -124,7 +137,37 @@ class _Rotation(Timing):
         return rotation(nemesis, streams, nodes, only, patience_s)
 
 
-_TIMINGS = {ELECTION: _Election, FAILOVER: _Failover, HANDOVER: _Handover, ROTATION: _Rotation}
+class _Rolling(Timing):
+    visits_all_roles = True
+
+    def faults(
+        self, nemesis: Nemesis, streams: Streams, nodes: Sequence[str], only: Collection[str], patience_s: float
+    ) -> Generator:
+        return rolling(nemesis, streams, nodes, only, patience_s)
+
+
+class _Command(Timing):
+    async def wait(self, scene: Scene, draw: dict[str, Any]) -> dict[str, Any]:
+        await scene.name_leaders(draw)  # beforehand, because asking may take longer than the command
+        running = await scene.commands.next(min(scene.commands.gap_s, PATIENCE_S_MAX))
+        if running is None:
+            return {"timed": "after waiting in vain for an operator command"}
+        if "aim" not in draw:  # an aimed fault waits for its own event
+            await running.progress(Random(f"command/{draw.get('seed')}").uniform(0, _COMMAND_SHARE_MAX))
+        draw[OPERATED] = [running.node]
+        running.is_interrupted = not running.ended.is_set()
+        moment = "during" if running.is_interrupted else "just after"
+        return {"timed": f"{moment} the operator command {running.name} on {running.node}"}
+
+
+_TIMINGS = {
+    COMMAND: _Command,
+    ROLLING: _Rolling,
+    ELECTION: _Election,
+    FAILOVER: _Failover,
+    HANDOVER: _Handover,
+    ROTATION: _Rotation,
+}
 
 
 def timing_of(when: Any) -> Timing:

@@ -21,7 +21,8 @@ impl Engine {
         match command["do"].as_str().unwrap_or("") {
             "power" => self.cut_power(command),
             "sync" => {
-                for disk in self.disks.values_mut() {
+                let only = command.get("node").map(|name| self.node(name)).transpose()?;
+                for (_, disk) in self.disks.iter_mut().filter(|(node, _)| only.is_none_or(|only| only == **node)) {
                     let everything = disk.begin_sync(Scope::Everything);
                     disk.finish_sync(everything);
                 }

@@ -1,0 +1,125 @@
+"""Runs the operator commands and membership changes that a target file describes."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+from splitbrain.harness.contracts.client import Failed, Indeterminate
+from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, WipesDisks, whole
+from splitbrain.harness.contracts.errors import NodeError, Unsupported
+from splitbrain.harness.contracts.service import system_of
+from splitbrain.harness.contracts.system import Command, System
+from splitbrain.harness.contracts.target import OperatorCommand
+from splitbrain.harness.contracts.volumes import own_volumes
+from splitbrain.targets.operator_commands import operator_command
+from splitbrain.targets.program.http import Requests
+from splitbrain.targets.program.operator_fields import MembershipFields, OperatorEntry
+from splitbrain.targets.request_errors import NotSent, Refusal, plain
+
+if TYPE_CHECKING:
+    from splitbrain.targets.program.described import Described
+
+_LOG = "operator"
+_MEMBERSHIP_S_MAX = 20.0
+
+
+def described_command(target: Described, entry: OperatorEntry) -> OperatorCommand:
+    """Returns the operator command for an entry of the field `operator`."""
+    if entry.command is not None:
+        return OperatorCommand(partial(_execute, target, entry.command), entry.node or "")
+    return operator_command(partial(_send, target, str(entry.request)), entry.node or "")
+
+
+async def _send(target: Described, request: str, cluster: Cluster, node: str) -> None:
+    if (port := target.port_of(node)) is None:
+        raise NotSent(f"{node} has no port")
+    connection = Requests(partial(cluster.dial, node, port), f"{node}:{port}")
+    try:
+        method, path = request.split(" ", 1)
+        answer = await connection.ask(method, path)
+    finally:
+        connection.drop()
+    if answer.status >= 300:
+        raise Refusal(answer.status, plain(f"status {answer.status} {answer.body}"))
+
+
+async def _execute(
+    target: Described, words: Sequence[str], cluster: Cluster, node: str, timeout_s: float | None = None, **values: str
+) -> str:
+    """Runs a command and returns its output. Raises `Failed` if the node is down, and `Indeterminate` if the command
+    does not succeed."""
+    if not isinstance(cluster, RunsCommands):
+        raise Unsupported(f"cluster {cluster.name} cannot run commands on its nodes")
+    argv = target.placeholders(cluster.place(node)).words(words, **values)
+    try:
+        finished = await cluster.execute(node, Command(argv, timeout_s=timeout_s, log=_LOG))
+    except NodeError as problem:
+        raise Failed({"type": "not-sent", "text": str(problem)}) from problem
+    if finished.status:
+        ending = "timed out" if finished.timed_out else f"ended with status {finished.status}"
+        text = f"{shlex.join(argv)[:100]} {ending}: {finished.output.strip()[-150:] or 'no output'}"
+        raise Indeterminate({"type": "command", "text": plain(text)})
+    return finished.output
+
+
+class DescribedMembership:
+    """The membership changes of a target file. See `harness.contracts.target.Membership`."""
+
+    def __init__(self, target: Described, fields: MembershipFields) -> None:
+        self._target = target
+        self._fields = fields
+        self._absent: set[str] = set()
+        self.needs = frozenset({"kill", "wipe"} if fields.fresh else ())
+
+    async def members(self, cluster: Cluster) -> Sequence[str]:
+        entire = whole(cluster)
+        try:
+            output = await self._run(cluster, self._fields.members)
+        except (Failed, Indeterminate) as problem:
+            raise NodeError(f"{self._target.name} did not report its members: {problem.error['text']}") from problem
+        assert isinstance(entire, RunsCommands), "a command has just run"
+        words, system = {word.rstrip(".") for word in re.findall(r"[\w.-]+", output)}, self._system(cluster)
+        addresses = entire.place(cluster.nodes[0]).addresses
+        return [node for node in cluster.nodes if words & {*system.node(node).names, addresses[node]}]
+
+    async def leave(self, cluster: Cluster, node: str) -> None:
+        self._absent.add(node)
+        await self._run(cluster, self._fields.leave, node)
+
+    async def join(self, cluster: Cluster, node: str) -> None:
+        assert cluster.processes is not None, "a cluster that runs commands can kill and start nodes"
+        if self._fields.fresh:
+            disks: object = cluster.disks
+            assert isinstance(disks, WipesDisks), "a run is refused before it starts on any other cluster"
+            await cluster.processes.kill([node])
+            await disks.wipe(node, own_volumes(self._system(cluster), node))
+        try:
+            await self._run(cluster, self._fields.join, node)
+        finally:  # the command may have taken effect, and a removed member may have exited
+            with suppress(NodeError):  # the node's exit is reported
+                await cluster.processes.start([node])
+        self._absent.discard(node)
+
+    def _system(self, cluster: Cluster) -> System:
+        return system_of(self._target, whole(cluster).nodes)
+
+    async def _run(self, cluster: Cluster, words: Sequence[str], member: str | None = None) -> str:
+        entire, system = whole(cluster), self._system(cluster)
+        if self._fields.node:
+            candidates = system.select([self._fields.node])
+        else:
+            role = system.node(member or cluster.nodes[0]).role
+            others = [node for node in system.roles[role] if node != member]
+            leaders = await self._target.primaries(entire)
+            candidates = sorted(others, key=lambda node: (node in self._absent, node not in leaders))
+        alive = await entire.processes.alive() if entire.processes else {}
+        if (node := next(filter(alive.get, candidates), None)) is None:
+            raise Failed({"type": "not-sent", "text": "no other member is running"})
+        addresses = entire.place(node).addresses if isinstance(entire, RunsCommands) else {}
+        values = {"member": member, "member_address": addresses.get(member, "")} if member else {}
+        return await _execute(self._target, words, entire, node, _MEMBERSHIP_S_MAX, **values)
