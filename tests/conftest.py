@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import signal
+from collections.abc import Iterator
 
 import hypothesis
 import pytest
@@ -18,6 +19,14 @@ hypothesis.settings.load_profile("seeded")
 
 CLUSTERS = ("docker", "process", "ssh")
 """The markers of tests on real nodes."""
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _private_secret_store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Keeps the secrets of the tests' runs out of the user's own store."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        yield
 
 
 def pytest_configure() -> None:

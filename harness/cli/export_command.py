@@ -34,17 +34,17 @@ if TYPE_CHECKING:
 @click.option(
     "--include",
     "public",
-    metavar="FILE",
+    metavar="FILE|VARIABLE",
     multiple=True,
-    type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="Include this file even if it appears to contain a secret, such as a test key. Repeatable.",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="Include the value of this variable, or this file and the secrets that come from it. Repeatable.",
 )
 @json_option
 def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, ...], as_json: bool) -> int:
     """Pack RUN into one file, so that `splitbrain replay FILE` can replay the run on another machine.
 
-    The file holds the plan, the history, the logs, and the target's own scripts and data files. Files that seem to
-    hold secrets are left out.
+    The file holds the plan, the history, the logs, and the target's own scripts and data files. Secrets are left
+    out, and the command lists the variables that supply them.
     """
     from splitbrain.harness.contracts.errors import UsageError
     from splitbrain.harness.running.replay.exporting import export
@@ -54,7 +54,9 @@ def command(run: Path, output: Path | None, programs: bool, public: tuple[Path, 
     if output and output.exists() and not output.is_file():
         raise UsageError(f"cannot export to {output}: the path exists and is not a regular file")
     place = folder.path.resolve()
-    written = export(folder, output or Path(f"{place.parent.name}-{place.name}.zip"), programs=programs, public=public)
+    files, variables = [path for path in public if path.exists()], [str(path) for path in public if not path.exists()]
+    file = output or Path(f"{place.parent.name}-{place.name}.zip")
+    written = export(folder, file, programs=programs, public=files, variables=variables)
     echo(json.dumps(written.to_json() | {"exit_code": 0}) if as_json else "\n".join(_lines(written)))
     return 0
 
@@ -65,4 +67,7 @@ def _lines(written: Export) -> Iterator[str]:
         yield f"  programs and libraries not included: {written.programs_left_out}; --programs adds them"
     yield from (f"  the other machine needs the image {image}" for image in sorted(written.images))
     yield from (f"  left out {path}: {why}" for path, why in written.withheld.items())
+    if written.variables:
+        yield f"  the other machine needs the variables {', '.join(written.variables)}; --include NAME adds a value"
+    yield from (f"  note: the text of {name} is also written elsewhere in the plan" for name in written.visible)
     yield f"  replay it with: splitbrain replay {shlex.quote(str(written.file))}"

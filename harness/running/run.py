@@ -30,7 +30,7 @@ from splitbrain.harness.running.execution.lifecycle import Progress, run_on_clus
 from splitbrain.harness.running.execution.live_checks import Stop
 from splitbrain.harness.running.execution.streaming import Watched, ending, watching
 from splitbrain.harness.running.execution.watchdog import crashes
-from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning import plan_file, unmasked
 from splitbrain.harness.running.planning.experiment import Experiment, admit
 from splitbrain.harness.running.replay import violation_messages
 from splitbrain.harness.running.results import default_claims, likely_mistakes, node_errors
@@ -166,17 +166,21 @@ def explain(outcome: Outcome, progress: Progress | None = None) -> None:
 def conclude(experiment: Experiment, folder: RunFolder) -> Outcome:
     """Judges a finished run again and saves the result, retaining any harness failure recorded during the run.
 
-    Raises `HistoryError` if the history is invalid.
+    Raises `HistoryError` if the history is invalid, and `UsageError` if the verdict changes without a masked secret.
     """
-    return keep(assess(experiment, folder, problem=_stored_problem(folder)))
+    outcome, confidential = assess(experiment, folder, problem=_stored(folder, "problem")), experiment.confidential
+    is_changed = _stored(folder, "verdict") not in (None, outcome.verdict.value)
+    if is_changed and outcome.history and unmasked.needs(confidential.absent.values(), outcome.history, folder.logs):
+        confidential.require()
+    return keep(outcome)
 
 
-def _stored_problem(folder: RunFolder) -> str | None:
+def _stored(folder: RunFolder, field: str) -> str | None:
     try:
-        problem = json.loads(folder.verdict.read_text(encoding="utf-8"))["problem"]
+        text = json.loads(folder.verdict.read_text(encoding="utf-8"))[field]
     except (OSError, ValueError, KeyError, TypeError):
         return None
-    return problem if isinstance(problem, str) else None
+    return text if isinstance(text, str) else None
 
 
 def _joined(problem: str | None, *more: str) -> str | None:

@@ -10,10 +10,10 @@ from typing import Any
 from pydantic import ValidationError
 
 from splitbrain.harness.contracts.suggestions import listed, no_such
-from splitbrain.harness.running.planning import documents, target_files
+from splitbrain.harness.running.planning import documents, target_files, withholding
 from splitbrain.harness.running.planning.documents import Document
 from splitbrain.harness.running.planning.literal_secrets import withheld
-from splitbrain.targets.compose import planning, references, service_images, settings
+from splitbrain.targets.compose import planning, provenance, references, secret_mounts, service_images, settings
 from splitbrain.targets.compose.fields import SETTINGS
 from splitbrain.targets.compose.planned import PlannedService, escaped, role_of
 from splitbrain.targets.compose.project import Project
@@ -43,7 +43,7 @@ _log = logging.getLogger(__name__)
 
 def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     """Fetches the images, and returns the `target` field of a plan, without any secrets. Raises `PlanError`."""
-    project, document = settings.read(file, options)
+    project, document = settings.read(file, options, tokens=True)
     for note in project.notes:
         _log.warning("note: %s", note)
     folder = file.parent.resolve()
@@ -74,10 +74,14 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         raise document.error(NOTHING_TO_CHECK.format(service=list(services)[-1], file=project.document.file))
     if pool := references.pool(project.content):
         described["subnet"] = str(pool.subnet)
-    if not chosen.start_date and (date := start_dates.after_certificates(described, project.files[0].parent)):
+    if not chosen.start_date and (
+        date := start_dates.after_certificates(provenance.revealed(described), project.files[0].parent)
+    ):
         described["start_date"] = date
-    kept = withheld(described, [*project.files, file], project.environment.used)
-    return {"name": _name(chosen, project, file, document), target_files.COMPOSE: kept}
+    described, origins = provenance.stored(described)
+    kept = withheld(described, [*project.files, file])
+    target = {"name": _name(chosen, project, file, document), target_files.COMPOSE: kept}
+    return withholding.with_secrets(target, secret_mounts.of(services.values(), project.files[0].parent), origins)
 
 
 def outline(file: Path) -> dict[str, list[int]]:

@@ -9,6 +9,7 @@ from pathlib import Path
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.running.planning import documents
 from splitbrain.targets.compose.interpolation import Lookup, substitute
+from splitbrain.targets.compose.provenance import Variable, revealed
 from splitbrain.targets.compose.tree import Budget
 
 _SKIPPED = re.compile(r"(?:\s+|#[^\n]*)*+")
@@ -40,9 +41,11 @@ def read(
     text, budget = documents.read_text(file), budget or Budget()
     budget.spend(1, len(text), str(file), None)
     found: dict[str, str] = {}
+    used: list[str | None] = []
 
     def lookup(name: str) -> str | None:
-        return value if (value := outer(name)) is not None else found.get(name, (earlier or {}).get(name))
+        used.append(value if (value := outer(name)) is not None else found.get(name, (earlier or {}).get(name)))
+        return used[-1]
 
     position, line = 0, 1
     while (start := _skip(text, position)) < len(text):
@@ -54,7 +57,8 @@ def read(
             if not key[2]:
                 found |= {} if (inherited := outer(key[1])) is None else {key[1]: inherited}
             elif value := _VALUE.match(text, position):
-                found[key[1]], position = _value(value, lookup), value.end()
+                found[key[1]], position = Variable(revealed(_value(value, lookup)), key[1], file, used), value.end()
+                used.clear()
             else:
                 raise ValueError(f"the value of {key[1]} has no closing quote")
             if "\0" in found.get(key[1], ""):
@@ -71,7 +75,11 @@ def read_raw(file: Path, outer: Lookup, budget: Budget) -> dict[str, str]:
     text = documents.read_text(file)
     budget.spend(text.count("\n"), len(text), str(file), None)
     lines = (line.lstrip().removesuffix("\r").partition("=") for line in text.replace("\0", "").split("\n"))
-    found = {name: value if equals else outer(name) for name, equals, value in lines if name[:1] not in ("", "#")}
+    found = {
+        name: Variable(value, name, file) if equals else outer(name)
+        for name, equals, value in lines
+        if name[:1] not in ("", "#")
+    }
     return {name: value for name, value in found.items() if value is not None}
 
 

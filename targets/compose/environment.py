@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.running.planning.documents import Document, Location
+from splitbrain.targets.compose import provenance
 from splitbrain.targets.compose.interpolation import Lookup, substitute
 from splitbrain.targets.compose.tree import Budget
 
@@ -18,20 +19,29 @@ class Environment:
     """The variables that a compose file can refer to.
 
     `fixed` takes precedence over the environment of this process, which takes precedence over `defaults`. `used`
-    collects the variables that were taken from this process.
+    collects the variables that were taken from this process. With `tokens`, free-text fields get tokens instead of
+    values (see `provenance`).
     """
 
     fixed: Mapping[str, str] = field(default_factory=dict)
     defaults: dict[str, str] = field(default_factory=dict)
     used: dict[str, str] = field(default_factory=dict)
+    tokens: bool = False
 
     def get(self, name: str) -> str | None:
         """Returns the value of a variable, or None if it is not set."""
         if name in self.fixed:
             return self.fixed[name]
         if name in os.environ:
-            return self.used.setdefault(name, os.environ[name])
-        return self.defaults.get(name)
+            return self._given(provenance.Variable(self.used.setdefault(name, os.environ[name]), name))
+        return self._given(self.defaults[name]) if name in self.defaults else None
+
+    def as_text(self, value: str | None) -> str | None:
+        """Returns what a free-text field holds for the value of a variable."""
+        return provenance.marked(value and self._given(value))
+
+    def _given(self, value: str) -> str:
+        return value if self.tokens else str(value)
 
 
 @dataclass(slots=True)
@@ -67,11 +77,12 @@ def interpolated(
         return value
     unset: list[str] = []
     try:
-        if "\0" in (text := substitute(value, lookup, unset=unset)):
+        if "\0" in (plain := provenance.revealed(substitute(value, lookup, unset=unset))):
             raise ValueError("a value cannot contain a zero byte")
+        text = provenance.with_tokens(value, plain, location, lookup, Path(document.file).parent)
     except ValueError as problem:
         raise document.error(f"{'.'.join(map(str, location))}: {problem}", location) from None
-    journal.budget.spend(0, max(len(text), len(value)), document.file, document.line(location))
+    journal.budget.spend(0, max(len(text), len(plain), len(value)), document.file, document.line(location))
     for name in unset:
         journal.unset.setdefault(name, (document, location))
     return text

@@ -80,7 +80,7 @@ class _Loader:
         def inherited(name: str) -> str | None:
             value = self.environment.get(name)
             self.journal.budget.spend(0, len(value or ""), document.file, None)
-            return value
+            return self.environment.as_text(value)
 
         value = interpolated(document, document.value, (), self.environment.get, self.journal)
         return normalized(tree_of(replace(document, value=value)), folder, inherited)

@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.planning import documents
 from splitbrain.harness.running.planning.documents import Document
-from splitbrain.targets.compose import env_files, ignoring, loading, references, support, syntax
+from splitbrain.targets.compose import env_files, ignoring, loading, provenance, references, support, syntax
 from splitbrain.targets.compose.environment import Environment, Journal
 from splitbrain.targets.compose.fields import (
     DEFAULT_NETWORK,
@@ -62,12 +62,14 @@ def load(
     ignored: Collection[str] = (),
     join_networks: bool = False,
     overrides: Sequence[Path] = (),
+    tokens: bool = False,
 ) -> Project:
     """Loads a parsed compose file, and merges the files in `overrides` into it. Raises `PlanError` with file and line.
 
-    `ignored` lists what to leave out (see `ignoring`). `join_networks` puts all services on one network.
+    `ignored` lists what to leave out (see `ignoring`). `join_networks` puts all services on one network. For `tokens`,
+    see `Environment`.
     """
-    environment, journal = Environment(variables or {}), Journal()
+    environment, journal = Environment(variables or {}, tokens=tokens), Journal()
     root = loading.combined([document, *map(syntax.read, overrides)], environment, journal, ignored)
     document = Sourced.of(ignoring.without(root, ignored), document.file)
     if not isinstance(document.value.get("services"), dict):
@@ -153,7 +155,8 @@ def _completed(
     labels = read("label_file", [(path, True, None) for path in service.label_file])
     implied = dict.fromkeys(references.implied_dependencies(content, service), Dependency())
     fields = {
-        "environment": {**variables, **service.environment},
+        "environment": {key: environment.as_text(value) for key, value in variables.items()} | service.environment,
+        "build": service.build and service.build.model_copy(update={"args": provenance.revealed(service.build.args)}),
         "labels": {**labels, **service.labels},
         "depends_on": implied | service.depends_on,
         "volumes": list({one.target: one for one in service.volumes}.values()),
@@ -162,7 +165,8 @@ def _completed(
 
 
 def _filled(file: Content, environment: Environment) -> Content:
-    return file.model_copy(update={"content": environment.get(file.environment)}) if file.environment else file
+    content = environment.as_text(environment.get(file.environment)) if file.environment else file.content
+    return file.model_copy(update={"content": content})
 
 
 def _on_one_network(content: ComposeFile) -> ComposeFile:

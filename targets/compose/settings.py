@@ -54,11 +54,11 @@ class Settings(Reading, TestFields):
     one_shot: Names = Field([])
 
 
-def read(file: Path, options: Mapping[str, Any]) -> tuple[Project, Document]:
+def read(file: Path, options: Mapping[str, Any], *, tokens: bool = False) -> tuple[Project, Document]:
     """Loads a compose file and its settings. Raises `PlanError`.
 
     `file` is either the compose file or a separate settings file. Returns the project, and the settings as a document
-    whose value is a mapping. `options` override the settings.
+    whose value is a mapping. `options` override the settings. For `tokens`, see `Environment`.
     """
     document = syntax.read(file)
     top = document.value if isinstance(document.value, dict) else {}
@@ -72,7 +72,7 @@ def read(file: Path, options: Mapping[str, Any]) -> tuple[Project, Document]:
         sections = [tree.holding({SETTINGS: tree.value[SETTINGS]}) for tree in trees if SETTINGS in tree.entries]
         own = _section(Sourced.of(reduce(merging.merged, sections, trees[0].holding({})), document.file))
     given = {name: value for name, value in {**own.value, **options}.items() if name in Reading.model_fields}
-    reading = validated(Reading, interpolated(own, given, (), Environment().get), own)
+    reading = validated(Reading, interpolated(own, given, (SETTINGS,), Environment(tokens=tokens).get), own)
     # A compose file that uses ${PWD} expects to be run from its own directory, not from that of the separate file.
     directory = {"PWD": str(Path(document.file).resolve().parent)} if is_separate else {}
     try:
@@ -83,6 +83,7 @@ def read(file: Path, options: Mapping[str, Any]) -> tuple[Project, Document]:
             ignored=reading.ignore,
             join_networks=reading.join_networks,
             overrides=overrides,
+            tokens=tokens,
         )
     except project.UnknownProfile as problem:
         raise own.error(str(problem), ("profiles",)) from None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
@@ -60,9 +61,17 @@ class Compose(Described):
     @staticmethod
     def read(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         """Fetches the images of a compose file, and returns the `target` field of the plan. Raises `PlanError`."""
-        from splitbrain.targets.compose import description  # not needed to execute a plan
+        from splitbrain.targets.compose import description, provenance  # not needed to execute a plan
 
-        return description.of(file, options)
+        with provenance.readable_errors():
+            return description.of(file, options)
+
+    @staticmethod
+    def variables(file: Path) -> dict[str, str]:
+        """Returns the variables of an environment file. Raises `PlanError`."""
+        from splitbrain.targets.compose import env_files
+
+        return env_files.read(file, os.environ.get)
 
     @staticmethod
     def outline(file: Path) -> dict[str, list[int]]:

@@ -12,9 +12,10 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Fie
 from splitbrain.harness.clusters.linux.programs import check_path
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.running.planning import withholding
 from splitbrain.harness.running.planning.documents import Location
 from splitbrain.targets.program import command_line, templates
-from splitbrain.targets.program.variables import substituted
+from splitbrain.targets.program.variables import in_word, resolved, substituted
 
 ONE = ("name", "address", "port", "number", "role", "hostname")
 """The placeholders that describe a single node."""
@@ -72,7 +73,9 @@ def _words(raw: object, info: ValidationInfo) -> object:
     if folder is None or not isinstance(raw, list) or not all(isinstance(word, str | int | float) for word in raw):
         return raw
     words = [str(word).replace(f"{{{FOLDER}}}", str(folder)) for word in raw]
-    words = [word if command_line.is_script(words[:place]) else substituted(word) for place, word in enumerate(words)]
+    words = [
+        word if command_line.is_script(words[:place]) else in_word(word, folder) for place, word in enumerate(words)
+    ]
     if words and words[0].startswith("."):
         beside(folder, words[0])
     return [str(folder / word) if word and (folder / word).is_file() else word for word in words]
@@ -95,7 +98,7 @@ def _variable(text: str, info: ValidationInfo) -> str:
 
 
 def _number(raw: object, info: ValidationInfo) -> object:
-    return substituted(raw) if isinstance(raw, str) and folder_of(info) else raw
+    return resolved(raw) if isinstance(raw, str) and folder_of(info) else raw
 
 
 def _seconds(raw: object) -> float:
@@ -140,7 +143,7 @@ def _content(raw: object, info: ValidationInfo) -> object:
     """Returns the contents of the named file if `raw` is a reference such as `{from: kv.conf}`, and otherwise `raw`."""
     folder = folder_of(info)
     if isinstance(raw, Mapping) and list(raw) == ["from"] and folder is not None:
-        return beside(folder, str(raw["from"])).read_text(encoding="utf-8")
+        return withholding.embedded(beside(folder, str(raw["from"])), folder)
     return raw
 
 

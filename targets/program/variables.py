@@ -1,42 +1,48 @@
 """References from a target file to splitbrain's own environment variables: `${NAME}` and `${NAME:-default}`.
 
-A reference normally stays in the plan and is resolved for each run, because the value may be a secret
-(`harness.running.planning.confidential`). A default, or a value that is too short to be treated as a secret, is
-substituted when the file is read. It thus becomes part of the plan.
+A reference stays in the plan and is resolved for each run, because any value may be a secret
+(`harness.running.planning.confidential`). Only a default, a number of nodes, a port and a file name are substituted
+when the file is read, and thus become part of the plan.
 """
 
 from __future__ import annotations
 
 import os
 import re
+from pathlib import Path
 
-from splitbrain.harness.running.planning.literal_secrets import CHARS_MIN, withheld
+from splitbrain.harness.running.planning.literal_secrets import CHARS_MIN, is_secret_name
 from splitbrain.targets.program.templates import VARIABLES
 
 _REFERENCE = re.compile(r"\$\{([A-Za-z_]\w*)(?::-([^{}]*))?\}", re.ASCII)
 
 
 def substituted(text: str, *, defaults: bool = True) -> str:
-    """Replaces `${NAME}` references with their values, but only with short values and defaults.
-
-    All other references stay in `text`.
+    """Replaces each `${NAME:-default}` with `${NAME}` if the variable has a value, and otherwise with the default.
 
     If `defaults` is false, a reference with a default is left for the program that reads the text.
     """
 
     def replacement(found: re.Match[str]) -> str:
-        (name, default), value = found.groups(), os.environ.get(found[1])
-        if name.lower() in VARIABLES or (default is not None and not defaults):
+        name, default = found.groups()
+        if name.lower() in VARIABLES or default is None or not defaults:
             return found[0]
-        if default is not None and not value:
-            return default
-        is_plain = value is not None and len(value) < CHARS_MIN and not _is_secret_name(name)
-        return str(value) if is_plain else f"${{{name}}}"
+        return f"${{{name}}}" if os.environ.get(name) else default
 
     return _REFERENCE.sub(replacement, text)
 
 
-def _is_secret_name(name: str) -> bool:
-    """Returns whether a variable's name suggests a secret, as `DB_PASSWORD` does."""
-    example = {name: "x" * CHARS_MIN}
-    return bool(withheld(example, [], example) != example)
+def resolved(text: str) -> str:
+    """Substitutes the defaults and the values that are short enough to be a number or an abbreviated file name."""
+
+    def replacement(found: re.Match[str]) -> str:
+        value = os.environ.get(found[1], found[0])
+        is_plain = len(value) < CHARS_MIN and not is_secret_name(found[1]) and found[1].lower() not in VARIABLES
+        return value if is_plain else found[0]
+
+    return _REFERENCE.sub(replacement, substituted(text))
+
+
+def in_word(word: str, folder: Path) -> str:
+    """Returns `resolved(word)` if that names a file in `folder`, and otherwise `substituted(word)`."""
+    return name if os.path.isfile(folder / (name := resolved(word))) else substituted(word)  # noqa: PTH113 - never raises

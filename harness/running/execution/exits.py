@@ -75,7 +75,7 @@ class ExitObserver:
         (self._excused.add if expected or node.finishes(one.status) else self._excused.discard)(one.node)
         if node.finishes(one.status) or (expected and (at_ns < 0 or self._seen > RECORDED_MAX)):
             return
-        log, cause = excerpt(self._journal.hide(one.log))
+        log, cause = excerpt(one.log)
         is_checked = self._awaits_setup or node.container is None or node.health is not None
         start = "confirmed" if is_checked else "assumed"
         if self._ready_ns is None or at_ns < self._ready_ns:

@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.operation import Operation, Type
 class Journal:
     """A writer of events to the history of a run. Its methods raise OSError if the history cannot be written.
 
-    `now` returns the time on the history's clock, and `hide` redacts secrets. `process` is a negative process number
+    `now` returns the time on the history's clock, and `hide` masks secrets. `process` is a negative process number
     that no nemesis uses. `on_event` receives each event, like the interpreter's callback of that name.
     """
 
@@ -31,7 +31,7 @@ class Journal:
         self._report(Operation(f, None, value, self.process, Type.INFO, time, node, None, index))
 
     def invoke(self, process: int, f: str, key: str, node: str) -> Operation:
-        time, key = self.now(), self.hide(key)
+        time, key = self.now(), self.hide({"key": key})["key"]
         index = self.recorder.invoke(time, process, f, key, None, node)
         return self._report(Operation(f, key, None, process, Type.INVOKE, time, node, None, index))
 

@@ -145,6 +145,7 @@ class _Life:
 
     async def _play(self, injectors: Sequence[FaultInjector], in_force: InForce) -> None:
         plan, hidden = self.experiment.plan, self.experiment.confidential
+        hide = hidden.masks.encode_record
         epoch = self.cluster.now()
         self.folder.write_epoch(Epoch(epoch, time.time_ns()))
         on_event = self.progress.event if self.progress else None
@@ -159,7 +160,7 @@ class _Life:
             return await self._mark(op)
 
         async with background() as spawn:
-            journal = Journal(self.recorder, now, hidden.hide, -3 - len(injectors), on_event)  # after the nemeses below
+            journal = Journal(self.recorder, now, hide, -3 - len(injectors), on_event)  # after the nemeses below
             checks = SelfChecks(self.experiment, self.cluster, journal, spawn, epoch)
             watchdog = Watchdog(self.cluster, in_force, now, restart=plan.watchdog, is_crash=checks.exits.is_crash)
             faults = {injector.nemesis.family: injector.perform for injector in injectors}
@@ -168,7 +169,7 @@ class _Life:
             spawn(watchdog.watch())
             await interpret(
                 any(self._schedule(injectors, checks), watchdog.operations()),
-                recorder=RedactingRecorder(self.recorder, hidden) if hidden.values else self.recorder,
+                recorder=RedactingRecorder(self.recorder, hidden) if hidden.masks else self.recorder,
                 nodes=self.experiment.system.serving,
                 concurrency=plan.concurrency,
                 clients=self._client,
@@ -255,7 +256,7 @@ class _Life:
                     with suppress(NodeError):  # it was never written
                         text = await files.get(node, path)
                         self.folder.write(self.folder.logs / node / path.replace("/", "_"), text)
-        self.experiment.confidential.hide_in_files(self.folder.logs)
+        self.experiment.confidential.masks.encode_files(self.folder.logs)
 
     def _report_phase(self, phase: str) -> None:
         if self.progress:

@@ -1,134 +1,193 @@
-"""Keeps passwords and tokens out of plans, histories, logs and reports.
+"""Keeps secrets out of everything that a run stores.
 
-An option may refer to an environment variable, as `${NAME}`. An option may also refer to a secret in a file
-(`harness.running.planning.literal_secrets`). The plan, the run directory, the report and the replay command contain
-only the reference. The secret value is substituted when the plugin is created. Responses, errors and logs may contain
-the value, so everything that is stored passes through `hide`. That method replaces the value with the reference. A
-value that the target has transformed, for example hashed or split, is not recognized.
+A plan holds references in place of secrets (`secret_references`), and the values are substituted when a plugin is
+created. Responses, errors and logs may repeat a value, so they are stored with reversible masks (`masks`). Checkers see
+the original text (`unmasked`).
 """
 
 from __future__ import annotations
 
+import logging
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running.planning import literal_secrets, secret_store
+from splitbrain.harness.running.planning import secret_references as references
 from splitbrain.harness.running.planning.literal_secrets import CHARS_MIN as CHARS_MIN
-from splitbrain.harness.running.planning.literal_secrets import REFERENCE_NAME, look_up
+from splitbrain.harness.running.planning.masks import Masks, regular_files, rewrite
 
 REFERENCE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*)\}")
 """Matches a reference to an environment variable."""
 
-_ANY_REFERENCE = re.compile(rf"\$\{{([A-Za-z_][A-Za-z0-9_]*|{REFERENCE_NAME})\}}")
+CHARS_MAX = 1 << 23
+"""The limit on the total length of the values that replace the references of a plugin."""
 
-_KEY_LINE = re.compile(r"^[ \t]*([A-Za-z0-9+/=]{16,})\r?$", re.MULTILINE)
-"""Matches one line of an encoded private key.
-
-Each line is matched separately, because a log may print the lines one by one, or with escaped newlines.
-"""
+_log = logging.getLogger("splitbrain")
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Confidential:
-    """The secrets of a plan, keyed by references such as `${NAME}`. Created by `Confidential.of`."""
+    """The secrets of a plan, keyed by references such as `${NAME}`. Created by `Confidential.of`.
 
-    values: Mapping[str, str] = field(default_factory=dict)
-    _hidden: list[tuple[str, str]] = field(init=False, repr=False, compare=False)
-    """The (reference, secret text) pairs that redaction uses.
-
-    Whole values come first, followed by the individual lines of multi-line keys.
+    `texts` is the JSON value that contains the references.
     """
 
-    def __post_init__(self) -> None:
-        lines = [(name, line) for name, value in self.values.items() for line in _KEY_LINE.findall(value)]
-        object.__setattr__(self, "_hidden", [*self.values.items(), *lines])
+    values: Mapping[str, str] = field(default_factory=dict, repr=False)
+    texts: Any = field(default=None, compare=False)
 
     @classmethod
     def of(cls, texts: Any, environment: Mapping[str, str] | None = None) -> Confidential:
         """Looks up the secrets that a JSON value refers to.
 
-        Unresolvable references are left unchanged, so that a stored run can be judged on another machine (see
-        `missing`). Raises `UsageError` if a value is too short to be redacted.
+        Unresolvable references are left unchanged, so that a stored run can be opened on another machine (see
+        `require`).
         """
         given = os.environ if environment is None else environment
-        found: dict[str, str] = {}
-        for name in set(_names(texts)):
-            if (value := given[name] if name in given else look_up(name)) is None:
-                continue
-            if len(value) < CHARS_MIN:
-                raise UsageError(
-                    f"${{{name}}} has fewer than {CHARS_MIN} characters, so it is too short to redact from a history"
-                )
-            found[f"${{{name}}}"] = value
-        # Longest first: if one secret contains another, the longer one must be replaced completely.
-        return cls(dict(sorted(found.items(), key=lambda entry: (-len(entry[1]), entry[0]))))
+        pins = {found["source"]: found["pin"] for found, _ in references.found_in(texts) if found["pin"]}
+        names = references.variable_names(texts)
+        found = {source: _value(source, name, pins.get(source), given) for source, name in names.items()}
+        return cls({f"${{{source}}}": value for source, value in found.items() if value is not None}, texts)
+
+    @cached_property
+    def names(self) -> dict[str, str]:
+        """The name of the variable for each source, including the sources that could not be resolved."""
+        return references.variable_names([self.texts, list(self.values)])
 
     @property
     def variables(self) -> dict[str, str]:
-        """The referenced environment variables and their values."""
-        return {name.removeprefix("${").removesuffix("}"): value for name, value in self.values.items()}
+        """The environment in which another process resolves the references to the same values."""
+        sources = {reference[2:-1]: value for reference, value in self.values.items()}
+        return {source: value for source, value in sources.items() if not _is_file(source)}
+
+    @property
+    def absent(self) -> dict[str, str]:
+        """The entries of `names` that could not be resolved."""
+        return {source: name for source, name in self.names.items() if f"${{{source}}}" not in self.values}
+
+    @cached_property
+    def masks(self) -> Masks:
+        """The masks for the secrets, and for any passwords that remain in the plan, such as an image's defaults."""
+        values = {
+            name: self.values[key] for source, name in self.names.items() if (key := f"${{{source}}}") in self.values
+        }
+        taken = set(self.names.values())
+
+        def note(secret: str, location: str) -> str:
+            if secret not in values.values():
+                taken.add(name := references.unused_name(references.name_in_field(_last_key(location)), taken))
+                values[name] = secret
+            return " "
+
+        rest = references.replaced(literal_secrets.replaced(self.texts, note), lambda _: " ")
+        return Masks(values, "\n".join(_words(rest)) if values else "")
 
     def missing(self, texts: Any) -> list[str]:
         """Returns the secret references in a JSON value that could not be resolved."""
-        return sorted({f"${{{name}}}" for name in _names(texts)} - set(self.values))
+        return sorted({f"${{{found['source']}}}" for found, _ in references.found_in(texts)} - set(self.values))
+
+    def require(self) -> None:
+        """Raises `UsageError` that names the variables to set, if any reference could not be resolved."""
+        if not (absent := self.absent):
+            return
+        listed = ", ".join(f"${{{name}}}" for name in absent.values())
+        subject = "variables are" if len(absent) > 1 else "variable is"
+        lines = [f"cannot resolve {listed} in the plan: the {subject} not set in the environment"]
+        for source, name in absent.items():
+            file, label = references.location(source)
+            if label in (references.FILE, references.TEXT) and file:
+                lines.append(f"  {name} stands for the contents of the missing file {file}")
+            elif file:
+                lines.append(
+                    f"  {name} was read from {file}{'' if label.startswith(references.VARIABLE) else f'#{label}'}"
+                )
+        raise UsageError("\n".join(lines))
+
+    def remember(self) -> dict[str, str]:
+        """Saves the values in the `secret_store`. Returns the key of each value by the name of its variable."""
+        try:
+            return {self.names[source]: secret_store.put(value) for source, value in self.variables.items()}
+        except OSError as problem:
+            place = secret_store.directory()
+            _log.warning("a replay will need the variables again: cannot write to %s: %s", place, problem.strerror)
+            return {}
 
     def reveal(self, value: Any) -> Any:
-        """Returns a JSON value with references replaced by their secrets."""
-        return _map(value, lambda text: _ANY_REFERENCE.sub(lambda found: self.values.get(found[0], found[0]), text))
+        """Returns a JSON value with references replaced by their secrets. Raises `UsageError` past `CHARS_MAX`."""
+        total = 0
+
+        def secret(found: re.Match[str]) -> str:
+            nonlocal total
+            if (whole := self.values.get(f"${{{found['source']}}}")) is None:
+                return found[0]
+            part = whole[int(found["start"]) : int(found["stop"])] if found["slice"] else whole
+            if (total := total + len(part)) > CHARS_MAX:
+                name = self.names[found["source"]]
+                raise UsageError(f"with ${{{name}}}, the plan's variables exceed the limit of {CHARS_MAX} characters")
+            return part
+
+        return references.replaced(value, secret)
 
     def hide(self, value: Any) -> Any:
-        """Returns a JSON value with secrets replaced by their references."""
-        return _map(value, self._hide) if self.values else value
+        """Returns a JSON value with its secrets masked."""
+        return self.masks.hide(value) if self.masks else value
 
     def hide_in_files(self, directory: Path) -> None:
-        """Replaces secrets by their references in all files under `directory`. Raises `OSError`."""
-        pairs = [(os.fsencode(secret), name.encode()) for name, secret in self._hidden]
-        for path in directory.rglob("*") if pairs else ():
-            if path.is_file() and not path.is_symlink():
-                content = path.read_bytes()
-                for secret, name in pairs:
-                    content = content.replace(secret, name)
-                path.write_bytes(content)
-
-    def _hide(self, text: str) -> str:
-        for name, secret in self._hidden:
-            text = text.replace(secret, name)
-        return text
+        """Masks the secrets in all files under `directory`. Raises `OSError`."""
+        for path in regular_files(directory) if self.masks else ():
+            rewrite(path, path, self.masks.hide)
 
 
 class RedactingRecorder:
-    """A history recorder that replaces secrets by their references."""
+    """A history recorder that masks secrets."""
 
     def __init__(self, recorder: Any, confidential: Confidential) -> None:
         self._recorder = recorder
-        self._hide = confidential.hide
+        self._masks = confidential.masks
+        self._of_harness: set[int] = set()
 
     def invoke(self, time: int, process: int, f: str, key: str | int | None, value: Any, node: str | None, /) -> int:
-        index: int = self._recorder.invoke(time, process, f, self._hide(key), self._hide(value), node)
+        encode = self._masks.encode_record if process < 0 else self._masks.encode
+        index: int = self._recorder.invoke(time, process, f, encode(key), encode(value), node)
+        if process < 0:
+            self._of_harness.add(index)
         return index
 
     def complete(self, invocation: int, time: int, type: int, value: Any, error: Any, /) -> int:
-        index: int = self._recorder.complete(invocation, time, type, self._hide(value), self._hide(error))
+        encode = self._masks.encode_record if invocation in self._of_harness else self._masks.encode
+        error = self._masks.encode_record(error, "error")
+        index: int = self._recorder.complete(invocation, time, type, encode(value), error)
         return index
 
 
-def _names(value: Any) -> Iterator[str]:
-    if isinstance(value, str):
-        yield from _ANY_REFERENCE.findall(value)
-    elif isinstance(value, Mapping | list | tuple):
-        for inner in value.values() if isinstance(value, Mapping) else value:
-            yield from _names(inner)
+def _value(source: str, name: str, pin: str | None, environment: Mapping[str, str]) -> str | None:
+    """Returns the recorded value of a source, or else its present value, or else the value of its variable."""
+    if _is_file(source):
+        return references.read(source)
+    if pin and (recorded := secret_store.get(pin)) is not None:
+        return recorded
+    present = environment[source] if source in environment else references.read(source)
+    return environment.get(name) if present is None else present
 
 
-def _map(value: Any, change: Callable[[str], str]) -> Any:
-    if isinstance(value, str):
-        return change(value)
+def _is_file(source: str) -> bool:
+    return source.endswith(f"#{references.FILE}")
+
+
+def _last_key(location: str) -> str:
+    return next((key for key in reversed(location.split(".")) if key and not key.isdigit()), "plan")
+
+
+def _words(value: Any) -> Iterator[str]:
     if isinstance(value, Mapping):
-        return {_map(key, change): _map(inner, change) for key, inner in value.items()}
-    if isinstance(value, list | tuple):
-        return [_map(inner, change) for inner in value]
-    return value
+        yield from _words([*value, *value.values()])
+    elif isinstance(value, list | tuple):
+        for inner in value:
+            yield from _words(inner)
+    else:
+        yield str(value)

@@ -28,6 +28,7 @@ from splitbrain.harness.contracts.suggestions import did_you_mean
 SIZE_BYTES_MAX = 1 << 20
 NODES_MAX = 50_000
 DEPTH_MAX = 50
+CHARS_MAX = 1 << 23
 
 Location = tuple[str | int, ...]
 
@@ -160,22 +161,27 @@ def _blank(text: str, line: int) -> str:
     return f"; there is {found[0]} where YAML requires spaces" if found else ""
 
 
-def _index(node: yaml.Node, location: Location, lines: dict[Location, int], file: str) -> None:
+def _index(node: yaml.Node, location: Location, lines: dict[Location, int], file: str, chars: int = 0) -> int:
+    """Stores the lines of a node and its children. Returns `chars` plus the length of their text."""
     line = node.start_mark.line + 1
     lines[location] = line
-    if len(lines) > NODES_MAX or len(location) > DEPTH_MAX:
-        limits = f"more than {NODES_MAX} values or {DEPTH_MAX} levels after expanding aliases"
-        raise PlanError(f"the document has {limits}", file=file, line=line)
+    chars += len(node.value) if isinstance(node, yaml.ScalarNode) else 0
+    if len(lines) > NODES_MAX or len(location) > DEPTH_MAX or chars > CHARS_MAX:
+        limits = f"{CHARS_MAX} characters" if chars > CHARS_MAX else f"{NODES_MAX} values or {DEPTH_MAX} levels"
+        raise PlanError(f"the document has more than {limits} after expanding aliases", file=file, line=line)
     if isinstance(node, yaml.SequenceNode):
         for position, item in enumerate(node.value):
-            _index(item, (*location, position), lines, file)
+            chars = _index(item, (*location, position), lines, file, chars)
     elif isinstance(node, yaml.MappingNode):
         for key, item in node.value:
+            if not isinstance(key, yaml.ScalarNode):
+                raise PlanError("expected a name as the key, not a list or a mapping", file=file, line=line)
             name = (*location, str(key.value))
             if name in lines:
                 raise PlanError(f"{key.value!r} is given twice", file=file, line=key.start_mark.line + 1)
-            _index(item, name, lines, file)
+            chars = _index(item, name, lines, file, chars + len(key.value))
             lines[name] = key.start_mark.line + 1
+    return chars
 
 
 def explain(problem: ValidationError, document: Document | None, model: type[BaseModel]) -> PlanError:

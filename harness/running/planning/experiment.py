@@ -8,7 +8,7 @@ the current machine. Any later failure is caused by the harness or the target.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -31,9 +31,10 @@ from splitbrain.harness.contracts.target import LineService, MeetsWorkload, Targ
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
-from splitbrain.harness.running.planning import aiming, nemesis_packages, target_files
+from splitbrain.harness.running.planning import aiming, nemesis_packages, target_files, unmasked
 from splitbrain.harness.running.planning.confidential import Confidential
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from splitbrain.harness.running.planning.withholding import SECRETS
 
 LOCAL = "local"
 """The name of the cluster that runs only Maelstrom nodes. Such nodes communicate on standard input and output."""
@@ -72,19 +73,22 @@ class Experiment:
     @property
     def confidential(self) -> Confidential:
         """The secrets that must not be stored."""
-        return Confidential.of(_options(self.plan))
+        return secrets_of(self.plan)
 
     def judge(self, history: Any, logs: Path | None = None) -> list[judge.ClaimVerdict]:
-        """Judges every claim of the experiment from the history and the node logs."""
-        return judge.judge(
-            history,
-            self.claims,
-            workload=self.workload,
-            families=self.plan.families,
-            checkers=checker_factory,
-            budget=self.budget,
-            logs=logs,
-        )
+        """Judges every claim of the experiment from the stored history and node logs, with their secrets restored."""
+        masks = self.confidential.masks
+        with unmasked.logs(logs, masks) as original_logs:
+            verdicts = judge.judge(
+                unmasked.history(history, masks),
+                self.claims,
+                workload=self.workload,
+                families=self.plan.families,
+                checkers=checker_factory,
+                budget=self.budget,
+                logs=original_logs,
+            )
+        return unmasked.masked_again(verdicts, masks)
 
 
 def checker_factory(name: str) -> Callable[..., Any]:
@@ -220,7 +224,8 @@ def needed_nodes(target: PluginSpec) -> int | None:
 def make(kind: str, part: PluginSpec, **given: Any) -> Any:
     """Creates a plugin with its options from the plan. Raises `UsageError` for an invalid option."""
     if kind == "targets" and target_files.definition(part.options):
-        return target_files.make(part.name, Confidential.of(part.options).reveal(part.options))
+        with _revealed(part) as revealed:
+            return target_files.make(part.name, {name: one for name, one in revealed.items() if name != SECRETS})
     if kind == "targets" and "@" in part.name:  # etcd@3.5.1 is short for the option `version`
         name, _, version = part.name.partition("@")
         part = part.model_copy(update={"name": name, "options": {**part.options, "version": version}})
@@ -233,17 +238,25 @@ def make(kind: str, part: PluginSpec, **given: Any) -> Any:
 
 def call(factory: Callable[..., Any], part: PluginSpec, **given: Any) -> Any:
     """Calls a plugin factory with its options from the plan. Raises `UsageError` for an invalid option."""
-    confidential = Confidential.of(part.options)
     if why := options.misfit(part.name, factory, given, part.options):
         raise UsageError(why)
+    with _revealed(part) as revealed:
+        try:
+            return factory(**given, **revealed)
+        except TypeError as problem:  # an option has a type that the plugin did not expect or validate
+            raise UsageError(f"invalid options {part.options} for {part.name}: {problem}") from problem
+
+
+@contextmanager
+def _revealed(part: PluginSpec) -> Iterator[dict[str, Any]]:
+    """Yields a plugin's options with their secrets, and masks the secrets in a `UsageError` from the `with` block."""
+    confidential = Confidential.of(part.options)
     try:
-        return factory(**given, **confidential.reveal(part.options))
+        yield confidential.reveal(part.options)
     except UsageError as problem:
-        if not confidential.values:
+        if (hidden := confidential.hide(str(problem))) == str(problem):
             raise
-        raise UsageError(confidential.hide(str(problem))) from None
-    except TypeError as problem:  # an option has a type that the plugin did not expect or validate
-        raise UsageError(f"invalid options {part.options} for {part.name}: {problem}") from problem
+        raise UsageError(hidden) from None
 
 
 def _with_interval_in_seconds(part: PluginSpec) -> PluginSpec:
@@ -296,8 +309,10 @@ def _claim_id(raw: Any) -> str:
     return f"not-{_claim_id(inner)}" if name == "not" else str(name)
 
 
-def _options(plan: Plan) -> list[Mapping[str, Any]]:
-    return [part.options for part in (plan.target, plan.cluster, plan.workload, *plan.nemeses)]
+def secrets_of(plan: Plan) -> Confidential:
+    """Looks up the secrets that the options of a plan's plugins refer to."""
+    parts = (plan.target, plan.cluster, plan.workload, *plan.nemeses)
+    return Confidential.of([*(part.options for part in parts), [part.name for part in parts], plan.node_names])
 
 
 def check_nodes(experiment: Experiment) -> None:
@@ -337,11 +352,7 @@ def admit(experiment: Experiment) -> None:
 
     Raises `Unsupported` if a cluster capability is missing, and `UsageError` if a referenced secret is missing.
     """
-    if missing := experiment.confidential.missing(_options(experiment.plan)):
-        raise UsageError(
-            f"cannot resolve {', '.join(missing)} in the plan: the variable is not set in the environment, or the file "
-            "no longer contains the secret"
-        )
+    experiment.confidential.require()
     check_nodes(experiment)
     if isinstance(experiment.target, HasCommandSuite):
         experiment.target.command_suite(experiment.plan.node_names)

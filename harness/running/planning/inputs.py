@@ -13,6 +13,7 @@ from pydantic import AfterValidator, BaseModel, ConfigDict, Field, ValidationErr
 
 from splitbrain.harness import __version__
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running.planning import secret_store
 from splitbrain.harness.running.run_directory import RunFolder
 
 REVISION = 3
@@ -88,6 +89,7 @@ class Inputs(_Record):
     - `named`: the files in those directories that the plan needs. `modules` lists their entries in `sys.path`.
     - `files`, `links`, `directories`: the paths that the run used. Each link has its absolute target.
     - `images`: the ID of each node's image.
+    - `secrets`: for each variable of the plan, the key of its value in this machine's `secret_store`.
     """
 
     version: str = __version__
@@ -103,6 +105,7 @@ class Inputs(_Record):
     links: dict[HostPath, HostPath] = {}
     directories: list[HostPath] = []
     images: dict[str, str] = {}
+    secrets: dict[str, Annotated[str, Field(pattern=f"^{secret_store.KEY}$")]] = {}
     layout: Layout | None = None
 
     @classmethod

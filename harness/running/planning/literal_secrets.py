@@ -1,8 +1,8 @@
 """Finds private keys, passwords and tokens that appear literally in a user's file.
 
-Plans are saved and shown in reports, so a plan must not contain secrets. Each secret is replaced by a reference to the
-place where the secret was found, such as `${secret:/home/me/kv.yaml#environment.PASSWORD.1}`.
-`harness.running.planning.confidential` resolves these references like references to environment variables.
+A secret is recognised by its position, such as after `--password`. In a plan, that position holds a reference to the
+place where the secret is written, such as `${secret:/home/me/kv.yaml#environment.PASSWORD.1}`. Equal text at any other
+position is left alone.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ REFERENCE_NAME = r"secret:[\w%/.~-]+#[\w%/.~-]+"
 """The pattern of the text between the braces of a secret reference."""
 
 CHARS_MIN = 6
-"""The minimum length of a secret. Shorter values are not treated as secrets, because they occur in text by chance."""
+"""The minimum length of a literal secret."""
 
 _NAME = (
     r"(?:pass(?:word|wd|phrase)|(?<![a-z])pass|(?:store|key|require)pass|[_-]pwd|masterauth|secret|(?<!cluster.)token"
@@ -54,20 +54,41 @@ _NOT_LITERAL = re.compile(
 )
 """Matches a value that is not a secret: a reference, a placeholder, a shell variable, a path or an on/off keyword."""
 
+_ORDINARY = re.compile(r"(?:proxy|fastcgi|uwsgi|scgi|grpc|memcached)_pass\b|(?m:^)[ \t]*cookie[ \t]+\w+ +\w")
+"""Matches the directives of nginx and HAProxy whose names only resemble those of secrets."""
+
+_NO_VALUE = re.compile(r"(?:https?|unix)://?[^@?]*|\$[a-z]\w*;|<[\w -]+>|%\(\w+\)s|include|same-origin")
+"""Matches a setting that is no secret: an address without credentials, a variable, or a keyword."""
+
 _Replace = Callable[[str, str], str]
 """A function that takes a secret and its dotted location, and returns the text that replaces the secret."""
 
 
 def withheld(value: Any, files: Iterable[Path], variables: Mapping[str, str] | None = None) -> Any:
     """Replaces secrets in a JSON value with references. Only secrets found in `files` or `variables` are replaced."""
-    if _replaced(value, "", lambda _secret, _location: "") == value:  # avoids reading the files again
+    if replaced(value, lambda _secret, _location: "") == value:  # avoids reading the files again
         return value
     references = {
         secret: f"${{secret:{quote(bytes(file.resolve()))}#{quote(label)}}}"
         for file in files
-        for label, secret in _secrets_in(file).items()
+        for label, secret in secrets_in(file).items()
     } | {secret: f"${{{name}}}" for name, secret in (variables or {}).items()}
-    return _replaced(value, "", lambda secret, _: references.get(secret, secret))
+    return replaced(value, lambda secret, _: references.get(secret, secret))
+
+
+def is_secret_name(name: str) -> bool:
+    """Returns whether the name of a field or a file suggests a secret, as `DB_PASSWORD` does."""
+    return bool(_SECRET_NAME.search(name)) and not _ORDINARY.search(name)
+
+
+def replaced(value: Any, replace: _Replace) -> Any:
+    """Applies `replace` to each secret in a JSON value."""
+    return _replaced(value, "", replace, _is_secret_match)
+
+
+def spans(text: str) -> list[tuple[int, int]]:
+    """Returns the start and the end of each secret in a text."""
+    return [found.span(found.lastindex or 0) for found in _SECRET.finditer(text) if _is_secret_match(found)]
 
 
 def look_up(name: str) -> str | None:
@@ -78,15 +99,15 @@ def look_up(name: str) -> str | None:
     if not re.fullmatch(REFERENCE_NAME, name):
         return None
     file, _, label = name.removeprefix("secret:").partition("#")
-    return _secrets_in(Path(unquote(file, errors="surrogateescape"))).get(unquote(label))
+    return secrets_in(Path(unquote(file, errors="surrogateescape"))).get(unquote(label))
 
 
-def _secrets_in(file: Path) -> dict[str, str]:
+def secrets_in(file: Path) -> dict[str, str]:
     """Returns the secrets in a file, keyed by label.
 
     The secrets in the text are labelled 1, 2 and so on. A secret in a YAML file also has a second label, such as
     `environment.PASSWORD.1`. That label is the path of the YAML value, followed by the secret's position within the
-    value.
+    value. Stored plans contain the labels, so the numbering counts every match of a pattern and must not change.
     """
     found: dict[str, str] = {}
     counts: Counter[str] = Counter()
@@ -99,33 +120,35 @@ def _secrets_in(file: Path) -> dict[str, str]:
     with suppress(OSError, ValueError):
         if file.is_file():
             with suppress(UnicodeError):
-                _replaced(file.read_text(encoding="utf-8"), "", note)
+                _replaced(file.read_text(encoding="utf-8"), "", note, _is_literal_match)
             with suppress(PlanError):
                 parsed = documents.read(file, str).value
-                _replaced(parsed if isinstance(parsed, Mapping) else None, "", note)
+                _replaced(parsed if isinstance(parsed, Mapping) else None, "", note, _is_literal_match)
     return found
 
 
-def _replaced(value: Any, location: str, replace: _Replace, *, is_secret: bool = False) -> Any:
-    """Applies `replace` to each secret in a value.
+def _replaced(
+    value: Any, location: str, replace: _Replace, counts: Callable[[re.Match[str]], bool], *, is_secret: bool = False
+) -> Any:
+    """Applies `replace` to each secret in a value. `counts` selects among the matches of the patterns.
 
     `is_secret` is true if the value follows a key or a command-line option whose name suggests a secret.
     """
     if isinstance(value, Mapping):
         return {
-            key: _replaced(inner, f"{location}{key}.", replace, is_secret=bool(_SECRET_NAME.search(str(key))))
+            key: _replaced(inner, f"{location}{key}.", replace, counts, is_secret=bool(_SECRET_NAME.search(str(key))))
             for key, inner in value.items()
         }
     if isinstance(value, list):
         return [
-            _replaced(inner, f"{location}{place}.", replace, is_secret=_follows_option(value, place))
+            _replaced(inner, f"{location}{place}.", replace, counts, is_secret=_follows_option(value, place))
             for place, inner in enumerate(value)
         ]
     if not isinstance(value, str):
         return value
     if is_secret and _is_literal(value) and not value.startswith("--"):
         return replace(value, location)
-    return _SECRET.sub(lambda found: _in_match(found, location, replace), value)
+    return _SECRET.sub(lambda found: _in_match(found, location, replace) if counts(found) else found[0], value)
 
 
 def _follows_option(words: list[Any], place: int) -> bool:
@@ -134,10 +157,19 @@ def _follows_option(words: list[Any], place: int) -> bool:
 
 def _in_match(found: re.Match[str], location: str, replace: _Replace) -> str:
     group = found.lastindex or 0
-    if not _is_literal(found[group]):
-        return found[0]
     before, after = found.string[found.start() : found.start(group)], found.string[found.end(group) : found.end()]
     return before + replace(found[group], location) + after
+
+
+def _is_literal_match(found: re.Match[str]) -> bool:
+    return _is_literal(found[found.lastindex or 0])
+
+
+def _is_secret_match(found: re.Match[str]) -> bool:
+    start = found.start(found.lastindex or 0)
+    line = max(found.string.rfind("\n", 0, start) + 1, start - 40)
+    is_ordinary = _ORDINARY.search(found.string, line, found.end() + 2) and "@" not in found[0]
+    return _is_literal_match(found) and not is_ordinary and not _NO_VALUE.fullmatch(found[found.lastindex or 0])
 
 
 def _is_literal(text: str) -> bool:

@@ -29,7 +29,7 @@ from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.units import duration_s, format_duration, size_bytes
 from splitbrain.harness.downloads.package import Package
-from splitbrain.harness.running.planning import documents, target_files, target_paths
+from splitbrain.harness.running.planning import documents, secret_references, target_files, target_paths
 from splitbrain.harness.running.planning.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
 
 NODES_MAX = 100
@@ -217,12 +217,15 @@ class Plan(_Strict):
         document = documents.read(file, cls) if file else None
         if document and not isinstance(document.value, dict):
             raise document.error("a plan is a mapping of fields, such as target: raft")
+        recorded = target_paths.recorded_inputs(document) if document else None
         document = document and target_paths.relocated(document)
         fields = {**(document.value if document else {}), **overrides}
         if "target" in overrides:
             fields["target"] = target_files.expanded(fields["target"], Path.cwd())
         elif document and file and "target" in fields:
             fields["target"] = target_files.expanded(fields["target"], file.parent, document, ("target",))
+        if recorded and recorded.secrets:
+            fields |= _with_recorded_secrets(fields, recorded.secrets)
         fields.setdefault("seed", secrets.randbits(31))
         if machines := _machines(fields.get("cluster")):
             fields.setdefault("nodes", len(machines))
@@ -232,8 +235,16 @@ class Plan(_Strict):
             raise documents.explain(problem, document, cls) from None
 
     def to_yaml(self) -> str:
-        """Returns the complete plan as YAML. Parsing the YAML with `build` gives an equal plan."""
-        return yaml.safe_dump(self.model_dump(), sort_keys=False, allow_unicode=True)
+        """Returns the complete plan as YAML, without the pins of its secrets. `build` parses the YAML."""
+        return yaml.safe_dump(secret_references.pinned(self.model_dump(), {}), sort_keys=False, allow_unicode=True)
+
+
+def _with_recorded_secrets(fields: Mapping[str, Any], keys: Mapping[str, str]) -> dict[str, Any]:
+    """Returns the fields that name plugins, with each secret pinned to its recorded value. `keys` is by variable."""
+    plugins = {name: fields[name] for name in ("target", "cluster", "workload", "nemeses") if name in fields}
+    names = secret_references.variable_names(plugins)
+    pinned = secret_references.pinned(plugins, {source: keys[name] for source, name in names.items() if name in keys})
+    return dict(pinned)
 
 
 def _machines(cluster: object) -> list[Any]:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 
-from splitbrain.harness.running.planning import target_paths
+from splitbrain.harness.running.planning import literal_secrets, secret_references, target_paths
+from splitbrain.harness.running.planning.experiment import secrets_of
 from splitbrain.harness.running.planning.inputs import Inputs, field_hashes
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec, load
 from splitbrain.harness.running.run_directory import RunFolder
@@ -18,12 +19,23 @@ def write(folder: RunFolder, plan: Plan) -> None:
     text = plan.to_yaml()
     folder.write(folder.plan, text)
     stored = {"plan": field_hashes(text), "run": os.fsencode(folder.path.resolve()).decode(errors="replace")}
-    target_paths.inputs_of(plan.model_dump()).model_copy(update=stored).write(folder)
+    keys = secrets_of(plan).remember()
+    target_paths.inputs_of(plan.model_dump()).model_copy(update={**stored, "secrets": keys}).write(folder)
 
 
 def read(folder: RunFolder) -> Plan:
-    """Returns the stored plan of a run. Raises `PlanError`."""
-    return load(folder.plan)
+    """Returns the stored plan of a run as reports show it. Raises `PlanError`.
+
+    The plan has no pins, and even the passwords that plan.yaml contains, such as an image's defaults, are references.
+    """
+    plan = load(folder.plan)
+    parts = {name: _shown(getattr(plan, name), folder) for name in ("target", "cluster", "workload")}
+    return plan.model_copy(update={**parts, "nemeses": [_shown(part, folder) for part in plan.nemeses]})
+
+
+def _shown(part: PluginSpec, folder: RunFolder) -> PluginSpec:
+    options = literal_secrets.withheld(secret_references.pinned(part.options, {}), [folder.plan])
+    return part.model_copy(update={"options": options})
 
 
 def to_repeat(folder: RunFolder) -> Plan:
@@ -31,7 +43,7 @@ def to_repeat(folder: RunFolder) -> Plan:
 
     Raises `UsageError`.
     """
-    plan, inputs = read(folder), Inputs.read(folder)
+    plan, inputs = load(folder.plan), Inputs.read(folder)
     if plan.cluster.name != "sim" or (inputs and inputs.revision >= _EXT4_REVISION):
         return plan
     has_programs = folder.simulation.exists() or (inputs is not None and inputs.layout is not None)

@@ -27,7 +27,8 @@ from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.scalars import Numeral, Record
 from splitbrain.harness.contracts.target import optional
-from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning import documents, target_paths, withholding
+from splitbrain.harness.running.planning.confidential import Confidential
 from splitbrain.harness.running.planning.documents import Document, Location
 from splitbrain.harness.running.planning.literal_secrets import withheld
 
@@ -49,6 +50,10 @@ def expanded(target: Any, folder: Path, document: Document | None = None, locati
     position of the description. Raises `PlanError` with the line in the target file.
     """
     described = _expanded(target, folder, document, location)
+    if document and target_paths.recorded_inputs(document):  # the plan of a run already refers to its secrets
+        return described
+    if isinstance(described, Mapping) and isinstance(fields := described.get(PROGRAM), Mapping):
+        described = withholding.with_secrets(described, withholding.named_in(fields))
     return withheld(described, [Path(document.file)]) if document else described
 
 
@@ -87,7 +92,7 @@ def plan_defaults(target: Any) -> dict[str, Any]:
     kind = definition(options) if isinstance(options, Mapping) else None
     if kind and isinstance(options[kind], Mapping):
         with suppress(UsageError):
-            made = make("", {kind: options[kind]})
+            made = make("", {kind: Confidential.of(options).reveal(options[kind])})
             nodes = optional(made, "nodes_needed")
             return {"workload": str(made.workloads[0]), **({"nodes": nodes} if nodes else {})}
     return {}

@@ -118,13 +118,18 @@ def relocated(document: Document) -> Document:
     Also makes the run's Python modules importable. Raises `UsageError` if the run's record is invalid.
     """
     run = RunFolder(Path(document.file).parent)
-    is_stored = Path(document.file) == run.plan and run.history.exists() and "target" in document.value
-    if not is_stored or not (inputs := Inputs.read(run)):
+    if not run.history.exists() or "target" not in document.value or not (inputs := recorded_inputs(document)):
         return document
     places = {folder: new for folder in inputs.folders if (new := _new_place(folder, inputs, run)) != folder}
     sys.path += [entry for entry in (_substitute(entry, places) for entry in inputs.modules) if entry not in sys.path]
     target = _map_host_texts(document.value["target"], lambda text, _: _substitute(text, places))
     return replace(document, value={**document.value, "target": target})
+
+
+def recorded_inputs(document: Document) -> Inputs | None:
+    """Returns the inputs of the run whose plan `document` is, or None for any other file. Raises `UsageError`."""
+    run = RunFolder(Path(document.file).parent)
+    return Inputs.read(run) if Path(document.file) == run.plan else None
 
 
 def _new_place(folder: str, inputs: Inputs, run: RunFolder) -> str:
@@ -153,5 +158,7 @@ def _map_host_texts(value: Any, change: Callable[[str, str], str], field: str = 
         }
     if isinstance(value, list | tuple):
         return [_map_host_texts(inner, change, field, in_compose) for inner in value]
-    is_of_host = isinstance(value, str) and (not in_compose or field in _HOST_FIELDS or _SECRET.search(value))
-    return change(value, field) if is_of_host else value
+    if not isinstance(value, str):
+        return value
+    is_of_host = not in_compose or field in _HOST_FIELDS
+    return change(value, field) if is_of_host else _SECRET.sub(lambda found: change(found[0], field), value)

@@ -24,9 +24,10 @@ from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
 from splitbrain.harness.clusters.supervised.view import TEMPORARY, TOP
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
-from splitbrain.harness.running.planning import file_records
+from splitbrain.harness.running.planning import file_records, secret_store
 from splitbrain.harness.running.planning.file_records import is_below
 from splitbrain.harness.running.planning.inputs import File, Inputs
+from splitbrain.harness.running.replay import restoring
 from splitbrain.harness.running.replay.exporting import FILES, FORMAT, LOGS, MANIFEST, RUN, RUN_FILES
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised import recorded_layout
@@ -54,6 +55,9 @@ class _Manifest(BaseModel):
     format: int
     seed: int = Field(ge=0, lt=1 << 63)
     withheld: list[str] = []
+    masked: list[str] = []
+    origins: list[str] = []
+    variables: dict[str, str] = {}
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,16 +99,28 @@ def unpack(file: Path, runs_root: Path) -> Imported:
                         _create(run.path / name.removeprefix(f"{RUN}/"), content)
             inputs = Inputs.read(run)
             missing = _Tree(archive, inputs, run).build() if inputs and (inputs.files or inputs.folders) else []
+            _keep_secrets(manifest, inputs, run)
         except BaseException:
             shutil.rmtree(run.path, ignore_errors=True)
             raise
     own = [path for path in missing if inputs and (inputs.files[path].origin == "target" or path in manifest.withheld)]
-    return Imported(run, own)
+    return Imported(run, [path for path in own if path not in manifest.origins])  # variables can replace those
+
+
+def _keep_secrets(manifest: _Manifest, inputs: Inputs | None, run: RunFolder) -> None:
+    """Records the values that the export includes. An export never gets at the other values in this machine's store."""
+    if inputs and (manifest.variables or inputs.secrets):
+        keys = {name: secret_store.put(value) for name, value in manifest.variables.items()}
+        inputs.model_copy(update={"secrets": keys}).write(run)
+    if manifest.masked:
+        run.write(run.path / restoring.MASKED, json.dumps(manifest.masked))
 
 
 def as_recorded(run: RunFolder) -> AbstractContextManager[None]:
     """Returns a context manager that makes an imported run's files, if any, visible to the simulated nodes."""
     inputs, marker = Inputs.read(run), run.path / _REPLACED
+    if inputs and run.files.is_dir():
+        restoring.restore(run, inputs)
     if not inputs or not inputs.layout or not marker.is_file():
         return nullcontext()
     replaced = json.loads(marker.read_text(encoding="utf-8"))

@@ -1,4 +1,4 @@
-"""Decides which of a run's files may hold a secret, and must therefore stay out of an export."""
+"""Decides how each of a run's files is exported: as it is, with its secrets masked, or not at all."""
 
 from __future__ import annotations
 
@@ -8,43 +8,74 @@ import re
 import stat
 from pathlib import Path
 
+from splitbrain.harness.running.planning import literal_secrets, secret_paths
+from splitbrain.harness.running.planning import secret_references as references
 from splitbrain.harness.running.planning.confidential import Confidential
 from splitbrain.harness.running.planning.inputs import File
-from splitbrain.harness.running.planning.literal_secrets import withheld
 
 SCANNED_BYTES = 1 << 20
 
-_CREDENTIALS = re.compile(
-    r"/etc/(g?shadow|passwd|group|machine-id)-?"
-    r"|.*/(\.env(\..*)?|\.netrc|\.pgpass|\.my\.cnf|\.erlang\.cookie|[^/]*\.(env|key|der|p8|p12|pfx|jks|keystore|keytab))"
-    r"|.*/\.(ssh|gnupg|aws|kube|docker)/.*"
-)
-_LITERAL = re.compile(r"""-----BEGIN (?s:.+?)-----END [A-Z0-9 ]+-----|^.*["'].*$""", re.MULTILINE)
-"""Matches the parts of source code that may contain a secret: a PEM block, or a line with a string literal."""
+SMALL_BYTES_MAX = 16 << 20
+"""The maximum size of a target's script or data file that is exported by default."""
 
-_QUOTED_REFERENCE = re.compile(r"""["'](?:[^"'\n]*:)?\$\{secret:[^}]*\}["'@]|^\$\{secret:""")
+_ACCOUNTS = re.compile(r"/etc/(g?shadow|passwd|group|machine-id)-?")
 
 
-def reason(path: str, file: File, confidential: Confidential) -> str | None:
-    """Returns the reason to suspect that a file contains a secret, or None. Raises `OSError`.
+def is_small(file: File) -> bool:
+    """Returns whether a file is one of the target's scripts or data files, which every export includes."""
+    return file.origin == "target" and file.kind != "binary" and file.size <= SMALL_BYTES_MAX
 
-    Every file is searched for the secrets that the plan refers to. Installed software is otherwise considered public.
+
+def origins(confidential: Confidential) -> set[str]:
+    """Returns the files from which the secrets of a plan come."""
+    return {os.path.realpath(file) for source in confidential.names if (file := references.location(source)[0])}
+
+
+def reason(path: str, file: File, confidential: Confidential, project: Path | None = None) -> str | None:
+    """Returns the reason to leave a file out of an export, or None. Raises `OSError`.
+
+    `project` is the directory of the target. Installed software is public, unless it contains a secret of the plan.
     """
-    if file.size and confidential.values:
-        with Path(path).open("rb") as opened, mmap.mmap(opened.fileno(), 0, access=mmap.ACCESS_READ) as content:
-            if any(content.find(os.fsencode(secret)) >= 0 for secret in confidential.values.values()):
-                return "it contains a secret of the plan"
-    if _CREDENTIALS.fullmatch(path):
+    is_public = file.origin != "target" and (file.kind != "data" or "/lib/" in path or path.startswith("/usr/"))
+    if _ACCOUNTS.fullmatch(path) or secret_paths.is_credentials(Path(path)):
         return "files of this name hold accounts or keys"
+    if not is_public and secret_paths.is_secret(Path(path), project or Path(path).parent):
+        return "its path marks it as a secrets file"
     if file.origin != "target" and file.kind == "data" and not file.mode & stat.S_IROTH:
         return "other users cannot read it"
-    is_public = file.origin != "target" and (file.kind != "data" or "/lib/" in path or path.startswith("/usr/"))
-    return None if is_public or not _has_literal_secret(Path(path), file) else "it seems to contain a password or a key"
+    if _has_secret_of_plan(Path(path), file, confidential):
+        return "it contains a secret of the plan"
+    if not is_public and _has_literal_secret(Path(path), file, confidential):
+        return "it seems to contain a password or a key"
+    return None
 
 
-def _has_literal_secret(path: Path, file: File) -> bool:
+def masked(path: str, file: File, confidential: Confidential) -> bytes | None:
+    """Returns the contents of a text file with the plan's secrets masked, or None if there are none in it."""
+    text = _text(Path(path), file) if confidential.masks else None
+    return None if text is None or (changed := confidential.masks.encode(text)) == text else os.fsencode(changed)
+
+
+def _text(path: Path, file: File) -> str | None:
+    """Returns the contents of a file in which secrets can be masked."""
+    return os.fsdecode(content) if is_small(file) and b"\0" not in (content := path.read_bytes()) else None
+
+
+def _has_secret_of_plan(path: Path, file: File, confidential: Confidential) -> bool:
+    """Returns whether a file consists of a secret, or contains one that cannot be masked."""
+    if not file.size or not confidential.masks:
+        return False
+    if (text := _text(path, file)) is not None:
+        return confidential.masks.is_mask(confidential.masks.hide(text.strip())) and text.strip()[:1] != "$"
+    with path.open("rb") as opened, mmap.mmap(opened.fileno(), 0, access=mmap.ACCESS_READ) as content:
+        return confidential.masks.occur_in(content, confidential.names.values())
+
+
+def _has_literal_secret(path: Path, file: File, confidential: Confidential) -> bool:
+    """Returns whether a file seems to contain a password or a key that the plan does not know."""
     # A compiled module has the literals of its source.
-    if path.parent.name == "__pycache__":
+    is_compiled = path.parent.name == "__pycache__"
+    if is_compiled:
         path = path.parent.with_name(f"{path.name.partition('.')[0]}.py")
     if file.kind == "binary" or not path.is_file():
         return False
@@ -52,8 +83,16 @@ def _has_literal_secret(path: Path, file: File) -> bool:
         text = opened.read(SCANNED_BYTES).decode("utf-8", "replace")
     if "\0" in text:  # an archive or a database, in which the patterns would give false matches
         return "PRIVATE KEY-----" in text
-    if file.kind == "data" or path.suffix == ".sh" or re.match(r"#!.*sh\b", text):
-        return bool(withheld(text, [path]) != text) or "PRIVATE KEY-----" in text
-    # In source code, `password = options.password` is no secret.
-    marked = withheld(_LITERAL.findall(text), [path])
-    return any(map(_QUOTED_REFERENCE.search, marked))
+    text = confidential.hide(text)
+    is_code = file.kind != "data" and path.suffix != ".sh" and not re.match(r"#!.*sh\b", text)
+    known = {value.strip() for value in confidential.values.values()}
+    return ("PRIVATE KEY-----" in text and not is_code) or any(
+        # In source code, `password = options.password` is no secret.
+        text[start:stop].rstrip(";,") not in known and (not is_code or _is_quoted(text, start, stop))
+        for start, stop in literal_secrets.spans(text)
+    )
+
+
+def _is_quoted(text: str, start: int, stop: int) -> bool:
+    """Returns whether a span of source code is a PEM block, a string literal, or the password of a URL."""
+    return text.startswith("-----", start) or text[start - 1 : start] + text[stop : stop + 1] in ('""', "''", ":@")

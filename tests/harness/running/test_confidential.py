@@ -45,8 +45,7 @@ def test_references_become_values_and_values_references() -> None:
     assert found.missing(plan) == ["${UNSET}"]
     assert found.hide({"abcdef": [1, "x abcdef-more y", None]}) == {"${PASS}": [1, "x ${TOKEN} y", None]}
     assert Confidential().hide(plan) is plan
-    with pytest.raises(UsageError, match=r"\$\{PASS\} has fewer than 6 characters"):
-        Confidential.of(plan, {"PASS": "abc"})
+    assert Confidential.of(plan, {"PASS": "abc"}).reveal("${PASS}") == "abc"
 
 
 def test_a_plan_is_refused_whose_secret_is_not_there(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -86,3 +85,15 @@ def test_what_a_plugin_says_of_its_options_hides_them_too(monkeypatch: pytest.Mo
 
 def _part(**options: Any) -> Any:
     return Plan.build({"target": {"name": "raft", **options}, "seed": 1}).target
+
+
+def test_expansion_is_bounded(tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match=r"with \$\{A\}, .* exceed the limit of 8388608 characters"):
+        Confidential.of("${A}", {"A": "x" * 100_000}).reveal(["${A}" * 10] * 10)
+    for text, message in [
+        (f"a: &a {'x' * 100_000}\nb: &b [{'*a, ' * 20}]\nc: [{'*b, ' * 20}]", "more than 8388608 characters"),
+        ("a: &a [x, x]\n? [*a, *a]\n: 1", "expected a name as the key"),
+    ]:
+        (tmp_path / "plan.yaml").write_text(text)
+        with pytest.raises(UsageError, match=rf"plan.yaml:\d: .*{message}"):
+            Plan.build({}, tmp_path / "plan.yaml")

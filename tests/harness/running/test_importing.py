@@ -107,12 +107,21 @@ def test_damaged_bytes_give_a_message(tmp_path: Path) -> None:
         ("kv.conf", "requirepass hunter22\n", True),
         ("kv.conf", "port 6379\n", False),
         (".env", "A=1\n", True),
+        ("nginx.conf", "proxy_pass http://app:80;\nfastcgi_pass php-fpm:9000;\nproxy_pass http://$backend;\n", False),
+        ("nginx.conf", "proxy_pass http://me:hunter22@app;\n", True),
+        ("haproxy.cfg", "backend b\n  cookie SERVERID insert indirect\n", False),
+        ("app.yaml", "token: https://login.example/token\npassword: <your password>\n", False),
+        ("db_password.txt", "x", True),
+        ("secrets/db", "x", True),
+        ("secrets/rotate.py", "x", False),
+        (".docker/nginx.conf", "x", False),
     ],
 )
 def test_files_that_seem_to_hold_secrets(tmp_path: Path, name: str, text: str, is_secret: bool) -> None:
+    (tmp_path / name).parent.mkdir(exist_ok=True)
     (tmp_path / name).write_text(text)
     file = describe(str(tmp_path / name), [str(tmp_path)])
-    assert file and bool(secret_files.reason(str(tmp_path / name), file, Confidential())) is is_secret
+    assert file and bool(secret_files.reason(str(tmp_path / name), file, Confidential(), tmp_path)) is is_secret
 
 
 def test_a_cached_hash_follows_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

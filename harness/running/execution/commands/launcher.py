@@ -59,7 +59,7 @@ class Launcher:
             return Type.OK, None
         if finished.killed or finished.timed_out:
             return Type.INFO, {"type": "killed", "text": "a fault stopped its node" if finished.killed else "timeout"}
-        log, cause = excerpt(self._journal.hide(finished.output))
+        log, cause = excerpt(finished.output)
         error = {"type": "exit", "status": finished.status, "text": cause, "log": log}
         return Type.INFO if finished.status in one.indeterminate else Type.FAIL, error
 

@@ -1,0 +1,92 @@
+"""Restores the secrets in a stored history and its logs for the checkers, and masks them in the verdicts.
+
+A verdict therefore never depends on the text of a secret, whether a run is judged for the first time or again later.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from splitbrain.harness._core import Recorder
+from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.errors import RecordingError
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running.planning.masks import Masks, blocks, regular_files, rewrite
+
+
+def history(stored: History, masks: Masks) -> History:
+    """Returns the history as the system produced it."""
+    if not _in_history(stored, masks):
+        return stored
+    recorder = Recorder(None)
+    for row, op in enumerate(stored):
+        key, value, error = masks.decode([op.key, op.value, op.error])
+        assert op.process is not None, "every recorded event has a process"
+        if (invocation := stored.invocation(row)) is not None:
+            recorder.complete(invocation, op.time, op.type, value, error)
+        elif op.type == Type.INVOKE:
+            recorder.invoke(op.time, op.process, op.f, key, value, op.node)
+        else:
+            recorder.event(op.time, op.process, op.type, op.f, key, value, op.node, error)
+    recorder.close()
+    return History(recorder.history())
+
+
+@contextmanager
+def logs(stored: Path | None, masks: Masks) -> Iterator[Path | None]:
+    """Yields a directory with the logs as the nodes wrote them. Raises `RecordingError`."""
+    with ExitStack() as stack:
+        original = stored
+        try:
+            if stored and _in_logs(stored, masks):
+                original = Path(stack.enter_context(TemporaryDirectory(prefix="splitbrain-logs-")))
+                for file in regular_files(stored):
+                    (copy := original / file.relative_to(stored)).parent.mkdir(parents=True, exist_ok=True)
+                    rewrite(file, copy, masks.decode)
+        except OSError as problem:
+            raise RecordingError(f"cannot restore the secrets in a copy of {stored}: {problem.strerror}") from problem
+        yield original
+
+
+def needs(variables: Iterable[str], stored: History, stored_logs: Path) -> bool:
+    """Returns whether a history or its logs have masks that only these variables can restore."""
+    masks = Masks(dict.fromkeys(variables, ""))
+    with suppress(OSError):
+        return _in_history(stored, masks) or _in_logs(stored_logs, masks)
+    return True
+
+
+def _in_history(stored: History, masks: Masks) -> bool:
+    """Returns whether a history contains any of the masks."""
+    # In the JSON text of a value, the backslash of an escaped mask is doubled, which still matches.
+    texts = (text for column in ("key", "value", "error") for text in stored.core.codes(column)[1])
+    return bool(masks) and any(map(masks.has_masks, texts))
+
+
+def _in_logs(stored: Path, masks: Masks) -> bool:
+    """Returns whether a log contains any of the masks. Raises `OSError`."""
+    return bool(masks) and any(masks.has_masks(block) for file in regular_files(stored) for block in blocks(file))
+
+
+def masked_again(claims: Sequence[ClaimVerdict], masks: Masks) -> list[ClaimVerdict]:
+    """Masks the secrets in verdicts that were reached on the original text."""
+
+    def anomaly(one: Anomaly) -> Anomaly:
+        message, key = masks.hide([one.message, one.key])
+        return replace(one, message=message, key=key, details=masks.encode_record(one.details))
+
+    def claim(one: ClaimVerdict) -> ClaimVerdict:
+        expect, coverage, stats = masks.encode_record([one.expect, one.coverage, one.stats])
+        why, traceback = masks.hide([one.why, one.traceback])
+        anomalies = [anomaly(each) for each in one.anomalies]
+        return replace(
+            one, expect=expect, why=why, coverage=coverage, anomalies=anomalies, stats=stats, traceback=traceback
+        )
+
+    return [claim(one) if masks else one for one in claims]
