@@ -12,6 +12,11 @@ inputs:
       The package that pip installs, such as the URL of a wheel. The default builds this action's own version from
       source, which takes about two minutes. Leave it empty if splitbrain is already installed.
     default: this version
+  namespaces:
+    description: >-
+      Where to lift Ubuntu's restriction of unprivileged user namespaces, which the simulator needs: hosted (on
+      GitHub's own runners), always or never. This changes a kernel setting until the next boot.
+    default: hosted
   artifact:
     description: >-
       The name of the artifact for runs and reports. It must be unique within the workflow run. If empty, a name is
@@ -35,6 +40,14 @@ runs:
       run: |
         [ "$WHAT" != "this version" ] || WHAT=$GITHUB_ACTION_PATH
         python -m pip install "$WHAT"
+    - name: namespaces
+      if: >-
+        runner.os == 'Linux' &&
+        (inputs.namespaces == 'always' || inputs.namespaces == 'hosted' && runner.environment != 'self-hosted')
+      shell: bash
+      run: |
+        sudo -n sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0 ||
+          echo "::warning::cannot allow user namespaces: images will not run, and other runs may not replay exactly"
     - name: gate
       id: gate
       shell: bash
@@ -58,8 +71,11 @@ runs:
       uses: actions/upload-artifact@v4
       with:
         name: ${{ inputs.artifact || steps.gate.outputs.artifact }}
+        # Runs hold no secrets, but snapshots and the files of imported runs do.
         path: |
           runs/
+          !runs/imported/
+          !runs/*/*/until-*/
           splitbrain-junit.xml
           splitbrain.sarif
         if-no-files-found: ignore

@@ -1,9 +1,8 @@
+# Set the CI/CD variable SPLITBRAIN_SOURCE to the URL of a splitbrain wheel. A git+ URL needs an image with Rust.
 consistency:
   image: python:3.12
-  variables:
-    SPLITBRAIN: git+https://github.com/splitbrain/splitbrain@v0   # or the URL of a prebuilt wheel
   script:
-    - pip install "$SPLITBRAIN" .
+    - pip install "${SPLITBRAIN_SOURCE:?set it to the URL of a splitbrain wheel}" .
     - splitbrain gate claims.yaml --budget 5m --junit junit.xml
   artifacts:
     when: always

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import yaml
 
+from splitbrain.harness.cli import ci_job
 from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning import target_files
@@ -82,21 +83,6 @@ claims:
   - {{id: survives-kills, nemeses: [{{name: kill, interval: 2s}}], expect: no-crash}}
 """
 
-JOB = """\
-name: consistency
-on: [push, pull_request]
-permissions:
-  contents: read
-jobs:
-  gate:
-    runs-on: ubuntu-latest
-    steps:
-      - uses: actions/checkout@v4
-{build}\
-      - uses: splitbrain/splitbrain@v0
-        with: {{claims: claims.yaml, budget: 5m}}
-"""
-
 
 def write(folder: Path, language: str, client: str, own: str | None) -> str:
     """Creates the project directory and returns instructions for the next steps.
@@ -127,7 +113,7 @@ def write_for_compose(folder: Path, compose: Path, language: str, client: str | 
         client=described if client else "".join(f"# {line}\n" for line in described.splitlines()),
     )
     claims = CLAIMS if client else COMPOSE_CLAIMS
-    return _write(folder, settings, claims.format(name=folder.name), sources, builds)
+    return _write(folder, settings, claims.format(name=folder.name), sources, builds, compose)
 
 
 def _client(language: str, kind: str) -> tuple[str, dict[str, str], list[str]]:
@@ -141,22 +127,22 @@ def _client(language: str, kind: str) -> tuple[str, dict[str, str], list[str]]:
     return f"client:\n{HTTP}", {}, []
 
 
-def _write(folder: Path, target: str, claims: str, sources: Mapping[str, str], builds: list[str]) -> str:
+def _write(
+    folder: Path, target: str, claims: str, sources: Mapping[str, str], builds: list[str], compose: Path | None = None
+) -> str:
     if folder.exists():
         raise UsageError(f"{folder} already exists: choose another name")
     run = f"splitbrain run {folder.name}.yaml --nemesis partition,kill --interval 2s --time 20s"
     texts = {
         f"{folder.name}.yaml": "".join(f"# {line}\n" for line in (*builds, run)) + target,
         "claims.yaml": claims,
-        ".github/workflows/consistency.yml": JOB.format(build="".join(f"      - run: {one}\n" for one in builds)),
     }
     texts |= {name: _template(source) for name, source in sources.items()}
     for file, text in texts.items():
         (folder / file).parent.mkdir(parents=True, exist_ok=True)
         files.write(folder / file, text)
-    return "\n".join(
-        [f"wrote {', '.join(texts)}; next steps:", "", *(f"  {step}" for step in _steps(folder, builds, run))]
-    )
+    written = [f"wrote {', '.join(texts)}", *ci_job.write(folder, builds, compose)]
+    return "\n".join([*written, "next steps:", "", *(f"  {step}" for step in _steps(folder, builds, run))])
 
 
 def _yaml(**fields: object) -> str:

@@ -263,6 +263,7 @@ RENAMED: dict[str, dict[str, str]] = {
         "ProcessCluster": "harness.clusters.process.plugin:ProcessCluster",
         "T": "harness.clusters.linux.cluster:T",
     },
+    "harness.cli.new_target": {"JOB": "harness.cli.ci_job:JOB"},
     "harness.contracts.cluster": {"HoldsHarness": "harness.contracts.cluster:SupervisedCluster"},
     "harness.judging.answers": {"NOBODY": "harness.judging.answers:NO_NODE"},
     "harness.pytest_plugin.collect": {"Broken": "harness.pytest_plugin.collect:ClaimFailed"},

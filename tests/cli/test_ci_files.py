@@ -27,9 +27,19 @@ def step(action: Any, name: str) -> Any:
 
 def test_the_actions_scripts_take_their_inputs_from_the_environment_alone(action: Any) -> None:
     scripts = [step["run"] for step in action["runs"]["steps"] if "run" in step]
-    assert len(scripts) == 2
+    assert len(scripts) == 3
     assert not any("${{" in script for script in scripts)
     assert set(re.findall(r"inputs\.([\w-]+)", (ROOT / "action.yml").read_text())) == set(action["inputs"])
+
+
+@pytest.mark.parametrize("status", [0, 1])
+def test_the_action_allows_namespaces_or_warns(tmp_path: Path, action: Any, status: int) -> None:
+    (tmp_path / "sudo").write_text(f'#!/bin/sh\necho "$@"\nexit {status}\n')
+    (tmp_path / "sudo").chmod(0o755)
+    script = step(action, "namespaces")["run"]
+    printed = subprocess.check_output(["/bin/sh", "-ec", script], env={"PATH": str(tmp_path)}, text=True)
+    assert "kernel.apparmor_restrict_unprivileged_userns=0" in printed
+    assert ("::warning::" in printed) == bool(status)
 
 
 @pytest.mark.slow

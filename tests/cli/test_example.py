@@ -14,7 +14,7 @@ import pytest
 ROOT = Path(__file__).parents[2]
 EXAMPLE = ROOT / "examples" / "ci"
 RELEASED = ROOT / "tests" / "released" / "ci"
-"""As it came with version 0.1.0, unchanged."""
+"""As it came with version 0.1.0, without its CI jobs."""
 
 
 class Checkout:

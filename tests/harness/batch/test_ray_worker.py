@@ -91,5 +91,5 @@ def test_runs_on_real_nodes_are_refused_before_anything_is_joined() -> None:
 
 def test_without_ray_it_says_how_to_install_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "ray", None)
-    with pytest.raises(UsageError, match=r"pip install 'splitbrain\[ray\]'"):
+    with pytest.raises(UsageError, match=r"pip install 'ray>="):
         ray_pool.connect("auto")

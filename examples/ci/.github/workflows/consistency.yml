@@ -11,7 +11,12 @@ jobs:
       - uses: actions/setup-python@v5
         with: {python-version: "3.12"}
       - run: pip install .
-      - uses: splitbrain/splitbrain@v0
+      - name: fetch splitbrain and its action
+        env:
+          # The URL of your copy of splitbrain's repository. Use a secret if the URL has credentials.
+          REPOSITORY: ${{ secrets.SPLITBRAIN_REPOSITORY || vars.SPLITBRAIN_REPOSITORY }}
+        run: git clone --depth 1 -- "${REPOSITORY:?set the repository variable or secret SPLITBRAIN_REPOSITORY}" .splitbrain
+      - uses: ./.splitbrain
         with: {claims: claims.yaml, budget: 5m}
       - uses: github/codeql-action/upload-sarif@v4
         if: always()

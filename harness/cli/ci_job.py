@@ -1,0 +1,115 @@
+"""The GitHub Actions workflow that `splitbrain new target` generates.
+
+splitbrain has no public address, so the job installs it from where this copy came from, or else from a setting.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Sequence
+from importlib import metadata
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from splitbrain.harness.contracts import files
+from splitbrain.harness.contracts.errors import RecordingError
+
+SETTING = "SPLITBRAIN_SOURCE"
+
+JOB = """\
+name: {name}
+on: [push, pull_request]
+permissions:
+  contents: read
+jobs:
+  gate:
+    runs-on: ubuntu-latest
+    defaults:
+      run:
+        working-directory: {directory}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with: {{python-version: "3.12"}}
+      - name: install splitbrain
+        env:
+          # The URL of a wheel, or the git+ URL of a repository. Use a secret if the URL has credentials.
+          SOURCE: ${{{{ secrets.{setting} || vars.{setting}{default} }}}}
+        run: python -m pip install "${{SOURCE:?set the repository variable or secret {setting}}}"
+      - name: allow the user namespaces that the simulator needs
+        run: sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
+{builds}\
+      - run: splitbrain gate claims.yaml --budget 5m
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with: {{name: {name}, path: {runs}, if-no-files-found: ignore}}
+"""
+
+_URL = re.compile(r"[\w%+./:@#=&~!,\[\]-]+", re.ASCII)
+"""Matches a URL that is safe inside YAML and inside a GitHub expression."""
+
+
+def write(folder: Path, builds: Sequence[str], needed: Path | None = None) -> list[str]:
+    """Writes a workflow that checks the claims in `folder`, and returns the lines to print. Raises `RecordingError`.
+
+    GitHub reads workflows only at the root of a repository. Outside a repository, the root is taken to be the nearest
+    directory that contains both `folder` and the file `needed`. An existing workflow is never replaced.
+    """
+    folder = folder.resolve()
+    common = Path(os.path.commonpath([folder, needed.resolve().parent if needed else folder]))
+    root = next((place for place in (folder, *folder.parents) if (place / ".git").exists()), common)
+    file, relative, source = _unused(root / ".github" / "workflows", folder.name), folder.relative_to(root), origin()
+    text = JOB.format(
+        name=file.stem,
+        directory=_quoted(relative.as_posix()),
+        runs=_quoted((relative / "runs").as_posix()),
+        setting=SETTING,
+        default=f" || '{source}'" if source else "",
+        builds="".join(f"      - run: {one}\n" for one in builds),
+    )
+    try:
+        file.parent.mkdir(parents=True, exist_ok=True)
+    except OSError as problem:
+        raise RecordingError(f"cannot create {file.parent}: {problem.strerror}") from problem
+    files.write(file, text)
+    lines = [f"wrote the CI job {os.path.relpath(file)}"]
+    if source:
+        lines.append(f"  it installs {source}; if that needs credentials, set the repository secret {SETTING}")
+    else:
+        lines.append(f"  set the repository variable {SETTING} to the URL of a splitbrain wheel, or to a git+ URL")
+    if not common.is_relative_to(root):
+        lines.append(f"  it also needs {needed}, which is outside the repository")
+    return lines
+
+
+def origin() -> str | None:
+    """Returns the pip requirement for the URL from which splitbrain was installed (PEP 610), without credentials.
+
+    Returns None if there is no URL that another machine could use.
+    """
+    try:
+        record = json.loads(metadata.distribution("splitbrain").read_text("direct_url.json") or "")
+        url, control = urlsplit(record["url"]), record.get("vcs_info")
+        if url.scheme == "file" or not url.hostname:
+            return None
+        # Only the conventional account `git` is known not to be a token. A query may be a signature.
+        account = "git@" if url.scheme == "ssh" and url.username == "git" else ""
+        address = f"{url.scheme}://{account}{url.netloc.rpartition('@')[2]}{url.path}"
+        address = f"{control['vcs']}+{address}@{control['commit_id']}" if control else address
+        address += f"#subdirectory={record['subdirectory']}" if record.get("subdirectory") else ""
+    except (metadata.PackageNotFoundError, OSError, ValueError, KeyError, TypeError, AttributeError):
+        return None
+    return address if _URL.fullmatch(address) else None
+
+
+def _unused(directory: Path, project: str) -> Path:
+    own = f"consistency-{re.sub(r'[^A-Za-z0-9_-]+', '-', project)}"
+    names = ("consistency", own, *(f"{own}-{number}" for number in range(2, len(list(directory.glob("*"))) + 3)))
+    return next(file for name in names if not os.path.lexists(file := directory / f"{name}.yml"))
+
+
+def _quoted(text: str) -> str:
+    """Returns a YAML string in which GitHub finds no expression."""
+    return json.dumps(text.replace("${{", "${{ '${{' }}"), ensure_ascii=False)

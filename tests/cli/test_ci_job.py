@@ -1,0 +1,98 @@
+"""Generated and example CI jobs: where they are written, and from where they install splitbrain."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from importlib import metadata
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+import yaml
+
+from splitbrain.harness.cli import ci_job, new_target
+
+ROOT = Path(__file__).parents[2]
+GIT = {"vcs_info": {"vcs": "git", "commit_id": "ab12", "requested_revision": "main"}}
+
+
+def installed_from(monkeypatch: pytest.MonkeyPatch, record: Any) -> None:
+    distribution = SimpleNamespace(read_text=lambda _: record and json.dumps(record))
+    monkeypatch.setattr(
+        ci_job, "metadata", SimpleNamespace(**vars(metadata) | {"distribution": lambda _: distribution})
+    )
+
+
+def job_of(file: Path) -> Any:
+    return yaml.safe_load(file.read_text())["jobs"]["gate"]
+
+
+@pytest.mark.parametrize(
+    ("record", "source"),
+    [
+        ({"url": "https://git.example/a/b.git", **GIT}, "git+https://git.example/a/b.git@ab12"),
+        ({"url": "https://me:t0ken@git.example:8443/b", **GIT}, "git+https://git.example:8443/b@ab12"),
+        (
+            {"url": "ssh://git@git.example/b", "subdirectory": "x", **GIT},
+            "git+ssh://git@git.example/b@ab12#subdirectory=x",
+        ),
+        (
+            {"url": "https://t0ken@files.example/s.whl?signature=t0ken", "archive_info": {}},
+            "https://files.example/s.whl",
+        ),
+        ({"url": "https://files.example/'}}.whl"}, None),
+        ({"url": "file:///home/me/splitbrain", "dir_info": {}}, None),
+        ({"url": "file:///home/me/splitbrain", **GIT}, None),
+        ([1], None),
+        (None, None),
+    ],
+)
+def test_the_job_installs_from_the_origin_or_a_setting(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, record: Any, source: str | None
+) -> None:
+    installed_from(monkeypatch, record)
+    printed = "\n".join(ci_job.write(tmp_path, []))
+    [install] = [step for step in job_of(tmp_path / ".github/workflows/consistency.yml")["steps"] if "env" in step]
+    default = f" || '{source}'" if source else ""
+    assert install["env"] == {"SOURCE": f"${{{{ secrets.SPLITBRAIN_SOURCE || vars.SPLITBRAIN_SOURCE{default} }}}}"}
+    assert "SPLITBRAIN_SOURCE" in printed and "t0ken" not in printed
+
+
+def test_the_job_stops_until_the_setting_is_filled_in(tmp_path: Path) -> None:
+    ci_job.write(tmp_path, [])
+    [install] = [step for step in job_of(tmp_path / ".github/workflows/consistency.yml")["steps"] if "env" in step]
+    done = subprocess.run(["/bin/sh", "-c", install["run"]], env={"SOURCE": ""}, capture_output=True, check=False)
+    assert done.returncode and b"SPLITBRAIN_SOURCE" in done.stderr
+
+
+@pytest.mark.parametrize(("is_repository", "directory"), [(True, "app/fault test"), (False, "fault test")])
+def test_the_job_is_at_the_root_and_replaces_nothing(tmp_path: Path, is_repository: bool, directory: str) -> None:
+    (compose := tmp_path / "app" / "compose.yaml").parent.mkdir()
+    compose.write_text("services: {a: {image: a}}")
+    workflows = (tmp_path if is_repository else compose.parent) / ".github" / "workflows"
+    workflows.mkdir(parents=True)
+    (workflows / "consistency.yml").write_text("mine")
+    if is_repository:
+        (tmp_path / ".git").write_text("gitdir: elsewhere")
+    new_target.write_for_compose(compose.parent / "fault test", compose, "python", None)
+    job = job_of(workflows / "consistency-fault-test.yml")
+    assert job["defaults"]["run"]["working-directory"] == directory
+    assert job["steps"][-1]["with"]["path"] == f"{directory}/runs"
+    assert any("apparmor_restrict_unprivileged_userns=0" in step.get("run", "") for step in job["steps"])
+    assert (workflows / "consistency.yml").read_text() == "mine"
+    assert not (compose.parent / "fault test" / ".github").exists()
+
+
+def test_nothing_names_a_public_address_of_the_project() -> None:
+    address = re.compile(
+        rb"splitbrain/splitbrain|github\.com/splitbrain|install ['\"]?splitbrain(\[|==|['\"]| \.|$)", re.MULTILINE
+    )
+    places = [
+        ROOT / name for name in ("docs", "examples", "harness", "reports", "targets", "tests/released", ".github")
+    ]
+    files = [*ROOT.glob("*"), *(file for place in places for file in place.rglob("*"))]
+    texts = (file for file in files if file.suffix in (".md", ".py", ".yml", ".yaml", ".toml", ".j2"))
+    assert [file for file in texts if address.search(file.read_bytes().replace(b"name: install splitbrain", b""))] == []
