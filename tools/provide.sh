@@ -5,6 +5,7 @@
 set -eu
 PATH=$PATH:/usr/sbin:/sbin
 here=$(dirname "$0")
+BUSYBOX=/opt/busybox-musl
 
 # A program on PATH, or a file pattern, and the Debian package that contains it.
 PACKAGES='
@@ -27,6 +28,10 @@ skopeo skopeo
 docker-registry docker-registry
 zstd zstd
 busybox busybox-static
+musl-gcc musl-tools
+bzip2 bzip2
+gosu gosu
+setcap libcap2-bin
 dqlite-demo go-dqlite
 etcd etcd-server
 redis-server redis-server
@@ -97,6 +102,7 @@ conda=$(missing_conda_packages)
 echo "The system tests need these changes to this machine:"
 [ -z "$packages" ] || echo "  - apt-get install $packages"
 [ -z "$conda" ] || echo "$conda" | sed 's|.* \(.*\)|  - \1 from conda-forge in /opt, if micromamba is installed|'
+[ -x "$BUSYBOX/busybox" ] || echo "  - BusyBox, built with musl from Debian's source package, in $BUSYBOX"
 engine_answers || echo "  - a running Docker engine"
 echo "  - a route that rejects packets to 198.18.0.0/15, the addresses of test nodes, outside their namespaces"
 echo "  - cached by the tests on first use: Docker images, Kafka from Maven, Go modules"
@@ -109,5 +115,6 @@ elif [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
 fi
 [ -z "$packages" ] || install_packages
 [ -z "$conda" ] || ! command -v micromamba >/dev/null || install_conda_packages
+[ -x "$BUSYBOX/busybox" ] || "$here/build-busybox.sh" "$BUSYBOX"
 "$here/keep-inside.sh"
 engine_answers || "$here/start-docker.sh"

@@ -6,6 +6,7 @@ import os
 import stat
 from collections.abc import Iterable
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path, PurePosixPath
 
 from splitbrain.harness.contracts.errors import ClusterError
@@ -41,6 +42,21 @@ class BindMounts:
         path = self._real[source]
         top = next(one for one in (path, *path.parents) if one in self._numbers)
         return PurePosixPath(self._numbers[top], path.relative_to(top))
+
+    def owner(self, name: PurePosixPath, status: os.stat_result) -> tuple[int, int] | None:
+        """Returns the owner that containers see for the entry `name`, whose status on the host is `status`.
+
+        Most files belong to whoever checked out the project, and a run must not depend on that user's ID. For such a
+        file the result is None, and each process sees itself as the owner. Any other owner was chosen on purpose.
+        """
+        ids = (status.st_uid, status.st_gid)
+        return None if ids in (self._around[name.parts[0]], (os.geteuid(), os.getegid())) else ids
+
+    @cached_property
+    def _around(self) -> dict[str, tuple[int, int]]:
+        """The owner of the directory that contains each of the copied paths."""
+        parents = {number: path.parent.stat() for path, number in self._numbers.items() if path.exists()}
+        return {number: (parent.st_uid, parent.st_gid) for number, parent in parents.items()}
 
     def entries(self) -> list[Entry]:
         """Lists the files to copy, each directory before its contents. Sockets, pipes, devices and splitbrain's own run

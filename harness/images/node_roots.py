@@ -7,35 +7,49 @@ import os
 import shutil
 import stat
 from collections.abc import Mapping
+from itertools import count
 from pathlib import Path, PurePosixPath
 from typing import Any
 
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.system import Container, Mount
-from splitbrain.harness.images import cache
+from splitbrain.harness.images import cache, owners
 from splitbrain.harness.images.bind_mounts import BindMounts
+from splitbrain.harness.images.container_options import options_of
+from splitbrain.harness.images.image import Image
 from splitbrain.harness.images.paths import inside
 
 _DISK = "disk.json"
 
 
 def lay_out(directory: Path, containers: Mapping[str, Container]) -> dict[str, dict[str, Any]]:
-    """Creates the nodes' files in a new directory. Raises `ClusterError`.
+    """Creates the nodes' files in a new directory. Raises `ClusterError` or `UsageError`.
 
     Returns the fields `image`, `mounts` and `disk` of each node in the supervisor's configuration. The images are not
     copied, so the cost depends only on the number of nodes and the size of their mounts.
     """
     binds = BindMounts(mount.source for one in containers.values() for mount in one.mounts if mount.source)
     volumes: dict[str, Path] = {}
+    files = count()
 
     def place(mount: Mount, image: str) -> Path:
         if mount.source:
             return directory / "binds" / binds.place(mount.source)
         volume = volumes.setdefault(mount.volume, directory / "volumes" / str(len(volumes)))
-        volume.mkdir(parents=True, exist_ok=True)
-        if mount.temporary:
-            volume.chmod(0o1777)
-        elif (content := inside(cache.root(image), mount.at)).is_dir() and not any(volume.iterdir()):
+        volume.parent.mkdir(exist_ok=True)
+        if mount.contents is not None:
+            volume = volume.with_name(f"file-{next(files)}")
+            volume.write_bytes(mount.contents.encode(errors="surrogateescape"))
+            owners.record(volume, mount.owner, 0o444 if mount.mode is None else mount.mode)
+            return volume
+        if not volume.exists():
+            volume.mkdir()
+            volume.chmod(0o755)
+        if (
+            not mount.no_copy
+            and (content := inside(cache.root(image), mount.at)).is_dir()
+            and not any(volume.iterdir())
+        ):
             _fill(volume, content)
         return volume
 
@@ -48,16 +62,23 @@ def lay_out(directory: Path, containers: Mapping[str, Container]) -> dict[str, d
                 path.mkdir(parents=True)
                 path.chmod(0o755)
             mounts = sorted(container.mounts, key=lambda mount: PurePosixPath(mount.at).parts)
-            places = [(mount, place(mount, container.image)) for mount in mounts]
-            stored = {mount.at: str(path) for mount, path in places if _is_stored(mount) and path.is_dir()}
+            places = {mount: place(mount, container.image) for mount in mounts if not mount.temporary}
+            stored = {mount.at: str(path) for mount, path in places.items() if not mount.read_only and path.is_dir()}
             disk = {"/": str(layer["upper"]), **stored}
             (directory / "layers" / name / _DISK).write_text(json.dumps(disk), encoding="utf-8")
             nodes[name] = {
                 "image": {
                     "layers": [str(cache.root(container.image))],
                     **{key: str(one) for key, one in layer.items()},
+                    "owners": owners.are_kept(cache.directory()) and owners.are_kept(directory),
+                    **options_of(container),
                 },
-                "mounts": [{"at": mount.at, "from": str(path), "read_only": mount.read_only} for mount, path in places],
+                "mounts": [
+                    _in_memory(mount, Image(container.image))
+                    if mount.temporary
+                    else {"at": mount.at, "from": str(places[mount]), "read_only": mount.read_only}
+                    for mount in mounts
+                ],
                 "disk": list(disk),
             }
     except OSError as problem:
@@ -72,8 +93,11 @@ def disk_of(directory: Path, node: str) -> dict[str, Path]:
     return {at: Path(path) for at, path in disk.items()}
 
 
-def _is_stored(mount: Mount) -> bool:
-    return not mount.temporary and not mount.read_only
+def _in_memory(mount: Mount, image: Image) -> dict[str, Any]:
+    """Returns the fields of a temporary mount. As in Docker, its default mode is that of the image's directory."""
+    hidden = image.find(mount.at)
+    mode = mount.mode if mount.mode is not None else owners.recorded(hidden)[1] if hidden else 0o1777
+    return {"at": mount.at, "size": mount.size or None, "mode": mode, "owner": mount.owner}
 
 
 def _fill(volume: Path, content: Path) -> None:
@@ -101,7 +125,7 @@ def _copy(binds: BindMounts, directory: Path) -> None:
             shutil.copyfile(entry.source, copy, follow_symlinks=False)
             os.utime(copy, ns=(status.st_mtime_ns, status.st_mtime_ns), follow_symlinks=False)
         if not stat.S_ISLNK(status.st_mode):
-            copy.chmod(status.st_mode & 0o1777 | (0o700 if stat.S_ISDIR(status.st_mode) else 0o400))
+            owners.record(copy, binds.owner(entry.name, status), status.st_mode & 0o1777)
     for copy in (directory / entry.name for entry in entries):
         if stat.S_ISDIR(copy.lstat().st_mode):
             os.utime(copy, (0, 0))  # the host's time would change with every file that is added beside the mount

@@ -68,6 +68,8 @@ class Commands:
                 status = self._control.ask("reap", name=program)["status"]
                 if self._processes.kills(node) > kills and status in (None, KILLED):
                     return Finished(KILLED, killed=True)
+                if status == KILLED and self._processes.states()[node] == STOPPED:  # a container stops with its PID 1
+                    return Finished(KILLED, killed=True)
             return Finished(status)
         finally:
             if status is None:

@@ -1,10 +1,12 @@
 //! Parsing and validation of the JSON configuration. The crate documentation describes its fields.
+mod container;
 mod file_system;
 mod mounts;
 mod network;
 
+pub use container::{Container, DEFAULT_CAPABILITIES, RESOURCES};
 pub use file_system::FileSystem;
-pub use mounts::{Image, Mount, MountSource};
+pub use mounts::{Image, Memory, Mount, MountSource};
 pub use network::Network;
 use serde_json::Value;
 use std::net::Ipv4Addr;

@@ -1,5 +1,5 @@
 //! The parts of the configuration that describe a node's file system.
-use super::{required_text, texts};
+use super::{integer, required_text, texts, Container};
 use serde_json::Value;
 
 /// A root file system that consists of read-only layers and a writable layer. All paths are on the host.
@@ -10,6 +10,21 @@ pub struct Image {
     pub upper: String,
     /// An empty working directory for the kernel. It must be on the same file system as `upper`.
     pub work: String,
+    pub container: Container,
+}
+
+/// The properties of a file system in memory.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Memory {
+    /// The capacity in bytes, if it differs from the default.
+    pub size: Option<u64>,
+    /// The mode and the owner that a container sees for the top directory.
+    pub mode: u32,
+    pub owner: (u32, u32),
+}
+
+impl Memory {
+    pub const DEFAULT: Memory = Memory { size: None, mode: 0o1777, owner: (0, 0) };
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -22,7 +37,7 @@ pub struct Mount {
 #[derive(Debug, Clone, PartialEq)]
 pub enum MountSource {
     /// An empty directory in memory.
-    Temporary,
+    Temporary(Memory),
     /// A file or directory of the host.
     Host { path: String, is_read_only: bool },
     /// A host directory whose files are overlaid, read-only, on the files at the mount point.
@@ -37,7 +52,7 @@ impl Image {
             return Ok(None);
         }
         let (upper, work) = (required_text(value, "upper")?, required_text(value, "work")?);
-        Ok(Some(Image { layers: texts(value, "layers")?, upper, work }))
+        Ok(Some(Image { layers: texts(value, "layers")?, upper, work, container: Container::read(value)? }))
     }
 }
 
@@ -51,7 +66,12 @@ impl Mount {
             (Some(path), _) if value["merge"] == true => MountSource::Merged(path.into()),
             (Some(path), _) => MountSource::Host { path: path.into(), is_read_only: value["read_only"] == true },
             (None, Some(target)) => MountSource::Link(target.into()),
-            (None, None) => MountSource::Temporary,
+            (None, None) => {
+                let number = |value: &Value, default| integer(value).map_or(default, |number| number as u32);
+                let owner = (number(&value["owner"][0], 0), number(&value["owner"][1], 0));
+                let mode = number(&value["mode"], Memory::DEFAULT.mode) & 0o7777;
+                MountSource::Temporary(Memory { size: integer(&value["size"]), mode, owner })
+            }
         };
         Ok(Mount { at, source })
     }

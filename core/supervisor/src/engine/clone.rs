@@ -2,7 +2,7 @@
 use super::kernel::procfs::Status;
 use super::random::Random;
 use super::threads::{Process, State, Thread, WaitFor};
-use super::{launch::Launch, syscalls::Identity, Engine};
+use super::{launch::Launch, Engine};
 use std::collections::BTreeMap;
 
 impl Engine {
@@ -46,13 +46,9 @@ impl Engine {
                 (parent.node, parent.program.clone(), parent.descriptors.clone())
             }
         };
-        let identity = match &launched {
-            Some(name) => {
-                self.launch = Launch::Preparing(number);
-                self.programs[name].ids.map(Identity::new)
-            }
-            None => self.processes[parent].identity.clone(),
-        };
+        if launched.is_some() {
+            self.launch = Launch::Preparing(number);
+        }
         let previous = self.processes.iter().rfind(|process| process.node == node);
         let serial = previous.map_or((node as u64) << 32, |process| process.serial + 1);
         for descriptor in descriptors.values() {
@@ -61,9 +57,10 @@ impl Engine {
         let random = Random::stream(self.config.seed, serial);
         let mut process = Process::new(pid, inner_id, parent, node, &program, random);
         (process.descriptors, process.is_main, process.threads_made) = (descriptors, launched.is_some(), 0);
-        (process.serial, process.identity) = (serial, identity);
+        process.serial = serial;
         self.processes.push(process);
         self.pids.insert(pid, number);
+        self.inherit(number);
         number
     }
 
@@ -83,6 +80,9 @@ impl Engine {
         }
         self.processes[process].files.clear();
         self.processes[process].timers.exec();
+        if let Some(identity) = self.processes[process].next_identity.take() {
+            self.processes[process].identity = Some(identity);
+        }
         self.wake_robust_futexes(self.processes[process].node);
         self.assign_hint_page(process);
         let descriptors = &mut self.processes[process].descriptors;

@@ -11,7 +11,7 @@ use serde_json::{json, Value};
 type Reply = Result<Value, String>;
 
 /// The name prefix of short-lived commands. A node that runs only such commands is not reported as `running`.
-const COMMAND: &str = "command:";
+pub(super) const COMMAND: &str = "command:";
 
 impl Engine {
     pub(super) fn handle_command(&mut self, client: usize, line: &str) {

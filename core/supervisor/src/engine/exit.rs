@@ -31,11 +31,12 @@ impl Engine {
         let is_signalled = thread.is_signalled;
         let (pid, threads) = (self.processes[process].pid, self.threads_of(process));
         if is_group || threads.len() == 1 {
+            self.stop_container(process);
             self.processes[process].cpu_s = procfs::cpu_seconds(&pid.to_string());
             let ending = [&threads[..], &[pid]].concat();
             self.channel.expect_exits(&ending);
             self.listener.pass_on(call);
-            self.await_and_remove(process, &ending);
+            self.await_and_remove(process, &ending, None);
             return;
         }
         self.forget_thread(tid);
@@ -73,22 +74,27 @@ impl Engine {
 
     /// Kills a process and waits until it has exited.
     pub(super) fn kill_process(&mut self, process: usize) {
+        self.end_process(process, None);
+    }
+    /// Kills a process. If `cause` is given, the process is reported to have died of that signal.
+    pub(super) fn end_process(&mut self, process: usize, cause: Option<i32>) {
         if !self.processes[process].is_alive {
             return;
         }
+        self.stop_container(process);
         let pid = self.processes[process].pid;
         self.processes[process].cpu_s = procfs::cpu_seconds(&pid.to_string());
         let ending = [&self.threads_of(process)[..], &[pid]].concat();
         self.channel.expect_exits(&ending);
         sys::signal_process(pid, SIGKILL);
-        self.await_and_remove(process, &ending);
+        self.await_and_remove(process, &ending, cause);
     }
-    fn await_and_remove(&mut self, process: usize, ending: &[i32]) {
+    fn await_and_remove(&mut self, process: usize, ending: &[i32], cause: Option<i32>) {
         let status = self.channel.await_exit(ending, self.processes[process].pid);
         if status.is_none() {
             Record::count(&mut self.record.nondeterminism, "a killed process did not exit");
         }
-        self.remove_process(process, status.unwrap_or(SIGKILL));
+        self.remove_process(process, cause.or(status).unwrap_or(SIGKILL));
     }
 
     /// Handles the unexpected exit of a thread. Returns `true` if a whole process has ended and the running thread

@@ -15,7 +15,9 @@ pub const NO_NAMESPACES: &str =
 
 /// Starts the zygote (the process that launches all programs). Also returns whether namespaces could be used.
 pub fn start_zygote(config: &Config) -> Result<(Zygote, bool), String> {
-    let mut filter = filter::program(|number| table::treatment(number) == Treatment::Kernel);
+    let has_containers = config.nodes.iter().any(|node| node.image.is_some());
+    let is_simulated = |number| has_containers && table::container_handler(number).is_some();
+    let mut filter = filter::program(|number| table::treatment(number) == Treatment::Kernel && !is_simulated(number));
     let needs_namespaces = config.nodes.iter().any(|node| node.image.is_some() || !node.mounts.is_empty());
     if config.namespaces || needs_namespaces {
         let views = config.nodes.iter().map(|node| (!node.is_harness).then(|| View::of(node)).transpose());

@@ -1,9 +1,10 @@
 //! Launching of programs through the zygote.
+use super::control::COMMAND;
 use super::kernel::root::Root;
 use super::record::Record;
 use super::syscalls::{Answer, Caller, Outcome::*};
 use super::threads::WaitFor;
-use super::zygote::Program;
+use super::zygote::{Program, Role};
 use super::Engine;
 use crate::config;
 use std::os::unix::fs::MetadataExt;
@@ -53,9 +54,18 @@ impl Engine {
     /// Handles the zygote's `NEXT_PROGRAM` call, which blocks until there is a program to start.
     pub(super) fn next_program(&mut self) -> Answer {
         while let Some(name) = self.to_launch.front().filter(|_| self.launch == Launch::None) {
-            let program = &self.programs[name];
-            match self.zygote.prepare(program, &executable(program, &self.root(program.node))) {
+            let (program, node) = (&self.programs[name], self.programs[name].node);
+            let role = match self.container(node) {
+                None => Role::Plain,
+                Some(_) if name.starts_with(COMMAND) || self.is_container_running(node) => Role::Member,
+                Some(container) if container.has_init => Role::ChildOfInit,
+                Some(_) => Role::PidOne,
+            };
+            match self.zygote.prepare(program, &executable(program, &self.root(node)), role) {
                 Ok(()) => {
+                    if role.starts_container() {
+                        self.renew_container(node);
+                    }
                     self.launch = Launch::Forking;
                     return Ok(Return(0));
                 }
@@ -70,13 +80,16 @@ impl Engine {
     /// operate on the host, and are not emulated.
     pub(super) fn is_preparation(&self, c: Caller) -> bool {
         let is_launcher = c.process == 0 || self.launch == Launch::Preparing(c.process);
-        is_launcher && !matches!(c.number, libc::SYS_clone | libc::SYS_execve | libc::SYS_exit_group)
+        // An error message goes to the log, which may already be a simulated pipe.
+        let is_logging = c.number == libc::SYS_write && self.object(c, c.args[0]).is_some();
+        is_launcher && !is_logging && !matches!(c.number, libc::SYS_clone | libc::SYS_execve | libc::SYS_exit_group)
     }
 
     /// Ends the launch of `process`, so that the zygote can start the next program. Ignores any other process.
     pub(super) fn finish_launch(&mut self, process: usize) {
         if self.launch == Launch::Preparing(process) {
             self.launch = Launch::None;
+            self.files.forget_devices(self.processes[process].node);
             self.retry_call(self.zygote.pid);
         }
     }

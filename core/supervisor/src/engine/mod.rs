@@ -13,6 +13,7 @@
 mod clock;
 mod clock_jumps;
 mod clone;
+mod container;
 mod control;
 mod cores;
 mod cost;

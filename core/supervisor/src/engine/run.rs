@@ -65,6 +65,7 @@ impl Engine {
                     }
                 }
                 Some(call) if self.is_injected(call) => drop(self.listener.pass_on(call.id)),
+                Some(call) if self.answer_at_once(call) => {}
                 Some(call) => {
                     let (tid, is_last) = (call.tid, i64::from(call.number) == libc::SYS_close);
                     self.called(call);
@@ -150,6 +151,7 @@ impl Engine {
                 self.ending = Some(Ending::Stuck(format!("{program} is blocked in {name}, which is not emulated")));
                 true
             }
+            Notice::Crashed(tid, signal) => self.crash_container(tid, signal),
             Notice::SetupFailed(_, why) => {
                 Record::count(&mut self.record.unsupported, format!("cannot prepare a program for simulation: {why}"));
                 false

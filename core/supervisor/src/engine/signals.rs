@@ -50,7 +50,8 @@ impl Signals {
         let status = Status::of(tid);
         let [own, shared, blocked, caught, ignored] =
             ["SigPnd:", "ShdPnd:", "SigBlk:", "SigCgt:", "SigIgn:"].map(|set| status.signals(set));
-        Signals { own, shared, blocked, caught, ignored }
+        // A signal without a handler has no effect on a PID 1.
+        Signals { own, shared, blocked, caught, ignored: if status.is_pid_one() { !caught } else { ignored } }
     }
     pub fn pending(&self) -> u64 {
         self.own | self.shared

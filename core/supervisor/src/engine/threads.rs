@@ -1,10 +1,11 @@
 //! The supervisor's state for each process and thread.
 use super::clock::streaks::{Streak, EXTRA_TIME_MAX};
 use super::disk::OpenFile;
-use super::kernel::listener::Call;
+use super::kernel::{listener::Call, root::Root};
 use super::random::Random;
 use super::syscalls::processes::ptrace::Attachment;
 use super::syscalls::processes::timers::Timers;
+use super::syscalls::{Identity, Limits};
 use super::sysmon::Sysmon;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -162,7 +163,15 @@ pub struct Process {
     /// `Engine::processes`, this ID does not depend on how many processes the harness has started.
     pub serial: u64,
     /// The simulated user and group IDs, or `None` if the process sees its real IDs.
-    pub identity: Option<super::syscalls::Identity>,
+    pub identity: Option<Identity>,
+    /// The identity that a container's process gets if its latest `execve` call succeeds.
+    pub next_identity: Option<Identity>,
+    /// The resource limits of a container's process.
+    pub limits: Option<Limits>,
+    /// The root directory of a container's process that has called `chroot`.
+    pub root: Option<Rc<Root>>,
+    /// Whether this is the init process of a container. It is a copy of the zygote, and never loads a program.
+    pub is_init: bool,
     pub parent: usize,
     pub node: usize,
     /// The name of the configured program to which this process belongs. Child processes inherit the name.
@@ -206,6 +215,10 @@ impl Process {
             inner_id,
             serial: 0,
             identity: None,
+            next_identity: None,
+            limits: None,
+            root: None,
+            is_init: false,
             parent,
             node,
             program: program.into(),

@@ -28,6 +28,7 @@ impl Engine {
         self.register_new_threads();
         let is_wanted = |process: &usize| cores.nodes.contains(&self.world.nodes[self.processes[*process].node].name);
         let mut processes: Vec<usize> = self.pids.values().copied().filter(is_wanted).collect();
+        processes.retain(|process| !self.processes[*process].is_init);
         processes.sort_unstable();
         // The death of one process would wake the others, so all are dumped first.
         if let Err(error) = processes.iter().try_for_each(|process| self.dump(*process, Path::new(&cores.directory))) {

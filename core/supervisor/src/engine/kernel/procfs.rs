@@ -18,6 +18,10 @@ impl Status {
     pub fn inner_id(&self) -> i32 {
         self.last_word("NSpid:").and_then(|id| id.parse().ok()).unwrap_or(0)
     }
+    /// Returns whether the thread belongs to the first process of its PID namespace.
+    pub fn is_pid_one(&self) -> bool {
+        self.last_word("NStgid:") == Some("1")
+    }
     pub fn umask(&self) -> u32 {
         self.last_word("Umask:").and_then(|mask| u32::from_str_radix(mask, 8).ok()).unwrap_or(0o022)
     }

@@ -1,5 +1,5 @@
 //! Safe wrappers for system calls that the standard library lacks. All new descriptors are close-on-exec.
-use std::ffi::CStr;
+use std::ffi::{CStr, CString};
 use std::fs::File;
 use std::io::{Error, Result};
 use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
@@ -39,6 +39,41 @@ pub fn open_in_root(root: BorrowedFd, path: &CStr, flags: i32) -> Result<File> {
     }
     result.map(File::from)
 }
+/// Returns whether `file` was opened through a read-only mount.
+pub fn is_read_only(file: &File) -> bool {
+    // SAFETY: `statvfs` consists of integers, and `found` is valid for writes.
+    unsafe {
+        let mut found: libc::statvfs = std::mem::zeroed();
+        libc::fstatvfs(file.as_raw_fd(), &mut found) == 0 && found.f_flag & libc::ST_RDONLY != 0
+    }
+}
+
+/// Runs a call on extended attributes. Such calls accept no `O_PATH` descriptor, so `call` gets a path for `file`.
+fn with_path(file: &File, call: impl FnOnce(*const libc::c_char) -> isize) -> Result<usize> {
+    let path = CString::new(format!("/proc/self/fd/{}", file.as_raw_fd()))?;
+    usize::try_from(call(path.as_ptr())).map_err(|_| Error::last_os_error())
+}
+/// Returns the value of an extended attribute that is at most 64 bytes long.
+pub fn attribute(file: &File, name: &CStr) -> Result<Vec<u8>> {
+    let mut value = [0u8; 64];
+    // SAFETY: both strings are null-terminated, and the call writes at most 64 bytes.
+    let length = with_path(file, |path| unsafe { libc::getxattr(path, name.as_ptr(), value.as_mut_ptr().cast(), 64) })?;
+    Ok(value[..length].into())
+}
+pub fn set_attribute(file: &File, name: &CStr, value: &[u8]) -> Result<()> {
+    // SAFETY: both strings are null-terminated, and the call reads `value.len()` bytes.
+    with_path(file, |path| unsafe { libc::setxattr(path, name.as_ptr(), value.as_ptr().cast(), value.len(), 0) } as _)
+        .map(drop)
+}
+/// Returns the null-terminated names of a file's extended attributes.
+pub fn attribute_names(file: &File) -> Result<Vec<u8>> {
+    let mut names = vec![0u8; 1 << 16];
+    // SAFETY: the path is null-terminated, and the call writes at most `names.len()` bytes.
+    let length = with_path(file, |path| unsafe { libc::listxattr(path, names.as_mut_ptr().cast(), names.len()) })?;
+    names.truncate(length);
+    Ok(names)
+}
+
 pub fn memfd(name: &CStr) -> Result<File> {
     // SAFETY: `name` is null-terminated, and the call returns a new descriptor.
     unsafe { owned(libc::memfd_create(name.as_ptr(), libc::MFD_CLOEXEC)) }.map(File::from)

@@ -9,10 +9,11 @@ pub mod processes;
 mod refusals;
 
 pub use files::Files;
-pub use host::{Identity, SYS_FILES};
+pub use host::{container_files, Identity, Limits, SYS_FILES};
 pub use processes::semaphores::Semaphores;
 
 use super::clock::code::STALL;
+use super::kernel::listener::Call;
 use super::threads::WaitFor;
 use super::zygote::{ATTACH_STDIO, NEXT_PROGRAM};
 use super::Engine;
@@ -58,10 +59,33 @@ fn sleep_until(time: u64, answer: i64) -> Answer {
 impl Engine {
     pub(super) fn answer(&mut self, tid: i32) -> Answer {
         let thread = &self.threads[&tid];
-        let (process, call) = (thread.process, thread.call);
-        let node = self.processes[process].node;
-        let caller = Caller { tid, process, node, id: call.id, number: i64::from(call.number), args: call.args };
-        self.dispatch(caller)
+        self.dispatch(Caller { tid, ..self.caller(thread.process, thread.call) })
+    }
+
+    fn caller(&self, process: usize, Call { id, tid, number, args, .. }: Call) -> Caller {
+        Caller { tid, process, node: self.processes[process].node, id, number: number.into(), args }
+    }
+
+    /// Completes a call that is emulated only for containers. The calling thread keeps running, as it does after a call
+    /// that the kernel executes directly. Returns `false` for any other call.
+    pub(super) fn answer_at_once(&mut self, call: Call) -> bool {
+        let Some(handler) = table::container_handler(call.number.into()) else { return false };
+        // The child of a `vfork` may be unknown so far.
+        self.register_new_threads();
+        let c = self.threads.get(&call.tid).map(|thread| self.caller(thread.process, call));
+        let answer = match c.filter(|c| self.container(c.node).is_some() && !self.is_preparation(*c)) {
+            Some(c) => {
+                self.finish_file_call();
+                self.authorize(c).and_then(|()| handler(self, c))
+            }
+            None => Ok(Kernel),
+        };
+        match answer {
+            Ok(Return(value)) => self.listener.answer(call.id, Ok(value)),
+            Ok(_) => self.listener.pass_on(call.id),
+            Err(error) => self.listener.answer(call.id, Err(error)),
+        };
+        true
     }
 
     fn dispatch(&mut self, c: Caller) -> Answer {
@@ -70,10 +94,12 @@ impl Engine {
         match c.number {
             NEXT_PROGRAM => return self.next_program(),
             STALL => return self.stall(),
+            ATTACH_STDIO if self.container(c.node).is_some() => return self.attach_log(c),
             ATTACH_STDIO => return self.attach_stdio(c),
             _ if self.is_preparation(c) => return Ok(Kernel),
             _ => {}
         }
+        self.authorize(c)?;
         match table::handler(c.number) {
             Some(handler) => handler(self, c),
             None => self.refuse(c),

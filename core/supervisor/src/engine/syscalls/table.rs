@@ -2,7 +2,7 @@
 //!
 //! A call is forwarded if it never blocks and reveals nothing about the host or real time. Unlisted calls fail with
 //! `ENOSYS`, as on an older kernel. Programs generally handle that error.
-use super::{descriptors, files, host, processes, Answer, Caller};
+use super::{descriptors, files, host, processes, Answer, Caller, Outcome};
 use crate::engine::{clock, tracer, zygote, Engine};
 use std::sync::LazyLock;
 
@@ -65,6 +65,22 @@ static NOT_EMULATED: &[(i64, &str, Treatment)] = calls! {
         SYS_iopl SYS_ioperm SYS_vhangup SYS_open_tree SYS_move_mount SYS_fsopen SYS_fsconfig SYS_fsmount SYS_fspick;
 };
 
+/// The calls that are emulated for containers, and that the kernel executes for all other programs. They never block,
+/// and take no virtual time.
+#[rustfmt::skip]
+static FOR_CONTAINERS: &[Emulation] = calls! {
+    Engine::transfer_capabilities => SYS_capget SYS_capset;
+    Engine::prctl => SYS_prctl;
+    Engine::transfer_limit => SYS_getrlimit SYS_setrlimit SYS_prlimit64;
+    Engine::lock_memory => SYS_mlock SYS_mlock2 SYS_mlockall;
+    Engine::chmod => SYS_chmod SYS_fchmod SYS_fchmodat;
+    Engine::set_attribute => SYS_setxattr SYS_lsetxattr SYS_fsetxattr;
+    Engine::list_attributes => SYS_listxattr SYS_llistxattr SYS_flistxattr;
+    Engine::chroot => SYS_chroot;
+    // Only the permissions need to be checked.
+    |_, _| Ok(Outcome::Kernel) => SYS_chdir;
+};
+
 /// The supervisor's private system calls.
 ///
 /// They reuse the numbers of calls that x86-64 Linux does not implement. New numbers would not work in a container. Its
@@ -86,6 +102,10 @@ pub fn handler(number: i64) -> Option<Handler> {
         (0..=last).map(|number| emulations().find(|call| call.0 == number).map(|call| call.2)).collect()
     });
     *BY_NUMBER.get(usize::try_from(number).ok()?)?
+}
+
+pub fn container_handler(number: i64) -> Option<Handler> {
+    FOR_CONTAINERS.iter().find(|call| call.0 == number).map(|call| call.2)
 }
 
 pub fn treatment(number: i64) -> Treatment {

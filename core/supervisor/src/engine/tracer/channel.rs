@@ -22,6 +22,8 @@ pub enum Notice {
     Preempted(i32),
     /// A thread is blocked in the kernel on something outside the simulation.
     Stuck(i32),
+    /// The tracer has stopped a thread of a PID 1, which must die of this signal.
+    Crashed(i32, i32),
     /// A program was killed because its setup failed. The string gives the reason.
     SetupFailed(i32, String),
 }

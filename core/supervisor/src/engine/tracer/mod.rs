@@ -125,6 +125,9 @@ impl Tracer {
             PTRACE_EVENT_STOP => self.channel.hold(tid),
             _ => {
                 let is_emulated = signal == SIGSEGV && self.emulate(tid);
+                if !is_emulated && super::container::is_fatal_to_pid_one(tid, signal) {
+                    return self.channel.report(Notice::Crashed(tid, signal));
+                }
                 resume_with_signal(tid, if is_emulated { 0 } else { signal });
             }
         }

@@ -4,6 +4,7 @@ use super::World;
 use libc::{EAGAIN, EBADF, EINVAL, EPIPE};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
+use std::io::Write;
 
 /// The largest atomic write to a pipe. A pipe is writable when this much space is free.
 pub const PAGE: usize = 4096;
@@ -31,12 +32,14 @@ pub struct Pipe {
     pub is_line_limited: bool,
     /// The node whose Maelstrom output this pipe carries. The supervisor consumes such data immediately.
     pub output_of: Option<usize>,
+    /// The log to which the pipe leads, if it is the output of a container. The supervisor writes it immediately.
+    pub log: Option<File>,
 }
 
 impl Pipe {
     pub fn new(fifo: Option<File>) -> Self {
-        let (data, readers, writers, ends) = Default::default();
-        Pipe { data, capacity: 16 * PAGE, readers, writers, ends, fifo, is_line_limited: false, output_of: None }
+        let (data, readers, writers, ends, output_of, log) = Default::default();
+        Pipe { data, capacity: 16 * PAGE, readers, writers, ends, fifo, is_line_limited: false, output_of, log }
     }
     fn space(&self) -> usize {
         self.capacity.saturating_sub(self.data.len())
@@ -168,6 +171,9 @@ impl World {
         let Some(pipe) = self.pipe(object).filter(|_| !bytes.is_empty()) else { return };
         if let Some(node) = pipe.output_of {
             return self.handle_output(node, bytes);
+        }
+        if let Some(log) = &mut pipe.log {
+            return drop(log.write_all(bytes));
         }
         pipe.data.extend(bytes);
         self.notify_ends(object, |end| end.reads);

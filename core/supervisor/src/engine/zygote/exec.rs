@@ -1,18 +1,20 @@
 //! The code that turns a child of the zygote into a program.
-use super::{Launch, ATTACH_STDIO, WORDS_MAX};
+use super::{init, limits, namespaces, Launch, Role, ATTACH_STDIO, WORDS_MAX};
 use libc::*;
 
 const CAP_DAC_OVERRIDE: u32 = 1;
 const CAP_DAC_READ_SEARCH: u32 = 2;
+const CAP_SYS_CHROOT: u32 = 18;
 const CAPABILITY_VERSION_3: u32 = 0x2008_0522;
 
-/// Executes the program that `launch` describes. `init` is a pidfd for the node's init process, or 0.
+/// Executes the program that `launch` describes. `node` is a pidfd for the process that holds the node's mounts, or 0.
+/// `peer` is a pidfd for a process whose IPC namespace the program shares, or 0 if the program starts a container.
 ///
 /// # Safety
 ///
 /// Must be called in a newly forked child of the zygote. `launch` must have been filled in by `Zygote::prepare`, which
 /// ensures that the strings are terminated and fit in `words`. The supervisor leaves `launch` unchanged until `execve`.
-pub(super) unsafe fn run(launch: &Launch, init: c_int) -> ! {
+pub(super) unsafe fn run(launch: &Launch, node: c_int, peer: c_int) -> ! {
     let mut at = launch.text.as_ptr().cast::<c_char>();
     let mut next = || {
         let word = at;
@@ -31,7 +33,12 @@ pub(super) unsafe fn run(launch: &Launch, init: c_int) -> ! {
         dup2(output, 1);
         dup2(output, 2);
     }
-    if init != 0 && setns(init, CLONE_NEWNS | CLONE_NEWIPC) != 0 {
+    let has_entered = match (node, peer) {
+        (0, _) => true,
+        (_, 0) => namespaces::enter_with_own_processes(node).is_ok(),
+        _ => setns(node, CLONE_NEWNS) == 0 && setns(peer, CLONE_NEWIPC) == 0,
+    };
+    if !has_entered {
         fail(c"cannot enter the namespaces of the node for", executable);
     }
     // This must be the node's /dev/null. Through a descriptor for the host's, a program could change the host's file.
@@ -42,11 +49,25 @@ pub(super) unsafe fn run(launch: &Launch, init: c_int) -> ! {
     if chdir(directory) != 0 {
         fail(c"cannot change to the directory", directory);
     }
-    if let Some(user) = launch.user {
-        drop_privileges(user);
+    if launch.role == Role::Plain {
+        limits::limit_files();
+    } else {
+        setsid();
     }
-    if launch.is_maelstrom {
+    if launch.is_maelstrom || launch.role != Role::Plain && *log != 0 {
         syscall(ATTACH_STDIO);
+    }
+    // The init process keeps its real capabilities, so that the program cannot read its memory.
+    if launch.role == Role::ChildOfInit {
+        init::fork_program();
+    }
+    match (launch.role, launch.user, geteuid()) {
+        (Role::Plain, Some(0), _) => keep_only(&[CAP_DAC_OVERRIDE]),
+        // Root may have installed the programs in another user's home directory.
+        (Role::Plain, Some(_), 0) => keep_only(&[CAP_DAC_READ_SEARCH]),
+        (Role::Plain, ..) => {}
+        // The supervisor checks the permissions of a container's processes.
+        _ => keep_only(&[CAP_DAC_OVERRIDE, CAP_SYS_CHROOT]),
     }
     execve(executable, words.as_ptr(), words.as_ptr().add(launch.arguments + 1));
     fail(c"cannot execute", executable)
@@ -64,22 +85,17 @@ unsafe fn make_directories(path: *const c_char) {
     }
 }
 
-/// Gives the program the same privileges whether or not root started the simulation.
+/// Gives the program the same real capabilities whether or not root started the simulation.
 ///
-/// `user` is the ID that the program sees. Errors are ignored: these calls fail only if the process has no privileges
-/// to drop.
-unsafe fn drop_privileges(user: u32) {
-    let kept = match (user, geteuid()) {
-        (0, _) => CAP_DAC_OVERRIDE,
-        // Root may have installed the programs in another user's home directory.
-        (_, 0) => CAP_DAC_READ_SEARCH,
-        _ => return,
-    };
+/// Errors are ignored: these calls fail only if the process has no privileges to drop.
+unsafe fn keep_only(capabilities: &[u32]) {
+    let kept = capabilities.iter().fold(0u32, |set, capability| set | 1 << capability);
     prctl(PR_SET_SECUREBITS, SECBIT_NOROOT | SECBIT_NOROOT_LOCKED, 0, 0, 0);
     // The words are the effective, permitted and inheritable sets, for capabilities 0 to 31 and then 32 to 63.
-    let sets = [1u32 << kept, 1 << kept, 1 << kept, 0, 0, 0];
-    syscall(SYS_capset, &[CAPABILITY_VERSION_3, 0], &sets);
-    prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, kept, 0, 0);
+    syscall(SYS_capset, &[CAPABILITY_VERSION_3, 0], &[kept, kept, kept, 0, 0, 0]);
+    for capability in capabilities {
+        prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, *capability, 0, 0);
+    }
 }
 
 /// Logs the latest error, and exits with the status that a shell would use.

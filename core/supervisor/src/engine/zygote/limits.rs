@@ -20,13 +20,20 @@ fn hard_limit(resource: c_int) -> u64 {
     limit.rlim_max
 }
 
-/// Sets the resource limits of the calling process, without exceeding its current hard limits.
+/// Sets a resource limit of the calling process, without exceeding its current hard limit.
+fn set((_, resource, soft, hard): (&str, c_int, u64, u64)) {
+    let most = hard_limit(resource);
+    // SAFETY: the call only reads the `rlimit`.
+    unsafe { setrlimit(resource as _, &rlimit { rlim_cur: soft.min(most), rlim_max: hard.min(most) }) };
+}
+
+/// Sets all limits except the one on open files. A container may open as many files as the host allows.
 pub(super) fn apply() {
-    for (_, resource, soft, hard) in LIMITS {
-        let most = hard_limit(resource);
-        // SAFETY: the call only reads the `rlimit`.
-        unsafe { setrlimit(resource as _, &rlimit { rlim_cur: soft.min(most), rlim_max: hard.min(most) }) };
-    }
+    LIMITS.into_iter().skip(1).for_each(set);
+}
+
+pub(super) fn limit_files() {
+    set(LIMITS[0]);
 }
 
 pub fn unmet_limits() -> impl Iterator<Item = &'static str> {

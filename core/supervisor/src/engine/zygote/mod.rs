@@ -9,6 +9,7 @@
 //! The supervisor may have other threads when it forks, so code that runs in the zygote must not allocate or take
 //! locks.
 mod exec;
+mod init;
 mod limits;
 mod namespaces;
 mod process;
@@ -27,7 +28,8 @@ use view::View;
 
 /// The private system call in which the zygote blocks until there is a program to start.
 pub const NEXT_PROGRAM: i64 = libc::SYS_epoll_wait_old;
-/// The private system call with which a Maelstrom program obtains its standard input and output before `execve`.
+/// The private system call with which a Maelstrom program or a container obtains simulated pipes as its standard
+/// streams before `execve`.
 pub const ATTACH_STDIO: i64 = libc::SYS_epoll_ctl_old;
 
 const TEXT_MAX: usize = 1 << 18;
@@ -55,9 +57,30 @@ struct Shared {
     launch: Launch,
 }
 
+/// The place of a program among the processes of its node.
+#[derive(Clone, Copy, PartialEq)]
+#[repr(u8)]
+pub enum Role {
+    /// The node is not a container.
+    Plain,
+    /// The program starts a container, and is its PID 1.
+    PidOne,
+    /// The program starts a container whose PID 1 is an init process.
+    ChildOfInit,
+    /// The program joins a running container.
+    Member,
+}
+
+impl Role {
+    pub fn starts_container(self) -> bool {
+        matches!(self, Role::PidOne | Role::ChildOfInit)
+    }
+}
+
 #[repr(C)]
 struct Launch {
     node: usize,
+    role: Role,
     arguments: usize,
     variables: usize,
     user: Option<u32>,
@@ -187,7 +210,7 @@ impl Zygote {
 
     /// Writes the description of the next program to the shared memory. `executable` is the path of the program's file.
     /// The zygote must have finished reading the previous description.
-    pub fn prepare(&self, program: &Program, executable: &str) -> std::result::Result<(), String> {
+    pub fn prepare(&self, program: &Program, executable: &str, role: Role) -> std::result::Result<(), String> {
         let variables = program.environment.iter().map(|(name, value)| format!("{name}={value}"));
         let first = [program.directory.clone(), program.log.clone(), executable.to_string()];
         let mut text = vec![];
@@ -200,7 +223,7 @@ impl Zygote {
         }
         // SAFETY: the mapping is never unmapped. The zygote is blocked in `NEXT_PROGRAM`, so it is not reading.
         let launch = unsafe { &mut (*self.shared).launch };
-        (launch.node, launch.is_maelstrom) = (program.node, program.is_maelstrom);
+        (launch.node, launch.role, launch.is_maelstrom) = (program.node, role, program.is_maelstrom);
         (launch.arguments, launch.variables) = (program.arguments.len(), program.environment.len());
         launch.user = program.ids.map(|(user, _)| user);
         launch.text[..text.len()].copy_from_slice(&text);

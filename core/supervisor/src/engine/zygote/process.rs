@@ -39,14 +39,30 @@ pub(super) unsafe fn main(shared: &Shared, filter: &mut [sock_filter], views: &m
     shared.stage.store(Stage::Listening as i32, SeqCst);
     // Stop sharing descriptors with the supervisor.
     syscall(SYS_close_range, listener, listener, CLOSE_RANGE_UNSHARE);
+    // A pidfd for the latest PID 1 of each container, or 0.
+    let mut containers = [0; crate::config::NODES_MAX + 1];
     while syscall(NEXT_PROGRAM) >= 0 {
-        let init = shared.inits[shared.launch.node].load(SeqCst);
-        if !views.is_empty() {
-            // This selects the PID namespace of the next child.
-            setns(if init == 0 { own } else { init }, CLONE_NEWPID);
-        }
-        if syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0) == 0 {
-            exec::run(&shared.launch, init);
+        let (launch, node) = (&shared.launch, shared.launch.node);
+        let (init, container) = (shared.inits[node].load(SeqCst), &mut containers[node]);
+        let fork = |namespaces: c_int| {
+            let child = syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0);
+            if child == 0 {
+                exec::run(launch, init, namespaces);
+            }
+            child
+        };
+        // `setns` and `unshare` select the PID namespace of the next child.
+        if launch.role.starts_container() && setns(own, CLONE_NEWPID) == 0 && unshare(CLONE_NEWPID) == 0 {
+            if *container > 0 {
+                close(*container);
+            }
+            *container = syscall(SYS_pidfd_open, fork(0), 0) as c_int;
+        } else if *container <= 0 || setns(*container, CLONE_NEWPID) != 0 || fork(*container) < 0 {
+            // A command also gets here if its container has just stopped.
+            if !views.is_empty() {
+                setns(if init == 0 { own } else { init }, CLONE_NEWPID);
+            }
+            fork(init);
         }
     }
     _exit(0)

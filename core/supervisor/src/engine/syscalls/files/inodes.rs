@@ -1,4 +1,5 @@
 //! The attributes of files that would differ between hosts or runs: inode numbers, link counts and times.
+use super::owners::Ownership;
 use crate::engine::disk::handles::{file_system_of, id_of};
 use crate::engine::disk::FileId;
 use std::collections::{BTreeMap, VecDeque};
@@ -27,6 +28,8 @@ pub struct Inode {
     /// The file's simulated inode number on each node that has accessed the file.
     numbers: Vec<(usize, u64)>,
     pub times: Times,
+    /// The owner and the mode that containers see, once they are known.
+    pub ownership: Option<Ownership>,
     /// The number of hard links that the file had before the run, minus one. This number differs between installations,
     /// so it is subtracted from the link count that programs see.
     other_links: u64,

@@ -11,7 +11,9 @@ mod locks;
 mod mappings;
 mod names;
 mod open;
+mod owners;
 mod paths;
+mod permissions;
 mod stat;
 mod syncs;
 mod times;
@@ -30,6 +32,8 @@ pub struct Files {
     inodes: inodes::Inodes,
     /// The real device numbers of each node's `/proc`, `/dev/shm` and similar mounts.
     memory_devices: BTreeMap<usize, Vec<Option<u64>>>,
+    /// The owners and modes that containers have given to their devices, whose real files are the host's.
+    devices: BTreeMap<(usize, FileId), owners::Ownership>,
     /// The action to run once the kernel has executed the current system call.
     follow_up: Option<upkeep::FollowUp>,
     timetable: upkeep::Timetable,
@@ -41,6 +45,14 @@ pub struct Files {
 }
 
 impl Files {
+    /// Forgets what a container did to its devices before its restart.
+    pub(crate) fn renew(&mut self, node: usize) {
+        self.devices.retain(|(other, _), _| *other != node);
+    }
+    /// Forgets the device numbers of a node's mounts, because a launch may have replaced its `/proc`.
+    pub(crate) fn forget_devices(&mut self, node: usize) {
+        self.memory_devices.remove(&node);
+    }
     /// Records the files that a power loss deleted or recreated, and drops the node's pending I/O.
     pub(crate) fn after_power_loss(&mut self, node: usize, replaced: &[(FileId, Option<FileId>)]) {
         for (old, new) in replaced {
@@ -57,6 +69,7 @@ impl Files {
 pub(super) static CALLS: &[Emulation] = calls! {
     Engine::stat => SYS_stat SYS_fstat SYS_lstat SYS_newfstatat;
     Engine::statx => SYS_statx;
+    Engine::chown => SYS_chown SYS_fchown SYS_lchown SYS_fchownat;
     Engine::set_times => SYS_utime SYS_utimes SYS_futimesat SYS_utimensat;
     Engine::list_directory => SYS_getdents SYS_getdents64;
     Engine::seek => SYS_lseek;

@@ -15,7 +15,7 @@ use std::path::PathBuf;
 type Place = (i32, u64);
 
 /// Returns the source and the destination of a call in the `link` or `rename` family.
-fn both_places(c: Caller) -> [Place; 2] {
+pub(super) fn both_places(c: Caller) -> [Place; 2] {
     match c.number {
         SYS_link | SYS_rename => [(AT_FDCWD, c.args[0]), (AT_FDCWD, c.args[1])],
         _ => [(c.args[0] as i32, c.args[1]), (c.args[2] as i32, c.args[3])],
@@ -101,22 +101,25 @@ impl Engine {
             self.files.inodes.of(source);
         }
         let now = self.file_time(c.node);
-        self.execute_then(move |engine| engine.record_creation(c.node, &name, path, source.is_some(), now))
+        self.execute_then(move |engine| engine.record_creation(c, &name, path, source.is_some(), now))
     }
     /// Records that the supervisor has just created a file. `path` is the file's path as the caller sees it.
     pub(crate) fn note_created(&mut self, c: Caller, path: &[u8]) {
         if let Some(name) = self.name(c, AT_FDCWD, path) {
-            self.record_creation(c.node, &name, self.path_on_disk(c, &name), false, self.file_time(c.node));
+            self.record_creation(c, &name, self.path_on_disk(c, &name), false, self.file_time(c.node));
         }
     }
-    fn record_creation(&mut self, node: usize, name: &Name, path: Option<PathBuf>, is_link: bool, now: Time) {
+    fn record_creation(&mut self, c: Caller, name: &Name, path: Option<PathBuf>, is_link: bool, now: Time) {
         let Some(data) = name.metadata() else { return };
         match is_link {
             true => self.files.inodes.linked(&data, now),
             false => self.files.inodes.created(&data, now),
         }
+        if let Some(file) = (!is_link && self.container(c.node).is_some()).then(|| name.pin()).flatten() {
+            self.own_new_file(c, Some(&name.directory), &file);
+        }
         self.touch(&name.directory, now);
-        self.journal(node, id_of(&data), path.map(Action::Create));
+        self.journal(c.node, id_of(&data), path.map(Action::Create));
     }
 
     /// Handles `unlink`, `unlinkat` and `rmdir`.

@@ -1,6 +1,6 @@
 //! `open`, `openat` and `creat`.
 use super::paths::{descriptor_link, read_path};
-use crate::engine::disk::handles::{id_of, path_of};
+use crate::engine::disk::handles::{id_of, path_of, pin};
 use crate::engine::disk::Access;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::Engine;
@@ -52,9 +52,11 @@ impl Engine {
         let link = (0..i32::MAX).map(|number| descriptor_link(c, number)).find(|link| !link.is_symlink());
         let now = self.file_time(c.node);
         self.execute_then(move |engine| {
-            if let Some(data) = link.and_then(|link| link.metadata().ok()) {
+            let Some(file) = link.and_then(|link| pin(link, 0).ok()) else { return };
+            if let Ok(data) = file.metadata() {
                 engine.files.inodes.created(&data, now);
                 engine.files.inodes.forget_later(id_of(&data));
+                engine.own_new_file(c, None, &file);
             }
         })
     }

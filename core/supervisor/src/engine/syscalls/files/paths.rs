@@ -1,6 +1,6 @@
 //! Resolution of the paths that programs pass to system calls.
 use crate::engine::disk::handles::{link_target, link_to, path_of, pin};
-use crate::engine::kernel::{memory, sys::errno};
+use crate::engine::kernel::{memory, root::Root, sys::errno};
 use crate::engine::syscalls::Caller;
 use crate::engine::Engine;
 use libc::*;
@@ -99,7 +99,11 @@ impl Engine {
         Ok((base, name))
     }
     fn locate_absolute(&self, c: Caller, name: &[u8], flags: i32) -> Result<File, i32> {
-        let (root, follows) = (self.root(c.node), flags & O_NOFOLLOW == 0);
+        let root = self.processes[c.process].root.clone().unwrap_or_else(|| self.root(c.node));
+        self.locate_in(c, &root, name, flags)
+    }
+    fn locate_in(&self, c: Caller, root: &Root, name: &[u8], flags: i32) -> Result<File, i32> {
+        let follows = flags & O_NOFOLLOW == 0;
         let mut name = name.to_vec();
         for _ in 0..LINKS_MAX {
             if let Some(path) = self.path_in_proc(c, &name, follows) {
@@ -138,7 +142,8 @@ impl Engine {
             _ if number >= 0 => Ok(unsafe { File::from_raw_fd(number as i32) }),
             // The path leads out of the directory, so it has to be resolved within the node's root.
             EXDEV | EAGAIN => {
-                self.locate_absolute(c, path_of(base).join(OsStr::from_bytes(name)).as_os_str().as_bytes(), flags)
+                let path = path_of(base).join(OsStr::from_bytes(name));
+                self.locate_in(c, &self.root(c.node), path.as_os_str().as_bytes(), flags)
             }
             error => Err(error),
         }

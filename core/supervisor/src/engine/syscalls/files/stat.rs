@@ -99,8 +99,9 @@ impl Engine {
         let is_real = self.is_outside(c.node) || (data.is_file() && name.ends_with(b".py"));
         let old = if is_real { (data.mtime(), 0) } else { (self.config.epoch_s as i64 - OLD_AGE_S, 0) };
         let times = [times.accessed, times.modified, times.changed, times.born].map(|time| time.unwrap_or(old));
-        let (owner, device) = (self.credentials_of(c.process), self.device(c.node, data.dev()));
-        Ok(Attributes { device, mode: data.mode(), number, links, size, represents: data.rdev(), owner, times })
+        let (ownership, device) = (self.ownership(c.node, &file, &data), self.device(c.node, data.dev()));
+        let (owner, mode) = (ownership.seen_by(self.credentials_of(c.process)), data.mode() & S_IFMT | ownership.mode);
+        Ok(Attributes { device, mode, number, links, size, represents: data.rdev(), owner, times })
     }
 
     pub(crate) fn stat(&mut self, c: Caller) -> Answer {

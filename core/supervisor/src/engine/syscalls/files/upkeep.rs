@@ -23,11 +23,16 @@ impl Engine {
         Ok(Kernel)
     }
 
-    /// Records the result of the latest system call on a file. Then performs any disk work that is due.
-    pub(crate) fn run_disks(&mut self) {
+    /// Records the result of the latest system call on a file.
+    pub(crate) fn finish_file_call(&mut self) {
         if let Some(follow_up) = self.files.follow_up.take() {
             follow_up(self);
         }
+    }
+
+    /// Finishes the latest system call on a file. Then performs any disk work that is due.
+    pub(crate) fn run_disks(&mut self) {
+        self.finish_file_call();
         let now = self.clock.now();
         self.complete_aio(now);
         let previous = std::mem::replace(&mut self.files.timetable.previous, now);

@@ -1,7 +1,6 @@
 //! Lookup of simulated files by path.
 //!
 //! In `/proc` and `/sys`, a file is visible only if it is simulated or known to be harmless.
-use super::process_files;
 use super::random::RANDOM_FILE;
 use super::system_files::SYS_FILES;
 use crate::engine::kernel::{listener::Place, memory, sys};
@@ -48,7 +47,7 @@ impl Engine {
             Found::Directory if is_read => Err(EACCES),
             Found::Directory => self.root(c.node).open("/", O_PATH).map_err(sys::errno),
             Found::Text(_) if flags & O_DIRECTORY != 0 => Err(ENOTDIR),
-            Found::Text(_) if flags & O_ACCMODE != O_RDONLY => Err(EACCES),
+            Found::Text(_) if flags & O_ACCMODE != O_RDONLY && !self.is_adjustable(c, &path) => Err(EACCES),
             Found::Text(text) => {
                 self.record.received(text.as_bytes());
                 in_memory(c"file", text.as_bytes(), flags)
@@ -78,12 +77,17 @@ impl Engine {
             rest = below.split_once('/').map_or("", |(_, name)| name);
         }
         match process {
-            Some(_) if process_files::is_real(rest) => Found::Real,
+            Some(process) if self.is_real(process, rest) => Found::Real,
             Some(process) => text(self.process_file(c, process, rest)),
             // The node's init process and zombies have only a directory.
             None if rest.is_empty() && self.has_namespaces(c.node) => Found::Real,
             None => Found::Missing,
         }
+    }
+
+    /// Returns whether the caller may write to the simulated file at `path`. What it writes has no effect.
+    fn is_adjustable(&self, c: Caller, path: &str) -> bool {
+        self.container(c.node).is_some() && ["/oom_score_adj", "/oom_adj"].iter().any(|name| path.ends_with(name))
     }
 
     /// Handles the `access` family. For a simulated file, the result must be consistent with that of `open`.
@@ -92,9 +96,10 @@ impl Engine {
             SYS_access => (AT_FDCWD, c.args[0], c.args[1]),
             _ => (c.args[0] as i32, c.args[1], c.args[2]),
         };
-        match self.host_file(c, directory, &memory::read_text(c.tid, name), O_PATH, 0) {
-            None => Ok(Kernel),
-            Some(Ok(_)) if rights as i32 & W_OK != 0 => Err(EACCES),
+        let path = memory::read_text(c.tid, name);
+        match self.host_file(c, directory, &path, O_PATH, 0) {
+            None => self.access_file(c, (directory, name), rights as i32),
+            Some(Ok(_)) if rights as i32 & W_OK != 0 && !self.is_adjustable(c, &path) => Err(EACCES),
             Some(result) => result.map(|_| Return(0)),
         }
     }

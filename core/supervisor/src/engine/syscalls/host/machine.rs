@@ -1,8 +1,10 @@
 //! System calls that describe the hardware. Every node appears as a small machine with one CPU.
 use super::system_files::{KERNEL_RELEASE, KERNEL_VERSION};
 use crate::engine::clock::SECOND;
-use crate::engine::kernel::memory;
+use crate::engine::disk::handles::{mount_of, path_of};
+use crate::engine::kernel::{memory, sys};
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
+use crate::engine::zygote::view::memory_mounts;
 use crate::engine::Engine;
 use libc::*;
 
@@ -61,11 +63,25 @@ impl Engine {
     /// Reports fixed file system statistics, because the real free space depends on other host processes.
     pub(crate) fn statfs(&mut self, c: Caller) -> Answer {
         const EXT4: u64 = 0xef53;
-        match c.number {
+        const ST_VALID: u64 = 0x20;
+        let (file, _) = match c.number {
             SYS_statfs => self.file_at(c, AT_FDCWD, Some(c.args[0]), 0)?,
             _ => self.file_at(c, c.args[0] as i32, None, 0)?,
         };
-        let fields = [EXT4, BLOCK, DISK_BLOCKS, DISK_BLOCKS / 2, DISK_BLOCKS / 2, 6_553_600, 6_000_000, 0, 255, BLOCK];
+        let (mut kind, mut blocks, mut flags) = (EXT4, [DISK_BLOCKS, DISK_BLOCKS / 2], 0);
+        if self.container(c.node).is_some() {
+            let (path, root) = (path_of(&file), self.root(c.node));
+            let holds = |at: &str| root.open(at, O_PATH).is_ok_and(|top| mount_of(&top) == mount_of(&file));
+            if let Some((_, memory)) = memory_mounts(&self.config.nodes[c.node - 1]).find(|(at, _)| holds(at)) {
+                (kind, blocks) = (TMPFS_MAGIC as u64, [memory.size.unwrap_or(MEMORY / 2) / BLOCK; 2]);
+            } else if path.starts_with("/sys/fs/cgroup") {
+                (kind, blocks) = (CGROUP2_SUPER_MAGIC as u64, [0; 2]);
+            } else if path.starts_with("/proc") {
+                (kind, blocks) = (PROC_SUPER_MAGIC as u64, [0; 2]);
+            }
+            flags = ST_VALID | u64::from(sys::is_read_only(&file));
+        }
+        let fields = [kind, BLOCK, blocks[0], blocks[1], blocks[1], 6_553_600, 6_000_000, 0, 255, BLOCK, flags];
         let mut bytes = [0u8; 120];
         for (to, field) in bytes.chunks_mut(8).zip(fields) {
             to.copy_from_slice(&field.to_le_bytes());

@@ -1,5 +1,8 @@
 //! System calls and files that would reveal details of the host.
+mod capabilities;
+mod container_files;
 mod identity;
+mod limits;
 mod lookup;
 mod machine;
 mod process_files;
@@ -7,7 +10,10 @@ mod random;
 mod shm;
 mod system_files;
 
-pub use identity::Identity;
+pub use capabilities::Capability;
+pub use container_files::container_files;
+pub use identity::{Identity, UNCHANGED};
+pub use limits::Limits;
 pub use system_files::SYS_FILES;
 
 use super::table::{calls, Emulation};
@@ -17,12 +23,11 @@ use crate::engine::Engine;
 pub(super) static CALLS: &[Emulation] = calls! {
     Engine::sched_getaffinity => SYS_sched_getaffinity;
     Engine::sched_setaffinity => SYS_sched_setaffinity;
-    Engine::get_ids => SYS_getuid SYS_geteuid SYS_getresuid SYS_setfsuid SYS_getgid SYS_getegid SYS_getresgid
+    Engine::get_ids => SYS_getuid SYS_geteuid SYS_getresuid SYS_getgid SYS_getegid SYS_getresgid;
+    Engine::set_ids => SYS_setuid SYS_setreuid SYS_setresuid SYS_setfsuid SYS_setgid SYS_setregid SYS_setresgid
         SYS_setfsgid;
-    Engine::set_ids => SYS_setuid SYS_setreuid SYS_setresuid SYS_setgid SYS_setregid SYS_setresgid;
     Engine::getgroups => SYS_getgroups;
     Engine::setgroups => SYS_setgroups;
-    Engine::chown => SYS_chown SYS_fchown SYS_lchown SYS_fchownat;
     Engine::access => SYS_access SYS_faccessat SYS_faccessat2;
     Engine::getcpu => SYS_getcpu;
     Engine::sysinfo => SYS_sysinfo;

@@ -4,16 +4,20 @@ use crate::engine::kernel::procfs::Status;
 use crate::engine::syscalls::Caller;
 use crate::engine::Engine;
 
-/// The entries of `/proc/PID` that are not simulated, because they depend only on the process itself.
-const REAL: [&str; 12] =
-    ["", "cmdline", "comm", "environ", "exe", "cwd", "root", "fd", "task", "auxv", "mem", "limits"];
-
-/// Returns whether the kernel provides `/proc/PID/NAME`.
-pub(super) fn is_real(name: &str) -> bool {
-    REAL.contains(&name.split('/').next().unwrap_or_default())
-}
+/// The entries of `/proc/PID` that are never simulated, because they depend only on the process itself.
+const REAL: [&str; 6] = ["", "comm", "cwd", "root", "fd", "task"];
 
 impl Engine {
+    /// Returns whether the kernel provides `/proc/PID/NAME` for `process`.
+    pub(super) fn is_real(&self, process: usize, name: &str) -> bool {
+        match name.split('/').next().unwrap_or_default() {
+            "limits" => self.processes[process].limits.is_none(),
+            // The memory of an init process is a copy of the supervisor's.
+            "cmdline" | "environ" | "exe" | "auxv" | "mem" => !self.processes[process].is_init,
+            name => REAL.contains(&name),
+        }
+    }
+
     /// Returns the live process on the caller's node that the directory `/proc/NAME` describes.
     pub(super) fn process_named(&self, c: Caller, name: &str) -> Option<usize> {
         if matches!(name, "self" | "thread-self") {
@@ -27,7 +31,12 @@ impl Engine {
     /// Returns the contents of `/proc/PID/NAME`, or `None` if the simulated kernel has no such file.
     pub(super) fn process_file(&mut self, c: Caller, process: usize, name: &str) -> Option<String> {
         let real = |name: &str| std::fs::read_to_string(format!("/proc/{}/{name}", self.processes[process].pid)).ok();
+        let (program, is_init) = (self.programs.get(&self.processes[process].program), self.processes[process].is_init);
         Some(match name {
+            "limits" => self.processes[process].limits.as_ref()?.table(),
+            "cmdline" => format!("/sbin/docker-init\0--\0{}\0", program?.arguments.join("\0")),
+            "environ" => program?.environment.iter().map(|(name, value)| format!("{name}={value}\0")).collect(),
+            "maps" if is_init => String::new(),
             "stat" => self.stat_line(process, real("comm")?.trim_end()),
             "status" => self.status_text(process, real("comm")?.trim_end()),
             "maps" => without_inodes(&real("maps")?),
@@ -38,7 +47,7 @@ impl Engine {
                 .into(),
             "oom_score" | "oom_score_adj" | "oom_adj" => "0\n".into(),
             "cgroup" => "0::/\n".into(),
-            "mountinfo" => "1 1 8:1 / / rw - ext4 /dev/sda1 rw\n2 1 0:1 / /proc rw - proc proc rw\n".into(),
+            "mountinfo" => self.mount_table(c.node, true),
             _ if name == "mounts" || name.starts_with("net/") => self.kernel_file(c, name)?,
             _ => return None,
         })
@@ -73,12 +82,20 @@ impl Engine {
         let (pid, real) = (self.processes[process].inner_id, Status::of(self.processes[process].pid));
         let state = if self.processes[process].is_stopped { "T (stopped)" } else { "S (sleeping)" };
         let (user, group) = self.credentials_of(process);
+        let identity = self.processes[process].identity.as_ref();
+        let (ids, capabilities) = match identity.filter(|_| self.container(self.processes[process].node).is_some()) {
+            Some(identity) => (identity.status(), identity.capabilities.status()),
+            None => {
+                let [users, groups] = [user, group].map(|id| format!("\t{id}").repeat(4));
+                (format!("Uid:{users}\nGid:{groups}\nGroups:\t\n"), String::new())
+            }
+        };
         let signals = ["SigBlk:", "SigIgn:", "SigCgt:"].map(|set| format!("{set}\t{:016x}\n", real.signals(set)));
         format!(
-            "Name:\t{name}\nUmask:\t{:04o}\nState:\t{state}\nTgid:\t{pid}\nPid:\t{pid}\nPPid:\t{}\nTracerPid:\t0\n\
-             Uid:\t{user}\t{user}\t{user}\t{user}\nGid:\t{group}\t{group}\t{group}\t{group}\nGroups:\t\n\
+            "Name:\t{name}\nUmask:\t{:04o}\nState:\t{state}\nTgid:\t{pid}\nPid:\t{pid}\nPPid:\t{}\nTracerPid:\t0\n{ids}\
              VmPeak:\t  102400 kB\nVmSize:\t  102400 kB\nVmLck:\t       0 kB\nVmHWM:\t   16384 kB\nVmRSS:\t   16384 kB\n\
-             VmData:\t   16384 kB\nVmSwap:\t       0 kB\nThreads:\t{}\n{}Cpus_allowed:\t1\nCpus_allowed_list:\t0\n\
+             VmData:\t   16384 kB\nVmSwap:\t       0 kB\nThreads:\t{}\n{}{capabilities}\
+             Cpus_allowed:\t1\nCpus_allowed_list:\t0\n\
              Mems_allowed:\t1\nMems_allowed_list:\t0\nvoluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0\n",
             real.umask(),
             self.parent_id(process),

@@ -34,7 +34,6 @@ const PROC_FILES: &[(&str, &str)] = &[
     ("loadavg", "0.00 0.00 0.00 1/100 100\n"),
     ("swaps", "Filename\tType\tSize\tUsed\tPriority\n"),
     ("filesystems", "nodev\tproc\nnodev\ttmpfs\n\text4\n"),
-    ("mounts", "/dev/sda1 / ext4 rw 0 0\nproc /proc proc rw 0 0\n"),
     ("cgroups", "#subsys_name\thierarchy\tnum_cgroups\tenabled\n"),
     ("sys/kernel/ostype", "Linux\n"),
     ("sys/kernel/pid_max", "4194304\n"),
@@ -71,6 +70,7 @@ impl Engine {
                 format!("cpu  0 0 0 0 0 0 0 0 0 0\ncpu0 0 0 0 0 0 0 0 0 0 0\nbtime {boot}\n")
             }
             "uptime" => format!("{uptime:.2} {uptime:.2}\n"),
+            "mounts" => self.mount_table(c.node, false),
             "cpuinfo" => crate::engine::tracer::cpu::cpuinfo(),
             _ if name.starts_with("net/") => self.world.network_file(c.node, &name["net/".len()..])?,
             _ => PROC_FILES.iter().find(|file| file.0 == name)?.1.into(),
@@ -84,12 +84,13 @@ impl Engine {
     }
 
     /// Returns the contents of `/etc/NAME`, or `None` if the real file applies. A node that runs a container image uses
-    /// the image's accounts and settings.
+    /// the image's accounts and settings, and has real network files.
     pub(crate) fn configuration_file(&mut self, c: Caller, name: &str) -> Option<String> {
         let is_own = self.is_outside(c.node) || self.config.nodes[c.node - 1].image.is_some();
         // A program that runs as a particular user of the host needs the host's accounts.
         let has_accounts = is_own || self.credentials_of(c.process).0 != DEFAULT_ID;
         Some(match name {
+            "hostname" | "hosts" | "resolv.conf" if self.container(c.node).is_some() => return None,
             "hostname" => format!("{}\n", self.hostname(c.node)),
             "hosts" => self.world.hosts_file(c.node),
             "resolv.conf" => self.world.resolver_file(c.node),
@@ -109,7 +110,7 @@ impl Engine {
         })
     }
 
-    pub(super) fn hostname(&self, node: usize) -> &str {
+    pub(crate) fn hostname(&self, node: usize) -> &str {
         node.checked_sub(1).map_or("zygote", |node| &self.config.nodes[node].hostname)
     }
 

@@ -1,5 +1,6 @@
 //! System calls that create threads and processes and load programs.
 use crate::engine::kernel::memory;
+use crate::engine::launch::Launch;
 use crate::engine::syscalls::{Answer, Caller, Outcome::*};
 use crate::engine::tracer::interrupts::Action;
 use crate::engine::Engine;
@@ -45,6 +46,11 @@ impl Engine {
     pub(crate) fn execve(&mut self, c: Caller) -> Answer {
         // A signal must not arrive while the tracer prepares the new program.
         self.handle_signals_first(c.tid)?;
+        self.processes[c.process].next_identity = self.identity_after_loading(c);
+        let process = &self.processes[c.process];
+        if let Some(limits) = process.limits.as_ref().filter(|_| self.launch == Launch::Preparing(c.process)) {
+            limits.enforce(process.pid);
+        }
         self.channel.loading_node.store(c.node, SeqCst);
         self.channel.loading_hint_page.store(self.free_hint_pages.last().copied().unwrap_or(0), SeqCst);
         Ok(Kernel)

@@ -38,15 +38,18 @@ impl Engine {
     /// Handles `kill` and `rt_sigqueueinfo`.
     pub(crate) fn kill(&mut self, c: Caller) -> Answer {
         let (target, signal) = (c.args[0] as i32, c.args[1] as i32);
+        let receiver = (target > 0).then(|| self.process_with_id(c.node, target)).flatten();
+        if receiver.is_some_and(|receiver| !self.may_signal(c, receiver)) {
+            return Err(EPERM);
+        }
         if !(1..=SIGNAL_MAX).contains(&signal) {
             return Ok(Kernel);
         }
-        if target == INIT {
+        if target == INIT && receiver.is_none() {
             return Ok(Return(0));
         }
         if target > 0 || c.number == SYS_rt_sigqueueinfo {
-            let process = self.process_with_id(c.node, target).ok_or(ESRCH)?;
-            return self.signal_one(c, process, signal);
+            return self.signal_one(c, receiver.ok_or(ESRCH)?, signal);
         }
         // The kernel must not select the receivers: without namespaces, it would include those of other nodes.
         let receivers = self.group(c, target);
@@ -61,6 +64,11 @@ impl Engine {
             }
         }
         outcome
+    }
+    /// Returns whether the caller may signal `receiver`. Only containers keep their users apart.
+    fn may_signal(&self, c: Caller, receiver: usize) -> bool {
+        let [own, other] = [c.process, receiver].map(|process| self.processes[process].identity.as_ref());
+        self.container(c.node).is_none() || own.zip(other).is_none_or(|(own, other)| own.may_signal(other))
     }
     /// Sends a signal to one process. The kernel executes the system call, so that the signal carries the sender's ID.
     pub(super) fn signal_one(&mut self, c: Caller, process: usize, signal: i32) -> Answer {
@@ -95,6 +103,7 @@ impl Engine {
     /// signal.
     fn emulate_signal(&mut self, c: Caller, process: usize, signal: i32) -> Option<Answer> {
         match signal {
+            SIGKILL | SIGSTOP if self.is_pid_one(process) => Some(Ok(Return(0))),
             // Kill synchronously, so that the receiver's exit cannot race with the sender.
             SIGKILL => {
                 self.kill_process(process);
@@ -158,8 +167,8 @@ impl Engine {
             let process = &self.processes[*index];
             let is_member = || Some(sys::process_group(process.pid)) == group;
             process.node == c.node
-                && process.inner_id != INIT
-                && if target == -1 { *index != c.process } else { is_member() }
+                && self.may_signal(c, *index)
+                && if target == -1 { *index != c.process && process.inner_id != INIT } else { is_member() }
         };
         let mut selected: Vec<usize> = self.pids.values().copied().filter(is_selected).collect();
         selected.sort_unstable_by_key(|process| (*process == c.process, *process));
