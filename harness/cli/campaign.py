@@ -22,6 +22,7 @@ from splitbrain.harness.cli import campaign_table
 from splitbrain.harness.cli.campaign_progress import CampaignProgress
 from splitbrain.harness.cli.options import CAMPAIGN_RUNS
 from splitbrain.harness.cli.output import echo, saving
+from splitbrain.harness.cli.plan_from_options import quotas_from
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.execution.installing import download
@@ -49,6 +50,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         budget_s=budget_s,
         keeping=Keep(given["keep"]),
         pool=pool,
+        quotas=quotas_from(given),
     )
     began, ending = time.monotonic(), None
     with Recorder(runs_root, name) as recorder:

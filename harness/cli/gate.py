@@ -6,6 +6,7 @@ import json
 import os
 import time
 from contextlib import suppress
+from dataclasses import replace
 from datetime import date
 from pathlib import Path
 from typing import Any
@@ -17,6 +18,7 @@ from splitbrain.harness.batch.gate.claims_file import Case
 from splitbrain.harness.cli import gate_table
 from splitbrain.harness.cli.gate_progress import GateProgress
 from splitbrain.harness.cli.output import echo, saving, settled
+from splitbrain.harness.cli.plan_from_options import quotas_from
 from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import PlanError, Unsupported, UsageError
 from splitbrain.harness.contracts.suggestions import no_such
@@ -32,7 +34,8 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     if given["update_baseline"] and given["baseline"] is None:
         raise UsageError("--update-baseline needs --baseline FILE to name the file to update")
     budget_s = float("inf") if budget is None else duration_s(budget)
-    cases = _admitted(path, given["only"])
+    quotas = quotas_from(given)
+    cases = [replace(case, plan=case.plan.with_quotas(quotas)) for case in _admitted(path, given["only"])]
     accepted = baseline.load(given["baseline"]) if given["baseline"] and _reads_baseline(given) else []
     memory = given["runs_root"] / "gates" / f"{path.stem}.json"
     workers, pool = machines.workers(given["ray"], jobs, [case.plan for case in cases])

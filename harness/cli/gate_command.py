@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from splitbrain.harness.cli.options import json_option, ray_option, runs_option
+from splitbrain.harness.cli.options import json_option, quota_option, ray_option, runs_option
 
 
 @click.command("gate")
@@ -19,6 +19,7 @@ from splitbrain.harness.cli.options import json_option, ray_option, runs_option
     "--jobs", type=click.IntRange(1), default=None, help="Number of parallel runs.  [default: number of cores]"
 )
 @ray_option
+@quota_option
 @click.option("--only", multiple=True, metavar="ID", help="Check only the claim with this id. Repeatable.")
 @click.option(
     "--baseline", type=click.Path(path_type=Path), help="File of known violations, which do not fail the gate."

@@ -56,7 +56,8 @@ class Live(Ticker):
         self._plan = plan
         self._phase = "starting"
         self._completed = 0
-        self._now_ns = 0
+        self._now_ns = self._startup_ns = 0
+        self._remark = ""
         self._active_faults: dict[str, None] = {}
         self._watch: Standings | None = None
         self._began = time.monotonic()
@@ -71,8 +72,13 @@ class Live(Ticker):
         """Stores `watch`, so that the progress line can show the current status of each claim."""
         self._watch = watch
 
+    def simulating(self, now_ns: int, is_loaded: bool, remark: str) -> None:
+        """See `harness.running.supervised.events.ShowsTime`."""
+        self._now_ns, self._startup_ns = (max(self._now_ns, now_ns), 0) if is_loaded else (0, now_ns)
+        self._remark = remark
+
     def _count(self, op: Operation) -> None:
-        self._now_ns = op.time
+        self._now_ns = max(self._now_ns, op.time)
         if op.process is not None and op.process < 0:
             self._note_fault(op)
         elif op.type is not Type.INVOKE:
@@ -91,9 +97,11 @@ class Live(Ticker):
         elapsed_s = max(time.monotonic() - self._began, 1e-3)
         now_s, whole_s = self._now_ns / 1e9, self._plan.time + self._plan.settle
         faults = ", ".join(list(self._active_faults)) or "no faults"
+        done = f"{now_s:5.1f} of {whole_s:.0f} s{_left(elapsed_s, now_s / whole_s if whole_s else 1.0)}"
         parts = [
             f"{tested(self._plan)}: {self._phase}",
-            f"{now_s:5.1f} of {whole_s:.0f} s{_left(elapsed_s, now_s / whole_s if whole_s else 1.0)}",
+            f"{self._startup_ns / 1e9:5.1f} s of virtual time" if self._startup_ns else done,
+            *filter(None, [self._remark]),
             f"{self._completed:,} ops, {self._completed / elapsed_s:,.0f}/s",
             faults,
         ]

@@ -36,6 +36,13 @@ ray_option = click.option(
     metavar="ADDRESS",
     help="Spread the runs over the machines of this Ray cluster: HOST:PORT, or auto.  [default: this machine only]",
 )
+quota_option = click.option(
+    "--quota",
+    multiple=True,
+    metavar="NAME=VALUE",
+    help="Change a limit on what nodes may use: log=200MB, disk=4GB, files=500000, processes=4000, spin=45s or cpu=1h. "
+    "Repeatable.",
+)
 
 _HOST_OPTIONS = (
     click.option(
@@ -115,6 +122,7 @@ _PLAN_OPTIONS = (
     click.option(
         "--settle", metavar="DURATION", help="Time between the end of all faults and the final reads.  [default: 5s]"
     ),
+    quota_option,
     click.option("--seed", type=int, help="Seed for all random choices, to replay a run.  [default: random]"),
     click.option(
         "--expect",

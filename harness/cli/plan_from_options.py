@@ -6,8 +6,12 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
+from pydantic import ValidationError
+
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.option_signatures import Option
+from splitbrain.harness.contracts.quotas import Quotas
+from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.planning import documents, target_files
 from splitbrain.harness.running.planning.experiment import first_workload, needed_nodes
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
@@ -27,6 +31,24 @@ def machines_from(given: Mapping[str, Any]) -> dict[str, Any]:
         named |= hosts.read(given["hosts_file"])
     access = {"key": given["ssh_key"], "known_hosts": given["known_hosts"]}
     return named | {name: str(value) for name, value in access.items() if value is not None}
+
+
+def quotas_from(given: Mapping[str, Any]) -> dict[str, str]:
+    """Returns the settings of the `--quota` options. Raises `UsageError` if one is invalid."""
+    settings: dict[str, str] = {}
+    for word in given.get("quota") or ():
+        name, separator, value = (part.strip() for part in word.partition("="))
+        if not separator:
+            raise UsageError(f"--quota {word!r}: expected NAME=VALUE, such as log=1GB")
+        if name not in Quotas.model_fields:
+            raise UsageError(f"--quota: {no_such('quota', name, Quotas.model_fields)}")
+        if settings.setdefault(name, value) != value:
+            raise UsageError(f"--quota {name} is given twice, as {settings[name]!r} and as {value!r}: give only one")
+        try:
+            Quotas().changed({name: value})
+        except ValidationError as problem:
+            raise UsageError(f"--quota {word!r}: {problem.errors()[0]['msg'].removeprefix('Value error, ')}") from None
+    return settings
 
 
 def plan_from(target: str | None, plan_file: Path | None, given: dict[str, Any], *, plain: bool = False) -> Plan:
@@ -59,7 +81,7 @@ def plan_from(target: str | None, plan_file: Path | None, given: dict[str, Any],
         overrides["nodes"] = nodes
     if machines:
         overrides.setdefault("cluster", "ssh")
-    base = Plan.build(_nemeses(given) | overrides, plan_file)
+    base = Plan.build(_nemeses(given) | overrides, plan_file).with_quotas(quotas_from(given))
     return _with_workload(_with_machines(base, machines, given) if machines else base, given)
 
 

@@ -8,6 +8,7 @@ SplitbrainError
 │   └── Unsupported       the cluster lacks a feature that the plan needs
 └── HarnessError          splitbrain or its environment failed (exit code 4)
     ├── ClusterError      a cluster could not be created, reached or removed
+    │   └── QuotaExceeded a node used more of the host than the plan allows
     ├── NodeError         a node crashed or never became ready
     ├── HealError         the faults could not be healed at the end of a run
     └── RecordingError    the history could not be written
@@ -79,6 +80,15 @@ class HarnessError(SplitbrainError):
 
 class ClusterError(HarnessError):
     """A failure to create, reach or remove a cluster."""
+
+
+class QuotaExceeded(ClusterError):
+    """The error for a run that was ended because `node` exceeded the quota named `quota`."""
+
+    def __init__(self, message: str, *, node: str = "", quota: str = "") -> None:
+        super().__init__(message)
+        self.node = node
+        self.quota = quota
 
 
 class NodeError(HarnessError):

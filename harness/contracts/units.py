@@ -71,6 +71,12 @@ def size_bytes(text: object) -> int:
     raise UsageError(f"{text!r} is not a size: write a number with a unit, such as 4GB or 512MB")
 
 
+def format_size(size: int) -> str:
+    """Formats a number of bytes in the largest unit that divides it, such as `200MB`. `size_bytes` is the inverse."""
+    unit = next((unit for unit in "tgmk" if size and size % _BYTES[unit] == 0), "")
+    return f"{size // _BYTES[unit]}{unit.upper()}B"
+
+
 def rate_kbit(text: object) -> float:
     """Parses `500kbit`, `1mbit` or `2gbit` (powers of 1000, as in tc) as kbit/s. Raises `UsageError` if invalid."""
     if isinstance(text, str) and (match := _RATE.fullmatch(text)):

@@ -19,7 +19,7 @@ from typing import Any
 from splitbrain.harness.clusters.supervised import refusals
 from splitbrain.harness.contracts import faults, plugins
 from splitbrain.harness.contracts.cluster import SupervisedCluster
-from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError
+from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, QuotaExceeded
 from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.target import Built
@@ -28,6 +28,7 @@ from splitbrain.harness.judging.witness import invocations_of
 from splitbrain.harness.running.execution.installing import installed
 from splitbrain.harness.running.execution.lifecycle import Progress, run_on_cluster
 from splitbrain.harness.running.execution.live_checks import Stop
+from splitbrain.harness.running.execution.quotas import shorten_logs
 from splitbrain.harness.running.execution.streaming import Watched, ending, watching
 from splitbrain.harness.running.execution.watchdog import crashes
 from splitbrain.harness.running.planning import plan_file, unmasked
@@ -94,16 +95,29 @@ def attempt(
     """Executes and judges an experiment. Call `admit` first. Writes only the history and the logs to `folder`."""
     started = time.monotonic()
     problem, unhealed, stop = None, None, None
+    stats: dict[str, Any] = {}
     try:
         stop = _play(experiment, folder, progress, watched or {})
     except HealError as failure:
         unhealed = experiment.confidential.hide(str(failure))
     except HarnessError as failure:
+        if isinstance(failure, QuotaExceeded):
+            stats["quota"] = {"name": failure.quota, "node": failure.node}
+            if failure.quota == "log":
+                shorten_logs(folder.logs / failure.node)
         found = node_errors.last_error(folder.logs) if isinstance(failure, NodeError) else ""
         problem = experiment.confidential.hide("; ".join(filter(None, (str(failure), found))))
-    stats: dict[str, Any] = {"wall_s": round(time.monotonic() - started, 3)}
+    stats |= {"wall_s": round(time.monotonic() - started, 3)}
     stats |= {"stopped": stop.to_json()} if stop else {}
-    return assess(experiment, folder, problem=problem, stats=stats, unhealed=unhealed)
+    outcome = assess(experiment, folder, problem=problem, stats=stats, unhealed=unhealed)
+    return _without_passes(outcome) if "quota" in stats else outcome
+
+
+def _without_passes(outcome: Outcome) -> Outcome:
+    """Makes the claims that held inconclusive, because a quota cut the run short."""
+    unproven: dict[str, Any] = {"verdict": Verdict.INCONCLUSIVE, "why": "a quota ended the run"}
+    claims = [replace(claim, **unproven) if claim.verdict is Verdict.PASS else claim for claim in outcome.claims]
+    return replace(outcome, claims=claims)
 
 
 def _play(
@@ -227,11 +241,15 @@ def assess(
 
 
 def _with_refusals(outcome: Outcome) -> Outcome:
-    """Adds a note if the programs used Linux features that the simulator does not support.
-
-    No note is added if the run passed and no node crashed.
-    """
-    is_clean = outcome.verdict is Verdict.PASS and not outcome.stats.get("crashes")
-    simulated = None if is_clean or "does not support" in (outcome.problem or "") else outcome.folder.simulated()
-    note = refusals.explain(simulated.refused) if simulated else ""
+    """Adds a note if a Linux feature that the simulator refused may explain why the run did not pass."""
+    crashed = {crash["node"] for crash in outcome.stats.get("crashes", ())} | {
+        *default_claims.crashed_nodes(outcome.claims)
+    }
+    problem = "" if "quota" in outcome.stats else outcome.problem or ""
+    is_mute = outcome.verdict is Verdict.INCONCLUSIVE and not outcome.stats.get("ok")
+    is_open = (crashed or problem or is_mute) and "does not support" not in problem
+    simulated = outcome.folder.simulated() if is_open else None
+    if simulated is None:
+        return outcome
+    note = refusals.explain(simulated.refused if is_mute else refusals.suspects(simulated.refused, crashed, problem))
     return replace(outcome, notes=[*outcome.notes, note]) if note else outcome

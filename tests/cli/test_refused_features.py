@@ -28,6 +28,22 @@ def test_a_failure_names_the_refused_call(splitbrain: Splitbrain, when: str) -> 
     assert output.count("the simulator does not support msgget (used by n1.kv)") == 1, output
 
 
+def test_a_refusal_that_the_program_survives_is_not_blamed_for_a_violation(splitbrain: Splitbrain) -> None:
+    script = "import ctypes, time; ctypes.CDLL(None).msgget(0, 0o600); time.sleep(1000)"
+    (splitbrain.folder / "server.py").write_text(script)
+    target = f"count: 1\nport: null\ncommand: {sys.executable} -IS server.py\ntest: ['false']\n"
+    (splitbrain.folder / "kv.yaml").write_text(target)
+    found = splitbrain.json("run", "kv.yaml", "--time", "1s", "--settle", "0s", "--seed", "1")
+    assert found["verdict"] == "fail" and found["stats"]["simulation"]["refused"] == {"n1.kv": ["msgget"]}
+    assert "msgget" not in str(found.get("notes"))
+
+
+def test_only_nodes_that_crashed_or_are_named_by_the_error_are_suspects() -> None:
+    refused = {"web.nginx": ["O_ASYNC"], "db.db": ["msgget"], "db-2.db": ["bpf"]}
+    assert list(refusals.suspects(refused, [], "db-2 is not healthy; its log:\nweb is down")) == ["db-2.db"]
+    assert list(refusals.suspects(refused, ["db"], "")) == ["db.db"]
+
+
 def test_programs_with_the_same_refusals_are_named_together() -> None:
     refused = {"n1.db": ["mq_open", "msgget"], "n10.db": ["mq_open", "msgget"], "n1.agent": ["bpf"]}
     assert refusals.explain(refused).endswith("bpf (used by n1.agent); mq_open, msgget (used by n1.db, n10.db)")

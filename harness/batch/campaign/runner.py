@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from splitbrain.harness.batch.campaign.guide import Blind, Choice
@@ -50,6 +50,7 @@ class Settings:
     budget_s: float = float("inf")
     keeping: Keep = Keep.FAILURES
     pool: Callable[[int], Pool] = WorkerPool
+    quotas: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +103,8 @@ def run_campaign(
                 started = StartedRun(seed, unplanned.plan(seed), None, is_searched=False)
             else:
                 started = StartedRun(seed, *search.plan(seed))
-            plan = started.plan
+            plan = started.plan.with_quotas(settings.quotas)
+            started = replace(started, plan=plan)
             if time.monotonic() + _takes_s(plan) >= deadline:
                 return False
             if unplanned:
@@ -126,7 +128,8 @@ def run_campaign(
             recorder.append({"run": run.to_json() | ({"seen": seen.to_json()} if seen else {})})
             search.learn(run.seed, seen)
             ended.append(run)
-            errors = errors + 1 if run.verdict is Verdict.ERROR else 0
+            is_nodes_doing = done.result is not None and done.result.has_exceeded_quota
+            errors = errors + 1 if run.verdict is Verdict.ERROR and not is_nodes_doing else 0
             if errors >= ERRORS_MAX:
                 raise HarnessError(f"the harness failed in {errors} runs in a row; last error: {run.problem}")
 

@@ -27,6 +27,7 @@ from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationEr
 from splitbrain.harness.batch.gate.confidence import CONFIDENCE, RATE, runs_for
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
+from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.scalars import json_text
 from splitbrain.harness.running.planning import documents, target_files
 from splitbrain.harness.running.planning.documents import Document, Location
@@ -69,6 +70,7 @@ class Settings(_Strict):
     timeout: Duration = 2.0
     settle: Duration = 5.0
     budget: CheckBudget = CheckBudget()
+    quotas: Quotas = Quotas()
     keep_quorum: bool = False
     watchdog: bool = False
     seed: int = Field(0, ge=0, lt=1 << 62)

@@ -99,6 +99,8 @@ class JudgedRun:
     applied: tuple[str, ...] = ()
     seen: Any = None
     properties: tuple[Property, ...] = ()
+    has_exceeded_quota: bool = False
+    """True if the `problem` is a node's doing, so that other runs may well succeed."""
 
 
 class Observer(Protocol):
@@ -163,6 +165,7 @@ def run_and_judge(
         applied=tuple(sorted({span["family"] for span in outcome.faults if span["status"] == Status.APPLIED.value})),
         seen=seen,
         properties=tuple(properties(outcome.history)) if outcome.history else (),
+        has_exceeded_quota="quota" in outcome.stats,
     )
 
 

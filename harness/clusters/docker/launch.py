@@ -9,9 +9,11 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from pathlib import Path
 
 from splitbrain.harness.clusters.linux import processes, sdk_output
 from splitbrain.harness.clusters.linux.programs import user_of
+from splitbrain.harness.contracts.system import Container
 from splitbrain.harness.contracts.target import NOBODY, Daemon
 
 DATA = "/var/lib/splitbrain"
@@ -83,3 +85,10 @@ def wait_for_program(pid: int, *before: Sequence[str]) -> None:
         if not processes.alive(pid) or (line and not starting):
             return
         time.sleep(POLL_S)
+
+
+def written_paths(root: Path, logs: Path, container: Container | None) -> tuple[list[Path], list[Path]]:
+    """Returns the log directories and the volumes of a node whose root directory is `root`."""
+    if container is None:
+        return [logs, root / LOGS.lstrip("/")], [root / DATA.lstrip("/")]
+    return [logs], [root / mount.at.lstrip("/") for mount in container.mounts if not mount.read_only]

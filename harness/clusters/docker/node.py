@@ -134,6 +134,11 @@ class DockerNode(TrackedNode):
     def data(self) -> Path:
         return Path(f"/proc/{self.init}/root{DATA}")
 
+    def written_paths(self) -> tuple[list[Path], list[Path]]:
+        if not self.init:
+            return [], []
+        return launch.written_paths(Path(f"/proc/{self.init}/root"), self.logs, self.described.container)
+
     def pids(self) -> list[int]:
         if not self.namespace:
             return []

@@ -94,6 +94,9 @@ class NeighbourNode(TrackedNode):
     def data(self) -> Path:
         return ROOT / DATA.lstrip("/")
 
+    def written_paths(self) -> tuple[list[Path], list[Path]]:
+        return launch.written_paths(ROOT, self.logs, self.container)
+
     def pids(self) -> list[int]:
         own = _root_of("self")
         return sorted(

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import asdict, replace
 from functools import partial
 from itertools import count
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.clusters.linux import logs, sdk_output
+from splitbrain.harness.clusters.linux import logs, sdk_output, usage
 from splitbrain.harness.clusters.linux.programs import as_program
 from splitbrain.harness.clusters.linux.tracked_node import CannotExecute, TrackedNode
 from splitbrain.harness.clusters.linux.work import to_its_end
@@ -21,8 +21,8 @@ POLL_S = 0.02
 
 
 class NodeCommands:
-    """The handlers of the requests `nodes.execute`, `nodes.exits` and `nodes.reports`. The caller may add entries to
-    `nodes` after it has created this object."""
+    """The handlers of the requests `nodes.execute`, `nodes.exits`, `nodes.reports` and `nodes.usage`. The caller may
+    add entries to `nodes` after it has created this object."""
 
     def __init__(self, nodes: Mapping[str, TrackedNode]) -> None:
         self._nodes = nodes
@@ -54,6 +54,15 @@ class NodeCommands:
             name: self._readers.setdefault(name, sdk_output.Reader(node.logs / logs.SDK)).read(last)
             for name, node in self._nodes.items()
         }
+
+    async def usage(self, files_max: int) -> dict[str, dict[str, Any]]:
+        """See `harness.contracts.quotas.MeasuresUsage`."""
+        nodes = dict(self._nodes)
+        return await to_its_end(lambda: {name: _usage(node, files_max) for name, node in nodes.items()})
+
+
+def _usage(node: TrackedNode, files_max: int) -> dict[str, Any]:
+    return asdict(usage.measure(*node.written_paths(), node.pids(), files_max))
 
 
 async def _run(node: TrackedNode, command: Command, output: Path) -> Finished:

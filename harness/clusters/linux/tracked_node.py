@@ -35,6 +35,9 @@ class TrackedNode(ABC):
         daemons: Sequence[Daemon] = field(init=False)
         logs: Path = field(init=False)
 
+        @property
+        def data(self) -> Path: ...
+
     start_timeout_s: float | None = None
     kills: int = 0
     _starts: int = 0
@@ -60,6 +63,10 @@ class TrackedNode(ABC):
     def _outer(self, pid: int) -> int:
         """Translates the process handle `pid` to a pid on this machine. Returns 0 if the process has exited."""
         return pid
+
+    def written_paths(self) -> tuple[list[Path], list[Path]]:
+        """Returns the directories with the node's logs, and those with its other files, as paths on this machine."""
+        return [self.logs], [self.data]
 
     def program_pids(self) -> list[int]:
         """See `harness.clusters.linux.node.TracksPrograms`."""

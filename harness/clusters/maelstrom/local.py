@@ -8,9 +8,11 @@ import socket
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
+from splitbrain.harness.clusters.linux import usage
 from splitbrain.harness.clusters.maelstrom import links, local_folders
 from splitbrain.harness.clusters.maelstrom.children import Child, Children
 from splitbrain.harness.clusters.maelstrom.exchange import LineConnection
@@ -99,6 +101,15 @@ class LocalCluster:
     async def dial(self, node: str, port: int) -> socket.socket:
         """See `harness.contracts.cluster.Cluster`."""
         raise Unsupported("nodes that speak the Maelstrom protocol have no ports")
+
+    async def usage(self, files_max: int) -> Mapping[str, Mapping[str, Any]]:
+        """See `harness.contracts.quotas.MeasuresUsage`. Of a node's processes, only the first is counted."""
+
+        def measure(child: Child) -> dict[str, Any]:
+            pids = [child.transport.get_pid()] if child.transport and child.lives else []
+            return asdict(usage.measure([child.log], [child.folder], pids, files_max))
+
+        return {node: await asyncio.to_thread(measure, child) for node, child in self.processes.children.items()}
 
     async def collect_logs(self, directory: Path) -> None:
         """See `harness.contracts.cluster.Cluster`."""

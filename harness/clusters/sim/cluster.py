@@ -23,10 +23,12 @@ from splitbrain.harness.clusters.sim.loop import SimLoop, Timer
 from splitbrain.harness.clusters.sim.machine import STOPPED, Machine
 from splitbrain.harness.clusters.sim.network import SimNetwork
 from splitbrain.harness.clusters.sim.processes import SimProcesses
+from splitbrain.harness.clusters.sim.quotas import enforced
 from splitbrain.harness.clusters.sim.tapped import TappedConnection, TappedLink
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, PACKETS, Cluster, Shape
-from splitbrain.harness.contracts.errors import ClusterError, Unsupported, UsageError
+from splitbrain.harness.contracts.errors import ClusterError, QuotaExceeded, Unsupported, UsageError
 from splitbrain.harness.contracts.options import choices, flag, number
+from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.service import CommandService, Deployable, LineService, NodeService
 from splitbrain.harness.contracts.system import Exit
@@ -96,6 +98,7 @@ class SimCluster(Cluster):
         self._client_ns = _range_ns("client_latency", client_latency_ms_min, client_latency_ms_max)
         self._clients = streams.stream("clients")
         self._clients_made = 0
+        self._quotas = Quotas()
         self._exits: list[Exit] = []
         sync_ns = _range_ns("sync", sync_ms_min, sync_ms_max)
         disks = {disk.name: disk for disk in (Ext4Disk, SimDisk)}
@@ -158,6 +161,10 @@ class SimCluster(Cluster):
         self._wire(partial(TappedLink, tap=tap, cluster=self))
         self._connection = partial(TappedConnection, tap=tap)
 
+    def enforce(self, quotas: Quotas) -> None:
+        """See `harness.contracts.quotas.EnforcesQuotas`."""
+        self._quotas = quotas
+
     def state(self, node: str) -> str:
         """Returns `running`, `paused` or `killed`."""
         return self._machines[node].state
@@ -177,11 +184,16 @@ class SimCluster(Cluster):
         task = asyncio.Task(_await(main), loop=loop, name="main")
         with _Interrupt(loop, task):
             try:
-                with Pulse(loop):
+                with Pulse(loop), enforced(self._quotas, loop, self._machines):
                     return loop.run_until_complete(task)
             except Stuck as stuck:
                 self._kill_all()
-                raise ClusterError(str(stuck)) from None
+                raise QuotaExceeded(str(stuck), quota="spin") from None
+            except QuotaExceeded:
+                if task.done() and not task.cancelled():
+                    task.exception()  # otherwise asyncio would log the interruption
+                self._kill_all()
+                raise
             finally:
                 try:
                     self._shut_down(task)

@@ -102,6 +102,14 @@ class SimDisk:
         content = self._file(name).current
         return None if content is None else bytes(content)
 
+    def sizes(self) -> dict[str, int]:
+        """Returns the memory that each file takes, including its durable content and its unsynced changes."""
+        return {
+            name: len(file.current or b"") + len(file.durable or b"") + sum(len(one.data) for one in file.changes)
+            for name, file in self._files.items()
+            if file.current is not None
+        }
+
     def names(self) -> list[str]:
         """Returns the sorted names of the existing files, including files that were never synced."""
         return sorted(name for name, file in self._files.items() if file.current is not None)

@@ -27,7 +27,7 @@ from itertools import count
 from types import FrameType
 from typing import Any, NoReturn, TypeVar, TypeVarTuple, Unpack, cast
 
-from splitbrain.harness.contracts.errors import HarnessError, Unsupported
+from splitbrain.harness.contracts.errors import HarnessError, QuotaExceeded, Unsupported
 
 T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
@@ -260,9 +260,10 @@ class SimLoop(VirtualLoop):
                 timer.fire()
                 spins += 1
                 if spins > SPINS_MAX:
-                    raise HarnessError(
+                    raise QuotaExceeded(
                         f"{SPINS_MAX:,} callbacks ran at {self.time()} s of virtual time without time advancing;"
-                        f" the last was {timer!r}"
+                        f" the last was {timer!r}",
+                        quota="spin",
                     )
             if main.done():
                 return

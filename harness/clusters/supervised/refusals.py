@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 
@@ -10,6 +11,15 @@ def by_program(programs: Iterable[Mapping[str, Any]]) -> dict[str, list[str]]:
     """Maps each program to the unsupported features that the program requested. `programs` comes from the
     supervisor."""
     return {program["name"]: list(program["refused"]) for program in programs if program.get("refused")}
+
+
+def suspects(refused: Mapping[str, Sequence[str]], crashed: Collection[str], problem: str) -> dict[str, Sequence[str]]:
+    """Returns the part of `refused` that concerns the nodes that crashed, or that the error `problem` names.
+
+    A program that keeps working has coped with the refusal.
+    """
+    named = {*crashed, *re.findall(r"[\w-]+", problem.partition("\n")[0])}
+    return {program: features for program, features in refused.items() if program.partition(".")[0] in named}
 
 
 def explain(refused: Mapping[str, Iterable[str]], node: str | None = None) -> str:

@@ -20,6 +20,7 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, phases, sleep
 from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
+from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.service import has_system
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
 from splitbrain.harness.running.execution.active_faults import InForce
@@ -30,6 +31,7 @@ from splitbrain.harness.running.execution.interpreter import interpret
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.execution.live_checks import Standings, Stop, Watch, until_violation
 from splitbrain.harness.running.execution.load_phase import injectors_of, load_of
+from splitbrain.harness.running.execution.quotas import within
 from splitbrain.harness.running.execution.replicas import compare_replicas
 from splitbrain.harness.running.execution.restarts import Restarts
 from splitbrain.harness.running.execution.self_checks import SelfChecks
@@ -85,6 +87,8 @@ def run_on_cluster(
     Raises `HarnessError` for failures outside the target. The partial history is retained.
     """
     cluster = experiment.cluster(folder.path.name)
+    if isinstance(cluster, EnforcesQuotas):
+        cluster.enforce(experiment.plan.quotas_of_run)
     try:
         recorder = Recorder(str(folder.history))
     except OSError as problem:
@@ -124,17 +128,18 @@ class _Life:
         created = False
         try:
             self._report_phase("creating")
-            await self.cluster.create(target, self._needs())
-            if has_system(target):
-                await Startup(self.cluster, system, in_force, restarts).run(target)
-                restarts.watch()
-                created = True
-            else:
-                created = True
-                await target.ready(self.cluster)
-            for injector in injectors:
-                await injector.nemesis.setup(self.cluster)
-            await self._play(injectors, in_force)
+            async with within(self.experiment.plan.quotas, self.cluster):
+                await self.cluster.create(target, self._needs())
+                if has_system(target):
+                    await Startup(self.cluster, system, in_force, restarts).run(target)
+                    restarts.watch()
+                    created = True
+                else:
+                    created = True
+                    await target.ready(self.cluster)
+                for injector in injectors:
+                    await injector.nemesis.setup(self.cluster)
+                await self._play(injectors, in_force)
         finally:
             await restarts.stop()
             # If the cluster was not created, there is nothing to heal, and a failed heal would hide the cause.

@@ -43,6 +43,8 @@ def _words(plan: Plan) -> Iterator[str]:
     for name in _DURATIONS:
         if name == "time" or getattr(plan, name) != Plan.model_fields[name].default:
             yield from (f"--{name}", format_duration(getattr(plan, name)))
+    for name, value in plan.quotas.unusual().items():
+        yield from ("--quota", f"{name}={value}")
     if plan.keep_quorum:
         yield "--keep-quorum"
     if plan.watchdog:

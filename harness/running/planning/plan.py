@@ -27,6 +27,7 @@ from pydantic import (
 
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
+from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.units import duration_s, format_duration, size_bytes
 from splitbrain.harness.downloads.package import Package
 from splitbrain.harness.running.planning import documents, secret_references, target_files, target_paths
@@ -127,6 +128,7 @@ class Plan(_Strict):
     - `expect`: the claims to check. If empty, the target's own claims for the workload are checked.
     - `first_node`: the number in the first node's name. Programs written for Maelstrom may expect n0.
     - `names`: the node names of a target that names its own nodes. Set when the plan is resolved.
+    - `quotas`: what the nodes may use of the host.
     - `stop_on_violation`: ends the load when a claim that can be checked during the run is violated. Faults are still
       healed, and the final reads still run.
     - `keep_quorum`: skips any fault that would leave no quorum, taking the active faults into account. A quorum exists
@@ -161,6 +163,7 @@ class Plan(_Strict):
     load_seed: int | None = Field(None, ge=0, lt=1 << 63)
     expect: list[EXPECTATION] = []
     budget: CheckBudget = CheckBudget()
+    quotas: Quotas = Quotas()
     stop_on_violation: bool = False
     keep_quorum: bool = False
     watchdog: bool = False
@@ -207,6 +210,15 @@ class Plan(_Strict):
     def families(self) -> list[str]:
         """The fault families that the plan injects, in plan order."""
         return [part.name for part in self.nemeses]
+
+    @property
+    def quotas_of_run(self) -> Quotas:
+        """The quotas, with the default CPU quota for the plan's duration."""
+        return self.quotas.for_load(self.time + self.extend)
+
+    def with_quotas(self, settings: Mapping[str, Any]) -> Plan:
+        """Returns the plan with some of its quotas replaced by valid `settings`."""
+        return self.model_copy(update={"quotas": self.quotas.changed(settings)}) if settings else self
 
     @classmethod
     def build(cls, overrides: Mapping[str, Any], file: Path | None = None) -> Plan:

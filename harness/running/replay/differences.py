@@ -16,6 +16,10 @@ from splitbrain.harness.running.run_directory import RunFolder
 
 FILES_SHOWN = 10
 EVENT_CHARS_MAX = 400
+_UNDETECTABLE = (
+    "causes that splitbrain cannot detect: a program that uses RDRAND, RDSEED or RDPID without asking CPUID; a client "
+    "library of another version; a host file that changed without being recorded; memory addresses on another kernel"
+)
 _KINDS = ("binary", "script", "data")
 
 
@@ -142,4 +146,5 @@ def _circumstances(run: RunFolder, replay: RunFolder) -> Iterator[str]:
             f"in {name}, {reason}" for reason in (*(simulated.chance if simulated else ()), *inputs.limitations)
         )
     if run.simulation.exists():
+        yield _UNDETECTABLE
         yield "`splitbrain replay --trace` finds the first system call in which two executions differ"

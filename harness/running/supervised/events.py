@@ -7,10 +7,11 @@ written even if no progress is displayed, so that the display cannot affect the 
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import asdict
 from pathlib import Path
-from typing import Any, TextIO
+from typing import Any, Protocol, TextIO, runtime_checkable
 
 from splitbrain.harness.contracts import errors
 from splitbrain.harness.contracts.checker import Anomaly
@@ -25,6 +26,14 @@ EVENTS_AT_ONCE = 100
 """The number of events written in one batch."""
 
 
+@runtime_checkable
+class ShowsTime(Protocol):
+    """A `Progress` observer that also follows a simulation while no events occur."""
+
+    def simulating(self, now_ns: int, is_loaded: bool, remark: str) -> None:
+        """Reports the virtual time since the load began, or since the simulation began if `is_loaded` is false."""
+
+
 class Writer:
     """A `Progress` observer that writes the event file."""
 
@@ -36,6 +45,8 @@ class Writer:
         self.event: Callable[[Operation], None] | None = self._event
 
     def phase(self, name: str) -> None:
+        if name == "load":
+            self._write("began", time.monotonic_ns())
         self._write("phase", name)
 
     def watch(self, watch: Standings) -> None:
@@ -85,6 +96,7 @@ class Reader:
         self._path = path
         self._progress = progress
         self._read_bytes = 0
+        self._load_began_ns: int | None = None
         self._failure: SplitbrainError | None = None
         self.standings: Sequence[Standing] = ()
         self.output = ""
@@ -100,6 +112,8 @@ class Reader:
             if kind == "end":
                 self.ended = True
                 self.stop = _stop(payload)
+            elif kind == "began":
+                self._load_began_ns = payload
             elif kind == "failed":
                 self._failure = _error(*payload)
             elif kind == "standings":
@@ -107,8 +121,14 @@ class Reader:
             elif self._progress and kind == "phase":
                 self._progress.phase(payload)
             elif self._progress and self._progress.event:
-                for f, value, process, type, time in payload:
-                    self._progress.event(Operation(f, None, value, process, Type(type), time))
+                for f, value, process, type, time_ns in payload:
+                    self._progress.event(Operation(f, None, value, process, Type(type), time_ns))
+
+    def show_time(self, monotonic_ns: int, virtual_ns: int, remark: str) -> None:
+        """Passes the simulation's clock and its elapsed time to the progress observer."""
+        if isinstance(self._progress, ShowsTime):
+            began_ns = self._load_began_ns
+            self._progress.simulating(monotonic_ns - began_ns if began_ns else virtual_ns, bool(began_ns), remark)
 
     def check(self) -> None:
         """Re-raises the error that the run raised inside the simulation, if any."""

@@ -33,6 +33,7 @@ from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised import events, inner_harness, recorded_layout
 from splitbrain.harness.running.supervised.node_files import NodeFiles
+from splitbrain.harness.running.supervised.quotas import Monitor
 
 POLL_S = 0.05
 
@@ -84,12 +85,16 @@ def simulate(
             inputs = inputs.model_copy(update={"layout": layout, "images": _images(ready)})
             inputs.write(run)
             began_ns = time.time_ns()
+            monitor = Monitor(home, configuration, experiment.plan.quotas_of_run)
             with Supervisor(home, {**configuration, **settings}) as supervisor:
                 while not supervisor.wait(POLL_S):
                     reader.look()
+                    monitor.check()
+                    reader.show_time(monitor.monotonic_ns, monitor.virtual_ns, monitor.busy)
                 reader.look()
                 reader.output = _output(home)
                 report = supervisor.report()
+            monitor.finish()
         except BaseException:
             with undisturbed(), suppress(OSError):
                 collect_logs(home, run.logs)

@@ -37,6 +37,7 @@ mod syscalls;
 mod sysmon;
 mod threads;
 mod tracer;
+mod usage;
 mod waits;
 mod world;
 mod zygote;

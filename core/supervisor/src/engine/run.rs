@@ -6,6 +6,7 @@ use super::schedule::Pause;
 use super::threads::State;
 use super::tracer::channel::Notice;
 use super::tracer::GET_CLOCK;
+use super::usage::Meter;
 use super::world::event_queue::Event;
 use super::{syscalls, Ending, Engine};
 use std::os::fd::AsRawFd;
@@ -21,8 +22,10 @@ impl Engine {
         let end = super::clock::START + self.config.limit_ns;
         self.watch_clock_reads();
         // The zygote is already running, so wait for its first call.
-        self.listen(is_interrupted);
+        let mut meter = Meter::new();
+        self.listen(is_interrupted, &mut meter);
         loop {
+            self.report_usage(&mut meter);
             self.process_due_events();
             if let Some(ending) = self.ending.take() {
                 return ending;
@@ -33,7 +36,8 @@ impl Engine {
             }
             match self.schedule.next(now) {
                 Some(tid) if self.run_thread(tid) => {
-                    self.listen(is_interrupted);
+                    meter.running = tid;
+                    self.listen(is_interrupted, &mut meter);
                     self.save_streak(tid);
                     self.flush_output(tid);
                     self.charge_cpu_time(tid, self.clock.now() - now);
@@ -48,7 +52,7 @@ impl Engine {
     }
 
     /// Blocks until the running thread makes a system call, is preempted or exits.
-    fn listen(&mut self, is_interrupted: &mut dyn FnMut() -> bool) {
+    fn listen(&mut self, is_interrupted: &mut dyn FnMut() -> bool, meter: &mut Meter) {
         if self.record.calls % CALLS_PER_CHECK == 0 && is_interrupted() {
             self.ending = Some(Ending::Interrupted);
         }
@@ -79,6 +83,7 @@ impl Engine {
                     }
                 }
                 None => {
+                    self.report_usage(meter);
                     let mut gone = false;
                     while let Some(notice) = self.channel.next_notice() {
                         gone |= self.handle_notice(notice);

@@ -47,6 +47,19 @@ class AgentCluster(RealCluster):
         found = await asyncio.gather(*(agent.call("nodes.reports", last) for agent in agents))
         return {node: messages for one in found for node, messages in one.items()}
 
+    async def usage(self, files_max: int) -> Mapping[str, Mapping[str, Any]]:
+        """See `harness.contracts.quotas.MeasuresUsage`."""
+
+        async def ask(agent: Callee) -> Mapping[str, Any]:
+            try:
+                found: Mapping[str, Any] = await agent.call("nodes.usage", files_max)
+            except (HarnessError, OSError):
+                return {}
+            return found
+
+        answers = await asyncio.gather(*map(ask, dict.fromkeys(self._agents().values())))
+        return {node: used for answer in answers for node, used in answer.items()}
+
     async def _collect_exits(self, agent: Callee) -> None:
         try:
             found = await agent.call("nodes.exits")

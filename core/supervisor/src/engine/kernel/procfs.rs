@@ -49,10 +49,15 @@ pub fn pid_of(pidfd: i32) -> std::io::Result<i32> {
 
 /// Returns the user and system CPU time of a process in seconds. `process` is a PID or `self`.
 pub fn cpu_seconds(process: &str) -> f64 {
-    let text = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
-    let after_name = text.rsplit(')').next().unwrap_or("");
-    let ticks = after_name.split_whitespace().skip(11).take(2).filter_map(|word| word.parse::<f64>().ok());
-    ticks.sum::<f64>() / 100.0
+    let (mut clock, mut time) = (0, libc::timespec { tv_sec: 0, tv_nsec: 0 });
+    // `/proc` counts in ticks, which would make a short process seem to use no time.
+    // SAFETY: `clock` and `time` are valid for writes.
+    unsafe {
+        if libc::clock_getcpuclockid(process.parse().unwrap_or(0), &mut clock) == 0 {
+            libc::clock_gettime(clock, &mut time);
+        }
+    }
+    time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 
 /// Returns `true` if a thread is blocked in the kernel, as opposed to running or waiting for a CPU.

@@ -64,6 +64,9 @@ fn watch(channel: &Weak<Channel>, compute_ns: u64) {
         if ![tid, channel.main_tid].into_iter().all(procfs::is_asleep) {
             // On a loaded machine, either thread may wait a long time for a CPU. That does not count as stuck.
             since = Instant::now();
+            if used >= FIRST_INSPECTION {
+                channel.wake_main(); // to report the CPU time that is being used
+            }
             if used >= limit {
                 has_preempted = true;
                 channel.interrupt(tid, Action::Preempt(turn));
