@@ -57,7 +57,7 @@ def test_system_calls_have_the_results_that_they_had_in_docker(tmp_path: Path) -
 
 @pytest.mark.process
 def test_the_results_are_the_same_without_root() -> None:
-    assert not pass_as_nobody(__file__, "--tier", "all", "-k", "had_in_docker")
+    assert not pass_as_nobody(__file__, "-k", "had_in_docker")
 
 
 @pytest.mark.docker

@@ -48,8 +48,8 @@
 //! | `disk` | The directories that lose unsynced data at a power loss, as the node sees them. |
 //! | `stalls` | Whether the node's threads are occasionally suspended. |
 //! | `harness` | If `true`, the node's programs take no virtual time, are excluded from the report's `hash`, and keep the supervisor's user and files. |
-//! | `image` | `{"layers": ["/a", ...], "upper": "/b", "work": "/c"}`: the root file system, as an overlay of host directories. By default the root holds the host's directories. |
-//! | `mounts` | `[{"at": "/data", "from": "/host/path", "read_only": false}, ...]`, applied in order. Without `from`, the mount is an empty directory in memory. `"merge": true` overlays the files of `from`, read-only, on the files at the path `at`. `{"at": "/a", "link": "/b"}` is a symbolic link. |
+//! | `image` | `{"layers": ["/a", ...], "upper": "/b", "work": "/c"}`: the root file system, as an overlay of host directories. By default the root holds the host's directories. A node with an image is a container, whose first program is PID 1. The object also takes `init`, `read_only`, `owners`, `capabilities`, `no_new_privileges`, `groups`, `limits` (`[[resource, soft, hard], ...]`), `shm_size` and `memory_limit`; see [`config::Container`]. |
+//! | `mounts` | `[{"at": "/data", "from": "/host/path", "read_only": false}, ...]`, applied in order. Without `from`, the mount is an empty directory in memory, with an optional `size`, `mode` and `owner` (`[user, group]`). `"merge": true` overlays the files of `from`, read-only, on the files at the path `at`. `{"at": "/a", "link": "/b"}` is a symbolic link. |
 //!
 //! Every node except the harness's node has its own PID, mount and IPC namespaces. Where namespaces are unavailable,
 //! `image` and `mounts` are errors, and the report says under `chance` that nodes share the host's namespaces.
