@@ -130,6 +130,8 @@ int main(int count, char **words) {
     setvbuf(stdout, NULL, _IONBF, 0);
     if (count > 1 && !strcmp(words[1], "idle"))
         pause();
+    else if (count > 1 && !strcmp(words[1], "crash"))
+        fork() ? puts("crashing"), abort() : (void)pause();
     else if (count > 1)
         credentials();
     else

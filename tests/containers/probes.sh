@@ -30,7 +30,7 @@ common() {
     s descriptors 'echo ok | cat /dev/stdin; echo ok | cat /dev/fd/0'
     echo "truncating the output" >/dev/stdout
     ln -s /dev/stdout /tmp/access.log && echo "through a link" >/tmp/access.log
-    sh -c 'echo "through PID 1" >/proc/1/fd/1' >/dev/null
+    sh -c 'exec >/dev/null; echo "through PID 1" >/proc/1/fd/1'
 }
 
 debian() {

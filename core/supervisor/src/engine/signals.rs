@@ -83,6 +83,10 @@ fn temporary_mask(thread: &Thread) -> Option<(u64, u64)> {
 
 impl Engine {
     pub(super) fn send_signal(&mut self, process: usize, signal: i32) {
+        // A process must not exit while another runs. A PID 1 takes the rest of its container with it.
+        if signal == SIGKILL {
+            return self.kill_process(process);
+        }
         sys::signal_process(self.processes[process].pid, signal);
         self.process_signalled(process);
     }

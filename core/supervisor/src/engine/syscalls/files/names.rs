@@ -53,7 +53,10 @@ impl Engine {
         self.take_from_other_nodes(c.node, id_of(data));
         let was_last_name = data.is_dir() || data.nlink() <= 1;
         self.files.inodes.of(data);
-        Some(Removed { id: id_of(data), file: name.pin()?, was_last_name })
+        let file = name.pin()?;
+        // A restored copy lacks the attribute that holds the owner, so the owner must be known by then.
+        self.ownership(c.node, &file, data);
+        Some(Removed { id: id_of(data), file, was_last_name })
     }
     fn lost_name(&mut self, node: usize, removed: &Removed) {
         if let Ok(data) = removed.file.metadata() {
