@@ -23,6 +23,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import violations
 from splitbrain.harness.judging.messages import Heard
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.results.explanation import Explanation
 from splitbrain.harness.running.run_directory import FORMAT, RunFolder
 from splitbrain.reports.logs import Logs
 from splitbrain.reports.text import show
@@ -184,6 +185,7 @@ class RunData:
     logs: Logs = field(default_factory=Logs)
     bug: str = ""
     notes: Sequence[str] = ()
+    explanation: Explanation | None = None
 
     @classmethod
     def of(
@@ -237,6 +239,7 @@ class RunData:
             faults = [_json(run.faults, line, number) for number, line in enumerate(lines, 1) if line.strip()]
         try:
             made = cls.of(verdict, plan, history, faults)
+            made = replace(made, explanation=Explanation.read(run))
             return replace(made, messages=_messages(run.messages), logs=Logs(run.logs, run.epoch()))
         except (KeyError, TypeError, ValueError, AttributeError) as problem:
             raise UsageError(

@@ -63,6 +63,10 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
     yield f"# {_escaped(run.subject)}: {_escaped(anomaly.type if anomaly else claim.id)}\n"
     yield f"{_escaped(sentence(run.history, anomaly) if anomaly else claim.why)}\n"
     yield f"This violates the claim {_code(claim.id)}, which expects {_code(_plain(claim.expect))}.\n"
+    if run.explanation and run.explanation.claim == claim.id:
+        yield f"{_escaped(' '.join(run.explanation.sentences))}\n"
+        if lines := [f"{line.source}: {line.text}" for line in run.explanation.lines]:
+            yield from (*fenced(lines, "text"), "")
     yield "## Versions\n"
     for name, version in {**_releases(plan), **versions, "splitbrain": run.version}.items():
         yield f"- {_code(name)}: {_escaped(version)}"

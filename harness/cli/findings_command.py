@@ -23,15 +23,15 @@ if TYPE_CHECKING:
     type=click.IntRange(0),
     default=100,
     show_default=True,
-    help="Maximum number of runs for shrinking each failure; 0 disables shrinking.",
+    help="Maximum number of runs for shrinking each failure, and again for explaining it; 0 disables both.",
 )
 @click.option(
-    "--budget", metavar="DURATION", default="2m", show_default=True, help="Time limit for shrinking each failure."
+    "--budget", metavar="DURATION", default="2m", show_default=True, help="Time limit for each of these steps."
 )
 @runs_option
 @json_option
 def command(campaign: str | None, tries: int, budget: str, runs_root: Path, as_json: bool) -> int:
-    """Shrink each distinct failure that CAMPAIGN found, and write a short Markdown report for each.
+    """Shrink and explain each distinct failure that CAMPAIGN found, and write a short Markdown report for each.
 
     A report lists the software versions, the faults, the evidence and the commands that replay the failure. CAMPAIGN
     defaults to the most recent campaign. The exit code is 1 if the campaign found a failure.
@@ -80,13 +80,15 @@ def _record(runs_root: Path, name: str | None) -> tuple[str, Record]:
 
 
 def _report(finding: Finding, runs_root: Path, tries: int, budget_s: float) -> dict[str, Any]:
-    """Shrinks one failure and writes its report.
+    """Shrinks and explains one failure, and writes its report.
 
     An error is returned instead of raised, so that the other failures still get reports.
     """
     from splitbrain.harness.batch import shrink
+    from splitbrain.harness.batch.attempts import jobs_for
     from splitbrain.harness.batch.campaign import write_up
-    from splitbrain.harness.batch.parallel import processors
+    from splitbrain.harness.batch.known_failure import KnownFailure
+    from splitbrain.harness.cli.explain_command import explained
     from splitbrain.harness.cli.shrink_command import REPEATS
     from splitbrain.harness.cli.shrink_progress import ShrinkProgress
     from splitbrain.harness.contracts.errors import SplitbrainError
@@ -98,11 +100,14 @@ def _report(finding: Finding, runs_root: Path, tries: int, budget_s: float) -> d
     try:
         folder = write_up.saved_run(finding, runs_root)
         if tries:
-            is_real = plan_file.read(folder).cluster.name != "sim"
-            limits = shrink.Limits(tries, budget_s, REPEATS if is_real else 1)
-            jobs = 1 if is_real else processors()
-            with ShrinkProgress(limits) as progress, shrink.tries(progress.tell, jobs) as failing:
+            plan, known = plan_file.read(folder), KnownFailure.of(folder, failure.claim, "shrink", failure.subject)
+            limits = shrink.Limits(tries, budget_s, 1 if plan.cluster.name == "sim" else REPEATS)
+            with (
+                ShrinkProgress(limits) as progress,
+                shrink.tries(progress.tell, jobs_for(plan), None, known) as failing,
+            ):
                 folder = write_up.shrunk(finding, folder, runs_root, failing, limits)
+            explained(folder, known.in_run(folder), budget_s, tries)
         return named | {"run": str(folder.path), "report": str(write_up.write_up(finding, folder)), "problem": None}
     except SplitbrainError as problem:
         return named | {"run": None, "report": None, "problem": str(problem)}

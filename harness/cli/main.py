@@ -38,7 +38,9 @@ _GROUPS = {
         "check": "Check a finished run again, or any history file.",
         "replay": "Replay a run and compare the histories.",
         "shrink": "Find a smaller run that fails in the same way.",
-        "findings": "Shrink each distinct failure of a campaign, and report it in Markdown.",
+        "explain": "Find the faults, the moment and the log lines behind a failure.",
+        "verify": "Tell whether a change has fixed a failure.",
+        "findings": "Shrink and explain each distinct failure of a campaign.",
         "export": "Write a run to one file that replays on another machine.",
     },
     "Explore splitbrain": {

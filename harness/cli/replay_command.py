@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Sequence
+from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -41,6 +42,14 @@ if TYPE_CHECKING:
     help="With --until: also save a core file of each process of this node. Repeatable.",
 )
 @click.option(
+    "--exec",
+    "question",
+    nargs=2,
+    metavar="NODE COMMAND",
+    help="With --until: instead of saving anything, run this command on this node at that time, and print its output. "
+    "The command is split into words, and runs without a shell.",
+)
+@click.option(
     "--trace",
     is_flag=True,
     help="Report the first system call in which two executions differ. The first use executes the run twice and saves "
@@ -49,7 +58,14 @@ if TYPE_CHECKING:
 @runs_option
 @json_option
 def command(
-    run: Path, until: str | None, last: int, cores: Sequence[str], trace: bool, runs_root: Path, as_json: bool
+    run: Path,
+    until: str | None,
+    last: int,
+    cores: Sequence[str],
+    trace: bool,
+    runs_root: Path,
+    as_json: bool,
+    question: tuple[str, str] | None = None,
 ) -> int:
     """Replay RUN with the same plan and seed, and compare the two histories.
 
@@ -67,9 +83,15 @@ def command(
         raise click.UsageError("--trace and --until cannot be combined")
     if cores and until is None:
         raise click.UsageError("--core needs --until to set the time at which the core files are saved")
+    if question and (until is None or cores):
+        raise click.UsageError(
+            "--exec needs --until to set the time of the command, and cannot be combined with --core"
+        )
     at_s = None if until is None else duration_s(until)
     folder = _import(run, runs_root) if importing.is_export(run) else RunFolder.find(run)
     with importing.as_recorded(folder):
+        if at_s is not None and question:
+            return _ask(folder, at_s, *question, as_json)
         if at_s is not None:
             return _keep_moment(folder, at_s, last, [node for word in cores for node in word.split(",")], as_json)
         return _compare_traces(folder, as_json) if trace else _replay(folder, runs_root, as_json)
@@ -133,6 +155,33 @@ def _keep_moment(folder: RunFolder, at_s: float, last: int, core_nodes: Sequence
     for node in dict.fromkeys(core_nodes):
         commands = [shlex.join(core.command) for core in kept.cores if core.node == node]
         echo("\n  ".join([f"to open the core files of {node}:", *commands]) if commands else f"{node} was not running")
+    return 0
+
+
+def _ask(folder: RunFolder, at_s: float, node: str, command: str, as_json: bool) -> int:
+    from splitbrain.harness.cli.live import Live
+    from splitbrain.harness.contracts.errors import UsageError
+    from splitbrain.harness.contracts.foreign_text import printable
+    from splitbrain.harness.running.planning import plan_file
+    from splitbrain.harness.running.replay.asking import ask
+
+    try:
+        argv = shlex.split(command)
+    except ValueError as problem:
+        raise UsageError(f"cannot split the command {command!r} into words: {str(problem).lower()}") from None
+    if not argv:
+        raise UsageError("--exec: the command is empty")
+    with Live(plan_file.read(folder)) as live:
+        done = ask(folder, at_s, node, argv, live)
+    if as_json:
+        echo(json.dumps(asdict(done) | {"node": node, "exit_code": 0}))
+        return 0
+    echo(printable(done.output.removesuffix("\n"), keep="\n\t"))
+    if done.status:
+        end = (
+            "was killed by a fault" if done.killed else "timed out" if done.timed_out else f"exited with {done.status}"
+        )
+        echo(f"splitbrain: the command {end}", err=True)
     return 0
 
 

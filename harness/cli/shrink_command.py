@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -63,7 +64,9 @@ def command(
       splitbrain shrink runs/raft/20261126T120000-7 --claim raft-register-linearizable --budget 10m
     """
     from splitbrain.harness.batch import shrink as shrinking
-    from splitbrain.harness.batch.parallel import processors
+    from splitbrain.harness.batch.attempts import jobs_for
+    from splitbrain.harness.batch.known_failure import KnownFailure
+    from splitbrain.harness.batch.shrink.tries import SHRUNK, keep_shrunk
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli.live import replay_for_messages
     from splitbrain.harness.cli.shrink_progress import ShrinkProgress
@@ -71,18 +74,25 @@ def command(
     from splitbrain.harness.contracts.units import duration_s
     from splitbrain.harness.running.run_directory import RunFolder
 
-    plan = shrinking.aim(RunFolder.find(run), claim)
+    folder = RunFolder.find(run)
+    plan, failure = shrinking.aim(folder, claim), KnownFailure.of(folder, claim, "shrink")
     is_real = plan.cluster.name != "sim"
     if repeat is not None and not is_real:
         raise UsageError(f"--repeat applies only to real clusters, but {run} is a simulated run")
     repeats = (repeat or REPEATS) if is_real else 1
     limits = shrinking.Limits(tries, duration_s(budget), repeats)
-    # Parallel runs on a real cluster would disturb each other.
-    jobs = 1 if is_real else processors()
     errors: list[str] = []
-    with ShrinkProgress(limits) as progress, shrinking.tries(progress.tell, jobs, errors) as failing:
-        smallest = shrinking.shrink(plan, failing, limits, clients)
-    outcome, failed = _confirmed(smallest, repeats, runs_root)
+    try:
+        with (
+            ShrinkProgress(limits) as progress,
+            shrinking.tries(progress.tell, jobs_for(plan), errors, failure) as tried,
+        ):
+            smallest = shrinking.shrink(plan, tried, limits, clients, partial(keep_shrunk, folder))
+        outcome, failed = _confirmed(smallest, repeats, runs_root)
+    except KeyboardInterrupt:
+        if (folder.path / SHRUNK).exists():
+            echo(f"the smallest failing plan so far: splitbrain run --plan {folder.path / SHRUNK}", err=True)
+        raise
     if not failed:
         how = f"in {repeats} runs" if is_real else "in a replay"
         advice = "" if is_real else "; use splitbrain replay to check whether the history is the same"
@@ -90,6 +100,7 @@ def command(
             f"cannot shrink {run}: the violation of {plan.expect[0]!r} did not recur {how} "
             f"(the verdict of {outcome.folder.path} is {outcome.verdict}){advice}"
         )
+    keep_shrunk(outcome.folder, smallest)
     if as_json:
         echo(
             json.dumps(

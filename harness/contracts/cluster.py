@@ -400,6 +400,15 @@ class RunsCommands(Protocol):
 
 
 @runtime_checkable
+class Reseeds(Protocol):
+    """A cluster that draws random numbers elsewhere than from the streams that it was given."""
+
+    def reseed(self, seed: int) -> None:
+        """Derives all later random choices from `seed`."""
+        ...
+
+
+@runtime_checkable
 class ReportsExits(Protocol):
     """A cluster that notices when the programs of its nodes exit."""
 

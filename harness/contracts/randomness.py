@@ -26,8 +26,29 @@ class Streams:
 
     def stream(self, name: str) -> random.Random:
         """Returns an independent random number generator. Its seed is the SHA-256 hash of the run's seed and `name`."""
-        digest = hashlib.sha256(f"{self.seed}/{name}".encode()).digest()
-        return random.Random(int.from_bytes(digest, "big"))
+        return random.Random(self._seed_of(name))
+
+    def _seed_of(self, name: str) -> int:
+        return int.from_bytes(hashlib.sha256(f"{self.seed}/{name}".encode()).digest(), "big")
+
+
+class BranchingStreams(Streams):
+    """Streams whose seed can be replaced while their generators are in use."""
+
+    def __init__(self, seed: int) -> None:
+        super().__init__(seed)
+        self._in_use: list[tuple[str, random.Random]] = []
+
+    def stream(self, name: str) -> random.Random:
+        generator = super().stream(name)
+        self._in_use.append((name, generator))
+        return generator
+
+    def reseed(self, seed: int) -> None:
+        """Makes every generator, existing or future, draw from the streams of `seed`."""
+        self.seed = seed
+        for name, generator in self._in_use:
+            generator.seed(self._seed_of(name))
 
 
 def dealt(name: str, cards: Sequence[T], turn: int) -> T:

@@ -186,6 +186,7 @@ parent package.
 """
 
 RENAMED: dict[str, dict[str, str]] = {
+    "harness.batch.shrink.tries": {"failed": "released:failed_faults"},
     "targets.compose.fields": {
         "host_path": "targets.compose.normalizing:host_path",
         "mount": "targets.compose.normalizing:mount",

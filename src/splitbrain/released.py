@@ -175,3 +175,11 @@ def with_extends_resolved(
 
     root = merging.extended(prepared(document), lambda file: prepared(read(file)), tree.Budget())
     return tree.Sourced.of(root, document.file)
+
+
+def failed_faults(plan: Plan) -> list[str] | None:
+    """Runs a plan. Returns the ids of the injected faults if the run violates a claim, and None otherwise."""
+    from splitbrain.harness.batch.attempts import try_plan
+
+    result = try_plan(plan)
+    return result.injected if result.failed else None

@@ -79,6 +79,7 @@
 //! | `{"do": "hits", "fault": "f4"}`, `disarm` | Returns the file at which each node was paused. `disarm` also removes the fault, but leaves the nodes paused. |
 //! | `{"do": "impair", "fault": "f3", "node": "n1", "kind": "slow", "delay_ms": 200}` | Injects a disk fault: `full`, `read-only`, `hang`, `slow`, or `error` with `"error": "EIO"`. A disk can have one fault at a time. |
 //! | `{"do": "repair", "fault": "f3"}` | Removes a disk fault. Returns `{"hits": 3}`, the number of affected calls. |
+//! | `{"do": "reseed", "seed": 7}` | Derives all later random choices from this seed. |
 //! | `{"do": "take part"}` | Switches this connection from commands to Maelstrom messages (see below). |
 //! | `{"do": "lines"}` | Returns `{"sent": 12, "direct": 9, "leader": "n1", "unfinished": {"n1": "{..."}}`. `sent` counts the Maelstrom messages that involve no client, and `direct` counts the messages between nodes. `leader` is the likely leader, and `unfinished` holds unterminated output lines. |
 //! | `{"do": "stop"}` | Ends the simulation. |

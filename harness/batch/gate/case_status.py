@@ -124,7 +124,7 @@ class CaseStatus:
         return judged.sightings or (Violation(self.case.expect.name, judged.why, ()),)
 
     def _example(self, trial: JudgedRun, sighting: Violation) -> Counterexample:
-        again = self.case.plan.model_copy(update={"seed": trial.seed, "expect": [self.case.expect.to_json()]})
+        again = self.case.plan_of(trial.seed).model_copy(update={"expect": [self.case.expect.to_json()]})
         return Counterexample(trial.seed, sighting, command_line.command(again), trial.folder)
 
     @property

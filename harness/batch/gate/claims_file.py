@@ -9,7 +9,7 @@
 A claim has an `id`, an `expect` (see `harness.contracts.claims`) and the fields of a plan. Omitted fields come from
 `defaults`, then from the plan's defaults. Several targets or several lists of nemeses produce one case per combination.
 `seeds` is the number of clean runs needed to pass. Alternatively, that number is computed from `confidence` and `rate`
-(`harness.batch.gate.confidence`).
+(`harness.batch.gate.confidence`). A claim with a `plan` is a regression test, which runs the variations of that file.
 
 All errors are reported with their line numbers before any run starts.
 """
@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -34,6 +34,7 @@ from splitbrain.harness.running.planning.documents import Document, Location
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import CheckBudget, Duration, NamedPart, Plan, PluginSpec
 from splitbrain.harness.running.planning.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
+from splitbrain.harness.running.planning.variations import variation
 
 CASES_MAX = 10_000
 SEEDS = 5
@@ -84,6 +85,7 @@ class Entry(Settings):
 
     id: str
     expect: EXPECTATION
+    plan: str | None = None
 
     @field_validator("id")
     @classmethod
@@ -124,6 +126,11 @@ class Case:
     expect: Expectation
     wanted: int
     confidence: float
+    is_regression: bool = False
+
+    def plan_of(self, seed: int) -> Plan:
+        """Returns the plan of one run. The seed of a regression test selects a variation, and keeps the faults."""
+        return variation(self.plan, seed) if self.is_regression else self.plan.model_copy(update={"seed": seed})
 
     @property
     def where(self) -> str:
@@ -214,6 +221,10 @@ def _cases(claim: _Claim) -> Iterator[Case]:
     regimes: list[list[PluginSpec]] = claim.value("nemeses")
     if not targets:
         raise claim.error("missing target; expected a name such as `target: raft`, or a list of targets", "id")
+    if claim.entry.plan is not None:
+        for target, label in zip(targets, _labels(targets), strict=True):
+            yield _regression(claim, "/".join([claim.entry.id, *([label] if len(targets) > 1 else [])]), target)
+        return
     passed_on = {name: claim.value(name) for name in Settings.model_fields if name not in _OWN and claim.is_set(name)}
     for target, target_label in zip(targets, _labels(targets), strict=True):
         for regime, regime_label in zip(regimes, _regime_labels(regimes), strict=True):
@@ -222,6 +233,19 @@ def _cases(claim: _Claim) -> Iterator[Case]:
             words += [target_label] if len(targets) > 1 else []
             words += [regime_label] if len(regimes) > 1 else []
             yield _case(claim, "/".join(words), fields)
+
+
+def _regression(claim: _Claim, name: str, target: PluginSpec) -> Case:
+    """Returns the case of a claim whose runs are the variations of a plan file. Only the target is inherited."""
+    if others := sorted(
+        claim.entry.model_fields_set - {"id", "expect", "target", "plan", "seeds", "confidence", "rate"}
+    ):
+        raise claim.error(f"{others[0]} cannot be combined with plan; set it in {claim.entry.plan}", others[0])
+    file = Path(claim.document.file).parent / str(claim.entry.plan)
+    if not file.is_file():
+        raise claim.error(f"plan: there is no file {file}", "plan")
+    plan = Plan.build({"target": target}, file)
+    return replace(_case(claim, name, dict(plan)), is_regression=True)
 
 
 def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import date
 from pathlib import Path
 
@@ -97,9 +97,9 @@ def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = N
 
 
 def _regimes(standings: Sequence[CaseStatus], remembered: Mapping[str, int]) -> list[_Regime]:
-    grouped: dict[str, list[CaseStatus]] = {}
+    grouped: dict[tuple[str, bool], list[CaseStatus]] = {}
     for standing in standings:
-        grouped.setdefault(standing.case.plan.to_yaml(), []).append(standing)
+        grouped.setdefault((standing.case.plan.to_yaml(), standing.case.is_regression), []).append(standing)
     return [
         _Regime(group[0].case.plan, group, _seeds(group[0].case.plan.seed, _known(group, remembered)))
         for group in grouped.values()
@@ -128,6 +128,7 @@ class _Tag:
     """
 
     regime: int
+    seed: int
     plan: Plan
     judged: tuple[int, ...]
 
@@ -150,12 +151,17 @@ def _exhaust(
         for done in workers.results(begin_next, lambda: watch([tag.plan for tag in workers.tags])):
             tag: _Tag = done.tag
             regimes[tag.regime].in_progress -= 1
-            _note(regimes[tag.regime], tag.judged, done.result or _failed(tag.plan.seed, done))
+            _note(
+                regimes[tag.regime],
+                tag.judged,
+                replace(done.result, seed=tag.seed) if done.result else _failed(tag.seed, done),
+            )
 
 
 def _begin(place: int, regime: _Regime, workers: Pool, settings: Settings) -> None:
-    plan = regime.plan.model_copy(update={"seed": next(regime.seeds)})
-    tag = _Tag(place, plan, tuple(at for at, standing in enumerate(regime.standings) if standing.wants > 0))
+    seed = next(regime.seeds)
+    plan = regime.standings[0].case.plan_of(seed)
+    tag = _Tag(place, seed, plan, tuple(at for at, standing in enumerate(regime.standings) if standing.wants > 0))
     expects = [regime.standings[at].case.expect.to_json() for at in tag.judged]
     keep = Keep.ALL if settings.keeps_all else Keep.TELLING
     workers.begin(tag, judged_run.run_and_judge, plan, expects, settings.runs_root, keep)

@@ -10,6 +10,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any, Protocol
 
+from splitbrain.harness.batch.known_failure import subject_of
 from splitbrain.harness.contracts.checker import EXCUSED, Anomaly
 from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.faults import Status
@@ -171,15 +172,11 @@ def run_and_judge(
 
 def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
     sightings = tuple(
-        Violation(anomaly.type, anomaly.message, _witness(outcome, anomaly), _subject(anomaly))
+        Violation(anomaly.type, anomaly.message, _witness(outcome, anomaly), subject_of(anomaly.details))
         for anomaly in claim.anomalies[:ANOMALIES_MAX]
     )
     is_excused = claim.verdict is Verdict.PASS and bool(claim.stats.get(EXCUSED))
     return Judged(claim.id, negated, claim.verdict, claim.why, sightings, is_excused)
-
-
-def _subject(anomaly: Anomaly) -> str:
-    return str(anomaly.details.get("message") or anomaly.details.get("command") or "")
 
 
 def _witness(outcome: Outcome, anomaly: Anomaly) -> tuple[str, ...]:

@@ -11,25 +11,27 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
-def fewest(items: Sequence[T], needed: Callable[[Sequence[T]], bool]) -> list[T]:
-    """Returns a minimal subset of `items` for which `needed` returns true, using the ddmin algorithm.
+def fewest_of(items: Sequence[T], first: Callable[[Sequence[Sequence[T]]], Sequence[T] | None]) -> list[T]:
+    """Returns a minimal subset of `items` that causes the failure, using the ddmin algorithm.
 
-    Removing any single item from the subset makes `needed` return false. The caller must ensure that `needed(items)` is
-    true.
+    `first` returns the first of several subsets that causes the failure, or None; it may test them in parallel. Without
+    any single item, the result does not cause the failure. The caller must ensure that `items` does.
     """
-    kept, parts = list(items), 2
-    if needed([]):
-        return []
-    while len(kept) > 1:
+    kept, parts, untried = list(items), 2, [list[T]()]
+    while kept:
         size = -(-len(kept) // parts)
-        cut = [kept[at : at + size] for at in range(0, len(kept), size)]
-        rests = [[one for other in cut if other is not part for one in other] for part in cut]
-        if (smaller := next(filter(needed, cut), None)) is not None:
-            kept, parts = list(smaller), 2
-        elif len(cut) > 2 and (smaller := next(filter(needed, rests), None)) is not None:
-            kept, parts = list(smaller), len(cut) - 1
+        cut = [kept[at : at + size] for at in range(0, len(kept), size)] if len(kept) > 1 else []
+        rests = [[one for other in cut if other is not part for one in other] for part in cut] if len(cut) > 2 else []
+        smaller, untried = first([*untried, *cut, *rests]), []
+        if smaller is not None:
+            kept, parts = list(smaller), 2 if list(smaller) in cut else len(cut) - 1
         elif size == 1:
-            return kept
+            break
         else:
             parts = min(2 * parts, len(kept))
     return kept
+
+
+def fewest(items: Sequence[T], needed: Callable[[Sequence[T]], bool]) -> list[T]:
+    """Like `fewest_of`, but tests one subset at a time."""
+    return fewest_of(items, lambda subsets: next(filter(needed, subsets), None))

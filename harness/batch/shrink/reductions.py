@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from splitbrain.harness.batch.shrink.ddmin import fewest
-from splitbrain.harness.contracts.faults import family_of
+from splitbrain.harness.batch.shrink.ddmin import fewest_of
 from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.variations import with_faults
 
 TIME_S_MIN = 1.0
 LOADS = (1, 4, 16)
@@ -60,18 +60,26 @@ class Limits:
         return self.made >= self.tries or time.monotonic() - self._began >= self.seconds
 
 
-def shrink(plan: Plan, failing: Failing, limits: Limits, clients: int | None = None) -> Plan:
+def shrink(
+    plan: Plan,
+    failing: Failing,
+    limits: Limits,
+    clients: int | None = None,
+    keep: Callable[[Plan], object] = lambda plan: None,
+) -> Plan:
     """Returns the smallest failing plan found within `limits`, or `plan` if none is found.
 
-    If `clients` is given, the search first looks for a failure with that many clients.
+    If `clients` is given, the search first looks for a failure with that many clients. `keep` receives each plan
+    that becomes the smallest so far.
     """
-    return _Shrinking(plan, failing, limits).smallest(clients or plan.concurrency)
+    return _Shrinking(plan, failing, limits, keep).smallest(clients or plan.concurrency)
 
 
 class _Shrinking:
     """The state of a search: the smallest failing plan so far, and the plans already tried."""
 
-    def __init__(self, plan: Plan, failing: Failing, limits: Limits) -> None:
+    def __init__(self, plan: Plan, failing: Failing, limits: Limits, keep: Callable[[Plan], object]) -> None:
+        self._keep = keep
         self._plan = plan
         self._failing = failing
         self._limits = limits
@@ -87,19 +95,24 @@ class _Shrinking:
             return self._plan
         for self._loads in LOADS:
             # Shorten the run first, which makes every later attempt cheaper.
-            any(map(self._try, _without_extension(self._plan)))
+            self._first(_without_extension(self._plan))
             self._shorter()
             self._earlier()
             self._with_fewer_faults()
             for smaller in (_with_fewer_nodes, _with_fewer_clients, _with_fewer_keys):
-                any(map(self._try, smaller(self._plan)))
+                self._first(smaller(self._plan))
         return self._plan
 
     def _try(self, plan: Plan, loads: int | None = None) -> bool:
         """Runs `plan` and returns whether it violates the claim. If so, keeps it as the smallest plan so far."""
-        found = self._failing(self._with_other_loads(plan, loads or self._loads))
+        return self._first([plan], loads)
+
+    def _first(self, plans: Iterable[Plan], loads: int | None = None) -> bool:
+        """Keeps the first of `plans` that violates the claim, and returns whether one does. They run in parallel."""
+        found = self._failing(one for plan in plans for one in self._with_other_loads(plan, loads or self._loads))
         if found is not None:
             self._plan, self._injected = found
+            self._keep(self._plan)
         return found is not None
 
     def _with_other_loads(self, plan: Plan, loads: int) -> Iterator[Plan]:
@@ -122,12 +135,10 @@ class _Shrinking:
     def _shorter(self) -> None:
         """Uses bisection to find the shortest load duration with which the plan still fails."""
         passing_s = 0.0
-        while self._plan.time - passing_s > max(TIME_S_MIN, self._plan.time / 8):
-            half_s = max(TIME_S_MIN, round((self._plan.time + passing_s) / 2, 1))
-            if half_s >= self._plan.time:
+        while times := list(_bisections(passing_s, self._plan.time)):
+            if not self._first([self._plan.model_copy(update={"time": time_s}) for time_s in times]):
                 return
-            if not self._try(self._plan.model_copy(update={"time": half_s})):
-                passing_s = half_s
+            passing_s = max([passing_s, *(time_s for time_s in times if time_s < self._plan.time)])
 
     def _earlier(self) -> None:
         """Tries to reproduce a timing-dependent failure with short runs, each of which has a different load seed.
@@ -139,7 +150,7 @@ class _Shrinking:
         injected = self._injected
         if len(injected) <= 2 * FEW or self._plan.faults or self._limits.repeats > 1:
             return
-        if any(self._try(_with_faults(self._plan, [id for id in injected if id != one])) for one in injected[:2]):
+        if self._first([with_faults(self._plan, [id for id in injected if id != one]) for one in injected[:2]]):
             return
         time_s = max(TIME_S_MIN, round(self._plan.time * FEW / len(injected), 1))
         self._try(self._plan.model_copy(update={"time": time_s}), max(LOADS_OF_FEW, self._limits.tries // 2))
@@ -150,16 +161,21 @@ class _Shrinking:
         Skipped faults did not affect the run, and are not tested.
         """
         if len(self._injected) < len(self._plan.faults):
-            self._try(_with_faults(self._plan, self._injected))
+            self._try(with_faults(self._plan, self._injected))
         if self._plan.nemeses:
-            fewest(self._injected, lambda ids: self._try(_with_faults(self._plan, ids)))
+            fewest_of(self._injected, self._first_subset)
+
+    def _first_subset(self, subsets: Sequence[Sequence[str]]) -> Sequence[str] | None:
+        return self._plan.faults if self._first([with_faults(self._plan, ids) for ids in subsets]) else None
 
 
-def _with_faults(plan: Plan, ids: Sequence[str]) -> Plan:
-    families = {family_of(id) for id in ids}
-    nemeses = [part for part in plan.nemeses if part.name in families]
-    times = {id: time for id, time in plan.fault_times.items() if id in ids}
-    return plan.model_copy(update={"nemeses": nemeses, "faults": list(ids), "fault_times": times})
+def _bisections(passing_s: float, failing_s: float) -> Iterator[float]:
+    """Yields the durations that a bisection tries for as long as they pass."""
+    while failing_s - passing_s > max(TIME_S_MIN, failing_s / 8):
+        passing_s = max(TIME_S_MIN, round((failing_s + passing_s) / 2, 1))
+        if passing_s >= failing_s:
+            return
+        yield passing_s
 
 
 def _without_extension(plan: Plan) -> Iterator[Plan]:

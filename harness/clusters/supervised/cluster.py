@@ -212,6 +212,10 @@ class ProgramsCluster(Cluster):
         """See `harness.contracts.cluster.RunsCommands`."""
         return await self._commands.execute(node, command)
 
+    def reseed(self, seed: int) -> None:
+        """See `harness.contracts.cluster.Reseeds`."""
+        self._control.ask("reseed", seed=seed)
+
     async def exits(self, since: int = 0) -> Sequence[Exit]:
         """See `harness.contracts.cluster.ReportsExits`."""
         return self.processes.exits(since)

@@ -23,6 +23,7 @@ from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
 from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.service import has_system
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
+from splitbrain.harness.running.execution import interventions
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.after_load import AfterLoad, IfConnected
 from splitbrain.harness.running.execution.background import background
@@ -172,6 +173,10 @@ class _Life:
             spawn(self._flush_for_ever())
             await checks.begin()
             spawn(watchdog.watch())
+            if plan.branch:
+                spawn(interventions.branch(self.experiment, self.cluster, now))
+            question = interventions.question_in(self.folder)
+            asking = spawn(interventions.ask(question, self.cluster, self.folder, now)) if question else None
             await interpret(
                 any(self._schedule(injectors, checks), watchdog.operations()),
                 recorder=RedactingRecorder(self.recorder, hidden) if hidden.masks else self.recorder,
@@ -184,6 +189,8 @@ class _Life:
                 timeout_ns=round(plan.timeout * 1e9),
                 on_event=on_event,
             )
+            if asking:
+                await asking
 
     def _schedule(self, injectors: Sequence[FaultInjector], checks: SelfChecks) -> Generator:
         plan, workload = self.experiment.plan, self.experiment.workload

@@ -23,7 +23,7 @@ from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.contracts.faults.description import STOPPING, Effect, description_of
 from splitbrain.harness.contracts.nemesis import AlwaysSkipped, ChecksNodes, MeetsTarget, Nemesis
-from splitbrain.harness.contracts.randomness import Streams
+from splitbrain.harness.contracts.randomness import BranchingStreams, Streams
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
@@ -139,7 +139,7 @@ def resolve(plan: Plan) -> Experiment:
     with _about("expect"):
         claims = claims_of(plan, target)
         judge.validate(claims, workload, checker_factory)
-    load = Streams(plan.seed if plan.load_seed is None else plan.load_seed)
+    load = (BranchingStreams if plan.branch else Streams)(plan.seed if plan.load_seed is None else plan.load_seed)
 
     def cluster(run_id: str) -> Cluster:
         made: Cluster = call(found, plan.cluster, nodes=plan.node_names, streams=load, run_id=run_id)

@@ -122,6 +122,13 @@ class FaultTime(_Strict):
     lasts: Duration
 
 
+class Branch(_Strict):
+    """The time in the history from which a simulated run continues with another load seed."""
+
+    at: Duration
+    load_seed: int = Field(ge=0, lt=1 << 63)
+
+
 class Plan(_Strict):
     """The settings of a run. Durations are in seconds.
 
@@ -143,6 +150,7 @@ class Plan(_Strict):
       faults of that family are injected.
     - `load_seed`: the seed of everything except the faults, so that the same faults can be combined with another load.
       Defaults to `seed`.
+    - `branch`: replaces the load seed in the middle of a simulated run.
     - `packages`: programs to download from public registries and use instead of the installed ones.
     """
 
@@ -161,6 +169,7 @@ class Plan(_Strict):
     settle: Duration = 5.0
     seed: int = Field(ge=0, lt=1 << 63)
     load_seed: int | None = Field(None, ge=0, lt=1 << 63)
+    branch: Branch | None = None
     expect: list[EXPECTATION] = []
     budget: CheckBudget = CheckBudget()
     quotas: Quotas = Quotas()

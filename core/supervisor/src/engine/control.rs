@@ -50,6 +50,10 @@ impl Engine {
                 self.world.dependency_command(command, &links)
             }
             "clock" => self.set_clock(command),
+            "reseed" => {
+                self.reseed(command["seed"].as_u64().ok_or("seed: expected an integer")?);
+                Ok(json!({}))
+            }
             "lines" => self.lines(),
             "stop" => {
                 self.ending = Some(Ending::Stop);

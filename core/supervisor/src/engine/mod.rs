@@ -26,6 +26,7 @@ mod kernel;
 mod launch;
 mod random;
 mod record;
+mod reseed;
 mod run;
 mod schedule;
 mod shortcuts;

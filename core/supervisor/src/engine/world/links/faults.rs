@@ -74,6 +74,10 @@ impl Links {
         let (streams, faults, busy_until, outages) = Default::default();
         Links { latency, seed: random.next(), streams, faults, busy_until, outages, messages: 0, bytes: 0 }
     }
+    pub fn reseed(&mut self, seed: u64) {
+        self.seed = seed;
+        self.streams.clear();
+    }
     pub fn random(&mut self, link: Link) -> &mut Random {
         self.streams.entry(link).or_insert_with(|| Random::stream(self.seed, (link.0 << 32 | link.1) as u64))
     }

@@ -1,0 +1,125 @@
+"""Runs plans in parallel to learn which of them show a known failure, for `shrink`, `explain` and `verify`."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.batch import log_patterns
+from splitbrain.harness.batch.known_failure import KnownFailure
+from splitbrain.harness.batch.parallel import processors
+from splitbrain.harness.batch.worker_processes import Done, WorkerPool
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning.experiment import check_nodes, resolve
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run import Outcome, attempt
+from splitbrain.harness.running.run_directory import RunFolder
+
+_AHEAD = 4
+"""How many results per worker may wait for that of an earlier plan."""
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """The result of one plan.
+
+    A run that has neither `failed` in the known way nor `passed` is undecided, and `why` gives the reason. `faults`
+    holds the entries of faults.jsonl. `patterns` holds the patterns of its log lines and errors, if they were wanted.
+    """
+
+    plan: Plan
+    verdict: Verdict
+    failed: bool = False
+    why: str = ""
+    faults: Sequence[Mapping[str, Any]] = ()
+    patterns: frozenset[str] = field(default_factory=frozenset)
+    is_valid: bool = True
+    """False if the plan was refused before it ran."""
+
+    @property
+    def passed(self) -> bool:
+        return self.verdict is Verdict.PASS
+
+    @property
+    def injected(self) -> list[str]:
+        return [span["id"] for span in self.faults if span["status"] != Status.SKIPPED]
+
+
+def try_plan(plan: Plan, failure: KnownFailure | None = None, with_patterns: bool = False) -> Attempt:
+    """Runs a plan in a temporary directory. Without `failure`, any violation counts as the failure."""
+    with tempfile.TemporaryDirectory(prefix="splitbrain-shrink-") as place:
+        try:
+            experiment = resolve(plan)
+            check_nodes(experiment)
+            outcome = attempt(experiment, RunFolder.create(Path(place), plan.target.name, plan.seed))
+        except UsageError as problem:  # the plan became too small: more replicas than nodes, or no node to isolate
+            return Attempt(plan, Verdict.ERROR, why=str(problem), is_valid=False)
+        patterns = frozenset(log_patterns.of_run(outcome.folder, outcome.history) if with_patterns else ())
+    failed = failure.occurs_in(outcome.claims) if failure else outcome.verdict is Verdict.FAIL and not outcome.problem
+    return Attempt(plan, outcome.verdict, failed, _why(outcome), outcome.faults, patterns)
+
+
+def _why(outcome: Outcome) -> str:
+    unmet = (f"{claim.id}: {claim.why}" for claim in outcome.claims if claim.verdict is outcome.verdict)
+    return "" if outcome.verdict is Verdict.PASS else outcome.problem or next(unmet, "no claim was checked")
+
+
+def jobs_for(plan: Plan) -> int:
+    """Returns how many runs of a plan may execute at once. Parallel runs on a real cluster would disturb each other."""
+    return processors() if plan.cluster.name == "sim" else 1
+
+
+class Attempts:
+    """A pool of workers that try plans. `begun` receives each plan before it runs."""
+
+    def __init__(
+        self, workers: WorkerPool, failure: KnownFailure | None, begun: Callable[[Plan], object], with_patterns: bool
+    ) -> None:
+        self._workers = workers
+        self._arguments = (failure, with_patterns)
+        self._begun = begun
+        self._tags = count()
+
+    def of(self, plans: Iterable[Plan]) -> Generator[Attempt, None, None]:
+        """Yields the result of each plan, in the order of the plans. The caller may stop at any result.
+
+        The order keeps conclusions independent of the number of cores, and of which runs end sooner. An attempt's
+        exception, such as `WorkerDied`, is re-raised.
+        """
+        workers, waiting = self._workers, iter(plans)
+        started: dict[int, Done | None] = {}
+        has_more = True
+        while has_more or started:
+            while has_more and workers.free and len(started) < _AHEAD * (workers.free + workers.busy):
+                plan = next(waiting, None)
+                has_more = plan is not None
+                if plan is not None:
+                    self._begun(plan)
+                    started[tag := next(self._tags)] = None
+                    workers.begin(tag, try_plan, plan, *self._arguments)
+            if started and (done := started[first := next(iter(started))]):
+                del started[first]
+                if done.failure is not None:
+                    raise done.failure
+                yield done.result
+            elif started or has_more:  # the workers may still be busy with plans that an earlier caller abandoned
+                started |= {done.tag: done for done in workers.done() if done.tag in started}
+
+    def first_failure(self, plans: Iterable[Plan]) -> Attempt | None:
+        return next((one for one in self.of(plans) if one.failed), None)
+
+
+@contextmanager
+def attempts(
+    jobs: int, failure: KnownFailure | None, begun: Callable[[Plan], object], *, with_patterns: bool = False
+) -> Iterator[Attempts]:
+    """Yields a pool of `jobs` workers. A worker always cleans up after a run."""
+    with WorkerPool(jobs) as workers:
+        yield Attempts(workers, failure, begun, with_patterns)

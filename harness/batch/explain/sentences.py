@@ -1,0 +1,83 @@
+"""States the measurements of an explanation in a few sentences, each with the number of runs that it rests on."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from splitbrain.harness.running.results.explanation import Explanation
+
+_NAMED_MAX = 6
+
+Spans = Mapping[str, Mapping[str, Any]]
+"""The entries of the recorded run's faults.jsonl, by fault ID."""
+
+
+def sentences(found: Explanation, spans: Spans) -> list[str]:
+    """Returns the sentences. If there are telling lines, the last sentence introduces them."""
+    return [*_faults(found, spans), *_moment(found), *_ending(found), *_lines(found)]
+
+
+def _faults(found: Explanation, spans: Spans) -> Iterator[str]:
+    if not found.injected:
+        if found.with_needed.runs:
+            yield f"No fault was injected. With other seeds, {found.with_needed} failed too."
+        return
+    if found.without_faults.failed:
+        yield f"No fault is needed: {found.without_faults} without faults failed too."
+        if found.with_needed.runs:
+            yield f"With the faults and other seeds, {found.with_needed} failed."
+        return
+    if found.without_faults.runs:
+        yield f"Without faults, {found.without_faults} failed."
+    names = [_named(spans[id]) if id in spans else id for id in found.needed[:_NAMED_MAX]]
+    names += [f"{more} more"] if (more := len(found.needed) - _NAMED_MAX) > 0 else []
+    if len(found.needed) < len(found.injected):
+        verb = "is" if len(names) == 1 else "are"
+        yield f"Of the {len(found.injected)} faults, {_joined(names)} {verb} enough to cause the failure."
+        names = ["only that fault" if len(names) == 1 else "only those faults"]
+    if found.with_needed.runs:
+        yield f"With {_joined(names)} and other seeds, {found.with_needed} failed."
+    if measured := [f"without {id}, {share}" for id, share in found.without.items() if share.runs]:
+        yield f"W{'; '.join(measured)[1:]} failed."
+
+
+def _named(span: Mapping[str, Any]) -> str:
+    nodes = span.get("resolved", {}).get("nodes") or ()
+    end = "" if span["end_ns"] is None else f" to {span['end_ns'] / 1e9:.2f}"
+    return f"{span['id']} ({''.join(f'{node}, ' for node in nodes)}{span['start_ns'] / 1e9:.2f}{end} s)"
+
+
+def _joined(words: list[str]) -> str:
+    return " and ".join(filter(None, (", ".join(words[:-1]), words[-1])))
+
+
+def _moment(found: Explanation) -> Iterator[str]:
+    points = sorted(found.continuations, key=lambda one: one.at_s)
+    before = next((one for one in reversed(points) if not one.is_likely), None)
+    after = next((one for one in points if one.is_likely), None)
+    if before and after:
+        yield (
+            f"The failure became likely between {before.at_s:.3f} s and {after.at_s:.3f} s: when the run continued "
+            f"with other seeds, {before} failed from the first time, and {after} from the second."
+        )
+    elif after:
+        yield f"The failure was likely from the start: with the same faults and other seeds, {after} failed."
+    elif before:
+        yield (
+            f"The failure was still unlikely at {before.at_s:.3f} s: when the run continued from there with other "
+            f"seeds, {before} failed."
+        )
+
+
+def _ending(found: Explanation) -> Iterator[str]:
+    if not found.is_complete:
+        yield f"The experiments were stopped after {found.runs} runs; a larger budget may narrow this down."
+
+
+def _lines(found: Explanation) -> Iterator[str]:
+    if found.lines:
+        yield (
+            f"Lines like these occur in this run and in most of {found.failing} other failing runs, but in none of "
+            f"{found.passing} runs without a violation:"
+        )

@@ -1,0 +1,7 @@
+"""Verification of a fix: how often variations of a failing plan fail before and after a change.
+
+evidence.py     how many passing runs are enough
+failure_rate.py the stored rate of the old build
+verification.py the runs of both builds, and the conclusion
+regression.py   a claim that keeps testing the fix
+"""

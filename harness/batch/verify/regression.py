@@ -1,0 +1,66 @@
+"""Adds a failure to a claims file, so that the gate keeps running the variations of its plan."""
+
+from __future__ import annotations
+
+import os
+import re
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from splitbrain.harness.batch.gate import claims_file
+from splitbrain.harness.batch.known_failure import KnownFailure
+from splitbrain.harness.contracts import files
+from splitbrain.harness.contracts.errors import SplitbrainError, UsageError
+from splitbrain.harness.running.planning import documents, target_files
+from splitbrain.harness.running.planning.plan import Plan
+
+_FOLDER = "regressions"
+_OF_THE_CLAIM = {"target", "expect", "names", "load_seed", "branch"}
+"""The fields that the stored plan omits, because the claim or the variation sets them."""
+
+
+def add(file: Path, failure: KnownFailure, plan: Plan, target: Any, seeds: int) -> str:
+    """Appends a claim to a claims file, which may be new, and stores its plan beside it. Returns the claim's id.
+
+    `target` is written as in a plan; a file name is relative to the working directory. The rest of the file is kept as
+    it is. Raises `UsageError`, and then changes nothing.
+    """
+    known = {case.claim for case in claims_file.load(file)} if file.exists() else set()
+    stem = "regression-" + re.sub(r"[^a-z0-9]+", "-", (failure.subject or failure.claim).lower())[:48].strip("-")
+    names = (stem if number == 1 else f"{stem}-{number}" for number in count(1))
+    id = next(name for name in names if name not in known and not (file.parent / _FOLDER / f"{name}.yaml").exists())
+    if isinstance(target, str) and (target_files.is_file(target) or "/" in target):
+        target = os.path.join(os.curdir, os.path.relpath(target, file.parent))  # noqa: PTH118 - Path drops the "./"
+    stored = Path(_FOLDER, f"{id}.yaml")
+    claim = {"id": id, "target": target, "plan": str(stored), "expect": failure.expect, "seeds": seeds}
+    fields = plan.model_dump(include={"workload", "nodes"}) | plan.model_dump(exclude_defaults=True)
+    (file.parent / _FOLDER).mkdir(parents=True, exist_ok=True)
+    draft = file.with_name(f".{file.name}.part")
+    try:
+        text = yaml.safe_dump({name: one for name, one in fields.items() if name not in _OF_THE_CLAIM}, sort_keys=False)
+        files.write(file.parent / stored, text)
+        files.write(draft, _with_claim(documents.read_text(file) if file.exists() else None, claim))
+        claims_file.load(draft)
+        files.write(file, draft.read_text(encoding="utf-8"))
+    except SplitbrainError as problem:
+        (file.parent / stored).unlink(missing_ok=True)
+        raise UsageError(f"cannot add the claim to {file}: {str(problem).replace(str(draft), str(file))}") from None
+    finally:
+        draft.unlink(missing_ok=True)
+    return id
+
+
+def _with_claim(text: str | None, claim: dict[str, Any]) -> str:
+    """Inserts a claim before the first one. The end of a block list is hard to tell from the comments that follow."""
+    entry = yaml.safe_dump(claim, default_flow_style=True, sort_keys=False, width=1 << 30).strip()
+    if text is None:
+        return f"claims:\n  - {entry}\n"
+    root: Any = yaml.compose(text, yaml.SafeLoader)
+    claims = next(value for key, value in root.value if key.value == "claims")
+    at, column = claims.start_mark.index, claims.start_mark.column
+    if claims.flow_style:
+        return f"{text[: at + 1]}{entry}, {text[at + 1 :]}"
+    return f"{text[:at]}- {entry}\n{' ' * column}{text[at:]}"

@@ -1,0 +1,82 @@
+"""The `splitbrain explain` command."""
+
+from __future__ import annotations
+
+import json
+import math
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from splitbrain.harness.cli.completion import runs
+from splitbrain.harness.cli.options import json_option
+from splitbrain.harness.cli.output import echo
+
+if TYPE_CHECKING:
+    from splitbrain.harness.batch.known_failure import KnownFailure
+    from splitbrain.harness.running.results.explanation import Explanation
+    from splitbrain.harness.running.run_directory import RunFolder
+
+
+@click.command("explain")
+@click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
+@click.option("--claim", metavar="ID", help="Claim whose violation to explain.  [default: the first violated]")
+@click.option(
+    "--budget", metavar="DURATION", default="5m", show_default=True, help="Start no more runs after this time."
+)
+@json_option
+def command(run: Path, claim: str | None, budget: str, as_json: bool) -> int:
+    """Find out by experiment why the failed RUN fails.
+
+    Reports which faults are necessary, from which moment the failure was likely, and which log lines occur only in
+    failing runs. The run's report.html and finding.md then open with the result, also after an interrupt. The exit code
+    is 1, because the run fails.
+
+    \b
+    Examples:
+      splitbrain explain runs/shop/20261126T120000-7
+      splitbrain explain runs/shop/20261126T120000-7 --budget 20m
+    """
+    from splitbrain.harness.batch.known_failure import KnownFailure
+    from splitbrain.harness.contracts import plugins
+    from splitbrain.harness.contracts.foreign_text import printable
+    from splitbrain.harness.contracts.units import duration_s
+    from splitbrain.harness.running.run_directory import RunFolder
+
+    folder = RunFolder.find(run)
+    failure, budget_s = KnownFailure.of(folder, claim, "explain"), duration_s(budget)
+    try:
+        found = explained(folder, failure, budget_s)
+    finally:
+        finding = plugins.load("reports", "markdown")(folder.path, wanted=failure.matches)
+    if as_json:
+        echo(json.dumps(found.model_dump() | {"report": str(folder.report), "finding": str(finding), "exit_code": 1}))
+    else:
+        lines = (f"  {line.source}: {line.text}" for line in found.lines)
+        echo("\n".join(map(printable, (*found.sentences, *lines, str(folder.report)))))
+    return 1
+
+
+def explained(folder: RunFolder, failure: KnownFailure, budget_s: float, runs_max: float = math.inf) -> Explanation:
+    """Runs the experiments with a progress line, and regenerates the report, also after an interrupt."""
+    from splitbrain.harness.batch.attempts import attempts, jobs_for
+    from splitbrain.harness.batch.explain.experiments import Experiments
+    from splitbrain.harness.cli.attempts_progress import AttemptsProgress
+    from splitbrain.harness.contracts import plugins
+    from splitbrain.harness.running.planning import plan_file
+    from splitbrain.harness.running.replay.importing import as_recorded
+
+    jobs = jobs_for(plan_file.read(folder))
+    with as_recorded(folder):
+        experiments = Experiments(folder, failure, budget_s, runs_max, jobs)
+        try:
+            with (
+                AttemptsProgress("explaining", lambda: experiments.stage, budget_s) as progress,
+                attempts(jobs, failure, progress.tell, with_patterns=True) as pool,
+            ):
+                experiments.run(pool)
+        finally:
+            experiments.store()
+            plugins.load("reports", "html")(folder.path)
+    return experiments.found

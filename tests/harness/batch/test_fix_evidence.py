@@ -1,0 +1,65 @@
+"""The confidence that `verify` states, the comparison of log lines, and the edit of a claims file."""
+
+from __future__ import annotations
+
+import random
+from functools import cache
+
+import pytest
+import yaml
+
+from splitbrain.harness.batch.log_patterns import Line, pattern
+from splitbrain.harness.batch.verify.evidence import RARER, lowest_rate, runs_needed
+from splitbrain.harness.batch.verify.failure_rate import FAILURES_ENOUGH
+from splitbrain.harness.batch.verify.regression import _with_claim
+
+needed = cache(runs_needed)
+
+
+def is_called_fixed(draw: random.Random, old: float, new: float, confidence: float, budget: int) -> bool:
+    failed = runs = 0
+    while failed < FAILURES_ENOUGH and runs < budget:
+        failed, runs = failed + (draw.random() < old), runs + 1
+    passes = needed(failed, runs, confidence)
+    return passes is not None and draw.random() < (1 - new) ** passes
+
+
+@pytest.mark.parametrize("confidence", [0.8, 0.95])
+@pytest.mark.parametrize("budget", [5, 60])
+@pytest.mark.parametrize("old", [0.05, 0.3, 0.7, 1.0])
+def test_a_change_that_is_just_not_good_enough_is_rarely_called_fixed(old, budget, confidence) -> None:
+    draw, trials = random.Random(1), 2000
+    wrong = sum(is_called_fixed(draw, old, old / RARER, confidence, budget) for _ in range(trials))
+    assert wrong / trials <= 1 - confidence
+    assert any(is_called_fixed(draw, old, 0, confidence, budget) for _ in range(100)), "a real fix is recognized"
+
+
+def test_the_lower_bound_is_that_of_clopper_and_pearson() -> None:
+    assert lowest_rate(10, 10, 0.975) == pytest.approx(0.025**0.1)
+    assert lowest_rate(1, 8, 0.975) == pytest.approx(1 - 0.975 ** (1 / 8))
+    assert lowest_rate(5, 10, 0.975) == pytest.approx(0.1871, abs=1e-4)
+    assert runs_needed(0, 50, 0.95) is None
+
+
+def test_lines_that_differ_in_times_identifiers_and_replicas_share_a_pattern() -> None:
+    one = Line("worker-1", "2026-01-01 00:00:07,120 ERROR order 3f2a9c10-77aa-4c1e-9d0b-aaffeebbccdd failed [1, 2]")
+    other = Line("worker-2", "2026-01-02 10:11:12,003 ERROR order deadbeef-0001-4000-8000-000000000001 failed [7]")
+    assert pattern(one) == pattern(other)
+    assert pattern(one) != pattern(Line("api-1", one.text))
+    assert pattern(one) != pattern(Line("worker-1", one.text.replace("failed", "paid")))
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "claims:\n  # first\n  - id: a\n    expect: x\n# last\ndefaults: {time: 1s}\n",
+        "claims:\n- {id: a, expect: x}",
+        "# é\r\nclaims:\r\n    -   id: a\r\n        expect: x\r\n",
+        '{"claims": [{"id": "a", "expect": "x"}]}',
+    ],
+)
+def test_a_claim_is_added_to_any_layout_and_nothing_else_changes(text: str) -> None:
+    claim = {"id": "b", "expect": {"lost_writes": {"max": 0}}}
+    edited, before = _with_claim(text, claim), yaml.safe_load(text)
+    assert yaml.safe_load(edited) == before | {"claims": [claim, *before["claims"]]}
+    assert edited.count("#") == text.count("#")
