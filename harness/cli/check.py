@@ -20,9 +20,10 @@ from splitbrain.harness.contracts.option_signatures import Option
 from splitbrain.harness.contracts.units import duration_s, size_bytes
 from splitbrain.harness.judging import flows, lenient
 from splitbrain.harness.judging.lenient import Concessions
-from splitbrain.harness.running.planning import models
+from splitbrain.harness.running.planning import models, unmasked
 from splitbrain.harness.running.planning import plan as plans
-from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning.experiment import resolve, secrets_of
+from splitbrain.harness.running.planning.masks import Masks
 from splitbrain.harness.running.planning.models import checker_for, independent
 from splitbrain.harness.running.run import conclude
 from splitbrain.harness.running.run_directory import RunFolder
@@ -61,8 +62,8 @@ def check_file(path: Path, model: str, as_json: bool, **given: Any) -> int:
     budget = _budget(given["budget"])
     opened = time.monotonic()
     file = history_files.history_of(path)
-    if file != path and isinstance(checker, ReadsLogs):
-        checker = checker.with_logs(RunFolder.find(path).logs)
+    run = RunFolder.find(path) if file != path and isinstance(checker, ReadsLogs) else None
+    masks = secrets_of(plans.load(run.plan)).masks if run else Masks({})
     recorded = History.read(file, given["format"], lenient=True)
     whole = independent(recorded, model, given["independent"])
     history = flows.only(whole, given["flow"]) if given["flow"] else whole
@@ -71,10 +72,13 @@ def check_file(path: Path, model: str, as_json: bool, **given: Any) -> int:
     history_files.tell(file, notes)
     began = time.monotonic()
     budget = replace(budget, seconds=max(0.0, budget.seconds - (began - opened)))  # reading the file uses the budget
-    if given["lenient"]:
-        result, ignored = lenient.check(checker, history, budget=budget)
-    else:
-        result, ignored = _strictly(checker, file, whole, history, budget), None
+    with unmasked.logs(run.logs if run else None, masks) as logs:
+        checker = checker.with_logs(logs) if logs and isinstance(checker, ReadsLogs) else checker
+        if given["lenient"]:
+            result, ignored = lenient.check(checker, history, budget=budget)
+        else:
+            result, ignored = _strictly(checker, file, whole, history, budget), None
+    result = unmasked.masked_again(result, masks)
     document = {
         "verdict": result.verdict.value,
         "model": result.model,

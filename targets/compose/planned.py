@@ -20,6 +20,7 @@ from splitbrain.harness.contracts.system import (
 )
 from splitbrain.harness.contracts.target import Daemon
 from splitbrain.harness.images.archives import DIGEST
+from splitbrain.harness.running.planning.confidential import LITERAL_BRACE
 from splitbrain.targets.compose.fields import NAME
 
 ServiceName = Annotated[str, Field(pattern=f"^{NAME.pattern}$")]
@@ -168,7 +169,7 @@ def escaped(value: Any) -> Any:
 
 def unescaped(value: Any) -> Any:
     """Reverses `escaped`."""
-    return _replaced(value, r"\$\\(\\*\{)", r"$\1")
+    return _replaced(_replaced(value, r"\$\\(\\*\{)", r"$\1"), LITERAL_BRACE, "{")
 
 
 def _replaced(value: Any, pattern: str, replacement: str) -> Any:

@@ -47,7 +47,7 @@ _TEXT = re.compile(
     rf"({_COMMAND.pattern}|{_TEST_COMMAND.pattern})/\d+"
     r"|services/[^/]+/(environment/.+|healthcheck/test(/[1-9]\d*)?)"
     r"|configs/[^/]+/content"
-    r"|x-splitbrain/(variables/.+|leader/equals|client/http/.+/(headers/.+|body(/.+)?))"
+    r"|x-splitbrain/(variables/.+|leader/equals|claims/.+/(expected|patterns)/\d+|client/http/.+/(headers/.+|body(/.+)?))"
 )
 """The other free-text fields."""
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
-from splitbrain.harness.running.planning.confidential import REFERENCE
+from splitbrain.harness.running.planning.confidential import LITERAL_BRACE, REFERENCE
 from splitbrain.harness.running.planning.documents import Location
 from splitbrain.targets.program import encodings
 
@@ -72,12 +72,13 @@ def lists_in(value: Any) -> Iterator[tuple[Location, str]]:
 
 def fill(text: str, values: Mapping[str, Any]) -> str:
     """Replaces the placeholders that have an entry in `values`, and leaves the others unchanged."""
-    return _ESCAPED.sub(r"${\1}", PLACEHOLDER.sub(lambda found: str(values.get(found[1], found[0])), text))
+    filled = _ESCAPED.sub(r"${\1}", PLACEHOLDER.sub(lambda found: str(values.get(found[1], found[0])), text))
+    return filled.replace(LITERAL_BRACE, "{")
 
 
 def fill_request(text: str, values: Mapping[str, Any]) -> str:
     """Replaces the placeholders in a request's path, header or body, applying any encoding that a placeholder names."""
-    return IN_REQUEST.sub(lambda found: str(_value(found, values)), text)
+    return IN_REQUEST.sub(lambda found: str(_value(found, values)), text).replace(LITERAL_BRACE, "{")
 
 
 def _value(found: re.Match[str], values: Mapping[str, Any]) -> Any:

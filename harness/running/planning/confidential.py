@@ -25,6 +25,11 @@ from splitbrain.harness.running.planning.masks import Masks, regular_files, rewr
 REFERENCE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*)\}")
 """Matches a reference to an environment variable."""
 
+LITERAL_BRACE = "\ufdd2"
+"""The noncharacter that stands for a password's `{` in a template, until the template is filled in."""
+
+_PLACEHOLDER_BRACE = re.compile(r"\{(?=[\w. |:-]*\})|(?<=[$\\])\{")
+
 CHARS_MAX = 1 << 23
 """The limit on the total length of the values that replace the references of a plugin."""
 
@@ -117,8 +122,11 @@ class Confidential:
             _log.warning("a replay will need the variables again: cannot write to %s: %s", place, problem.strerror)
             return {}
 
-    def reveal(self, value: Any) -> Any:
-        """Returns a JSON value with references replaced by their secrets. Raises `UsageError` past `CHARS_MAX`."""
+    def reveal(self, value: Any, *, in_templates: bool = False) -> Any:
+        """Returns a JSON value with references replaced by their secrets. Raises `UsageError` past `CHARS_MAX`.
+
+        With `in_templates`, a password gets `LITERAL_BRACE` wherever its own brace would look like a placeholder.
+        """
         total = 0
 
         def secret(found: re.Match[str]) -> str:
@@ -126,8 +134,10 @@ class Confidential:
             if (whole := self.values.get(f"${{{found['source']}}}")) is None:
                 return found[0]
             part = whole[int(found["start"]) : int(found["stop"])] if found["slice"] else whole
+            name = self.names[found["source"]]
+            if in_templates and literal_secrets.is_secret_name(name) and not found["source"].endswith(references.TEXT):
+                part = _PLACEHOLDER_BRACE.sub(LITERAL_BRACE, part)
             if (total := total + len(part)) > CHARS_MAX:
-                name = self.names[found["source"]]
                 raise UsageError(f"with ${{{name}}}, the plan's variables exceed the limit of {CHARS_MAX} characters")
             return part
 

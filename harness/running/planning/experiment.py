@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts import options, plugins
-from splitbrain.harness.contracts.checker import Budget
+from splitbrain.harness.contracts.checker import Budget, ReadsLogs
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, HasKinds
 from splitbrain.harness.contracts.command_suite import HasCommandSuite
@@ -78,7 +78,8 @@ class Experiment:
     def judge(self, history: Any, logs: Path | None = None) -> list[judge.ClaimVerdict]:
         """Judges every claim of the experiment from the stored history and node logs, with their secrets restored."""
         masks = self.confidential.masks
-        with unmasked.logs(logs, masks) as original_logs:
+        reads_logs = any(_may_read_logs(claim.expect.name) for claim in self.claims)
+        with unmasked.logs(logs if reads_logs else None, masks) as original_logs:
             verdicts = judge.judge(
                 unmasked.history(history, masks),
                 self.claims,
@@ -86,9 +87,14 @@ class Experiment:
                 families=self.plan.families,
                 checkers=checker_factory,
                 budget=self.budget,
-                logs=original_logs,
+                logs=original_logs or logs,
             )
-        return unmasked.masked_again(verdicts, masks)
+        return [unmasked.masked_again(verdict, masks) for verdict in verdicts]
+
+
+def _may_read_logs(checker: str) -> bool:
+    factory = checker_factory(checker) if checker in plugins.names("checkers") else None
+    return not isinstance(factory, type) or issubclass(factory, ReadsLogs)
 
 
 def checker_factory(name: str) -> Callable[..., Any]:
@@ -224,7 +230,7 @@ def needed_nodes(target: PluginSpec) -> int | None:
 def make(kind: str, part: PluginSpec, **given: Any) -> Any:
     """Creates a plugin with its options from the plan. Raises `UsageError` for an invalid option."""
     if kind == "targets" and target_files.definition(part.options):
-        with _revealed(part) as revealed:
+        with _revealed(part, in_templates=True) as revealed:
             return target_files.make(part.name, {name: one for name, one in revealed.items() if name != SECRETS})
     if kind == "targets" and "@" in part.name:  # etcd@3.5.1 is short for the option `version`
         name, _, version = part.name.partition("@")
@@ -248,11 +254,11 @@ def call(factory: Callable[..., Any], part: PluginSpec, **given: Any) -> Any:
 
 
 @contextmanager
-def _revealed(part: PluginSpec) -> Iterator[dict[str, Any]]:
+def _revealed(part: PluginSpec, *, in_templates: bool = False) -> Iterator[dict[str, Any]]:
     """Yields a plugin's options with their secrets, and masks the secrets in a `UsageError` from the `with` block."""
     confidential = Confidential.of(part.options)
     try:
-        yield confidential.reveal(part.options)
+        yield confidential.reveal(part.options, in_templates=in_templates)
     except UsageError as problem:
         if (hidden := confidential.hide(str(problem))) == str(problem):
             raise

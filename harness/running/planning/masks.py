@@ -65,6 +65,7 @@ _FORMS: Mapping[str, Callable[[str], str]] = {
     "": str,
     "json": lambda text: json.dumps(text)[1:-1],
     "repr": lambda text: repr(text)[1:-1],
+    "latin1": lambda text: os.fsencode(text).decode("latin-1"),
     "url": lambda text: quote(os.fsencode(text), safe=""),
     "path": lambda text: quote(os.fsencode(text)),
     "form": lambda text: quote_plus(os.fsencode(text)),
@@ -94,7 +95,7 @@ class Masks:
                     continue
                 part = "" if text == value else f"[{start}:{stop}]"
                 for form in forms:
-                    if (encoded := _FORMS[form](text)) == text or len(encoded) >= 8:
+                    if (encoded := _FORMS[form](text)) == text or len(encoded) >= 6:
                         self._labels.setdefault(encoded, f"${{{name}{part}{form and f'|{form}'}}}")
                 self._cuttable += [(name, start, text)] if len(text) > _CUT_CHARS_MIN else []
         self._all = tuple(sorted(self._labels, key=len, reverse=True))

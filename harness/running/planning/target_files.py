@@ -92,7 +92,7 @@ def plan_defaults(target: Any) -> dict[str, Any]:
     kind = definition(options) if isinstance(options, Mapping) else None
     if kind and isinstance(options[kind], Mapping):
         with suppress(UsageError):
-            made = make("", {kind: Confidential.of(options).reveal(options[kind])})
+            made = make("", {kind: Confidential.of(options).reveal(options[kind], in_templates=True)})
             nodes = optional(made, "nodes_needed")
             return {"workload": str(made.workloads[0]), **({"nodes": nodes} if nodes else {})}
     return {}

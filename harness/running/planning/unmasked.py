@@ -5,19 +5,22 @@ A verdict therefore never depends on the text of a secret, whether a run is judg
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import TypeVar
 
 from splitbrain.harness._core import Recorder
-from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.checker import Anomaly, Result
 from splitbrain.harness.contracts.errors import RecordingError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning.masks import Masks, blocks, regular_files, rewrite
+
+_Verdict = TypeVar("_Verdict", ClaimVerdict, Result)
 
 
 def history(stored: History, masks: Masks) -> History:
@@ -74,19 +77,17 @@ def _in_logs(stored: Path, masks: Masks) -> bool:
     return bool(masks) and any(masks.has_masks(block) for file in regular_files(stored) for block in blocks(file))
 
 
-def masked_again(claims: Sequence[ClaimVerdict], masks: Masks) -> list[ClaimVerdict]:
-    """Masks the secrets in verdicts that were reached on the original text."""
+def masked_again(verdict: _Verdict, masks: Masks) -> _Verdict:
+    """Masks the secrets in a claim's verdict or a checker's result, which was reached on the original text."""
 
     def anomaly(one: Anomaly) -> Anomaly:
         message, key = masks.hide([one.message, one.key])
         return replace(one, message=message, key=key, details=masks.encode_record(one.details))
 
-    def claim(one: ClaimVerdict) -> ClaimVerdict:
-        expect, coverage, stats = masks.encode_record([one.expect, one.coverage, one.stats])
-        why, traceback = masks.hide([one.why, one.traceback])
-        anomalies = [anomaly(each) for each in one.anomalies]
-        return replace(
-            one, expect=expect, why=why, coverage=coverage, anomalies=anomalies, stats=stats, traceback=traceback
-        )
-
-    return [claim(one) if masks else one for one in claims]
+    if not masks:
+        return verdict
+    changes = {"why": masks.hide(verdict.why), "stats": masks.encode_record(verdict.stats)}
+    if isinstance(verdict, ClaimVerdict):
+        changes |= masks.encode_record({"expect": verdict.expect, "coverage": verdict.coverage})
+        changes |= {"traceback": masks.hide(verdict.traceback)}
+    return replace(verdict, anomalies=[anomaly(one) for one in verdict.anomalies], **changes)

@@ -58,8 +58,8 @@ def run_in_simulation(experiment: Experiment, run: RunFolder, progress: Progress
     reader, report = simulate(experiment, run, progress)
     # Relay the inner harness's warnings, unless a batch command disabled them (`harness.batch.worker_processes`).
     if logging.getLogger("splitbrain").isEnabledFor(logging.WARNING):
-        sys.stderr.write(printable(reader.output, keep="\n\t"))
-    run.write(run.simulation, json.dumps(report, indent=1) + "\n")
+        sys.stderr.write(printable(experiment.confidential.hide(reader.output), keep="\n\t"))
+    run.write(run.simulation, json.dumps(experiment.confidential.masks.encode_record(report), indent=1) + "\n")
     reader.check()
     if not reader.ended:
         reasons = (_end(report), refusals.explain(refusals.by_program(report["programs"])))

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.cli.check import check_file
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.target import NodeService
 from splitbrain.harness.node import Body, Host, Node, RpcError
@@ -97,3 +98,37 @@ def test_expansion_is_bounded(tmp_path: Path) -> None:
         (tmp_path / "plan.yaml").write_text(text)
         with pytest.raises(UsageError, match=rf"plan.yaml:\d: .*{message}"):
             Plan.build({}, tmp_path / "plan.yaml")
+
+
+def test_log_patterns_see_the_secret_and_the_verdict_does_not(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("SPLITBRAIN_TEST_SECRET", SECRET)
+    expect = [{"log-files": {"patterns": ["is hunter[0-9]"]}}]
+    plan = Plan.build({"target": "raft", "seed": 1, "time": 0.2, "settle": 0, "nodes": 1, "expect": expect})
+    target = Toy("talking", NodeService("test_confidential:Talking", options={"password": SECRET}), ())
+    plan_with = plan.model_copy(update={"target": _part(password="${SPLITBRAIN_TEST_SECRET}")})
+    outcome = execute(replace(resolve(plan), plan=plan_with, target=target), tmp_path)
+    assert outcome.verdict == "fail"
+    assert outcome.claims[0].anomalies[0].message.endswith("my password is ${SPLITBRAIN_TEST_SECRET}")
+    monkeypatch.delenv("SPLITBRAIN_TEST_SECRET")
+    unused = dict.fromkeys(["failed_cas", "level", "format", "independent", "flow", "lenient", "report"])
+    options = ['patterns=["is hunter[0-9]"]']
+    assert check_file(outcome.folder.path, "log-files", True, options=options, budget="60s,4GB", **unused) == 1
+    assert SECRET not in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("password", ["abc", "p{a}ss", "{port}", "${PORT}x", "a$\\{b"])
+def test_a_password_arrives_as_it_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, password: str) -> None:
+    monkeypatch.setenv("DB_PASSWORD", password)
+    monkeypatch.setenv("SHORT", "zq")
+    (tmp_path / "token.txt").write_text("zq-file")
+    (tmp_path / "tls.key").write_text("zq-key")
+    fields = "environment: {A: '${DB_PASSWORD}', B: '${SHORT}'}\nfiles: {t: {from: token.txt}}"
+    (tmp_path / "kv.yaml").write_text(f"command: server ${{DB_PASSWORD}} --key={{folder}}/tls.key\n{fields}")
+    experiment = resolve(Plan.build({"target": str(tmp_path / "kv.yaml")}))
+    [daemon] = experiment.target.service.daemons("n1", {"n1": "198.18.0.1"}, "/data")
+    assert (daemon.argv[1], daemon.env["A"], daemon.env["B"]) == (password, password, "zq")
+    assert daemon.files == {"t": "zq-file"}
+    assert "zq" not in experiment.plan.to_yaml().replace(str(tmp_path), "")
+    assert experiment.confidential.hide("zq-file zq-key") == "${TOKEN} ${TLS_KEY}"

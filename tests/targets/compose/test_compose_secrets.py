@@ -22,7 +22,7 @@ from splitbrain.harness.running.planning.experiment import Experiment, admit, re
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.replay import differences, importing
 from splitbrain.harness.running.replay.exporting import export
-from splitbrain.harness.running.run import Outcome, conclude, execute
+from splitbrain.harness.running.run import Outcome, conclude, decide
 from splitbrain.harness.running.run_directory import RunFolder
 from tests import images
 from tests.supervised import needs_supervisor
@@ -75,14 +75,14 @@ def everything(path: Path) -> bytes:
 def replayed(file: Path, root: Path) -> tuple[RunFolder, Outcome]:
     run = importing.unpack(file, root).run
     with importing.as_recorded(run):
-        return run, execute(resolve(plans.load(run.plan)), root)
+        return run, decide(resolve(plans.load(run.plan)), root)
 
 
 FIELDS = """\
 services:
   a:
     image: IMAGE
-    command: serve --key=${STRIPE} $ARGS 'x ${ARGS}' $$HOME
+    command: serve --key=${STRIPE} $ARGS "x ${ARGS}" $$HOME
     entrypoint: [sh, "-p${DB}"]
     environment: [STRIPE, "SHORT=${SHORT}", "URL=${URL}", "${PAIR}", "VIA=${VIA}", "DEFAULT=${UNSET:-plain}"]
     healthcheck: {test: "ping -p${DB}"}
@@ -90,7 +90,7 @@ services:
   b: {image: IMAGE, command: sleep, env_file: [a.conf, b.conf], ports: ["${NUMBER}"]}
 x-splitbrain:
   variables: {VIA: "<${STRIPE}>"}
-  test: [{node: a, command: "check ${DB}"}]
+  test: [{node: a, command: [check, "${DB}"]}]
 """
 
 
@@ -98,9 +98,6 @@ def test_every_value_is_a_reference_and_a_replay_needs_nothing(tmp_path: Path, i
     files = {"compose.yaml": FIELDS, ".env": "DB='zq $\"db'\nINNER=zq-inner\nURL=db://${INNER}\nNUMBER=81\n"}
     files |= {"a.conf": "LEVEL=zq-a\n", "b.conf": "OTHER=${LEVEL}b\nLEVEL=zq-b\n"}
     with machine(tmp_path / "state", STRIPE="zq-stripe", ARGS="zq1 'zq 2'", SHORT="zq", PAIR="K=zq=1"):
-        files["compose.yaml"] = FIELDS.replace('"check ${DB}"', '[check, "${DB}"]').replace(
-            "'x ${ARGS}'", '"x ${ARGS}"'
-        )
         run, _ = stored(project(tmp_path / "p", image, files), tmp_path)
     assert b"zq" not in everything(run.path).replace(bytes(tmp_path), b"")
     assert "--key=${STRIPE}" in run.plan.read_text()
@@ -118,6 +115,31 @@ def test_every_value_is_a_reference_and_a_replay_needs_nothing(tmp_path: Path, i
     with machine(tmp_path / "elsewhere"), pytest.raises(UsageError) as refused:
         admit(resolve(plans.load(run.plan)))
     assert all(f"${{{name}}}" in str(refused.value) for name in ("STRIPE", "DB", "LEVEL", "LEVEL_2", "URL", "PAIR"))
+
+
+def test_compose_secrets_configs_overrides_and_includes(tmp_path: Path, image: str) -> None:
+    files = {
+        "compose.yaml": """\
+include: [db/compose.yaml]
+services: {a: {image: IMAGE, command: sleep, secrets: [key, {source: file, target: /x}], configs: [conf]}}
+secrets: {key: {environment: API_KEY}, file: {file: plain.dat}}
+configs: {conf: {content: "level=${LEVEL}"}}
+x-splitbrain: {test: [], claims: [{no-crash: {expected: ["${LEVEL}"]}}]}
+""",
+        "compose.override.yaml": "services: {a: {environment: {A_TOKEN: zq-override}}}",
+        "db/compose.yaml": "services: {db: {image: IMAGE, command: '${RUN}', environment: {PASSWORD_FILE: /y/z}, "
+        "volumes: ['./y:/y']}}",
+        "db/.env": "RUN=zq-run",
+        "db/y/z": "zq-named",
+        ".env": "API_KEY='zq$\\{key}'\nLEVEL=zq-level",
+        "plain.dat": "zq-file",
+    }
+    run, experiment = stored(project(tmp_path, image, files), tmp_path)
+    assert b"zq" not in everything(run.path).replace(bytes(tmp_path), b"")
+    container = experiment.system.node("a").container
+    assert container and {mount.contents for mount in container.mounts} == {"zq$\\{key}", "level=zq-level", None}
+    assert (daemon(experiment, "a").env["A_TOKEN"], daemon(experiment, "db").argv) == ("zq-override", ("zq-run",))
+    assert experiment.confidential.hide("zq-file zq-named") == "${PLAIN_DAT} ${Z}"
 
 
 def test_a_message_names_the_variable_instead_of_its_value(tmp_path: Path, image: str) -> None:
@@ -149,7 +171,7 @@ x-splitbrain:
 @needs_namespaces
 def test_no_value_is_in_a_run_or_its_export_and_variables_supply_them(tmp_path: Path, image: str) -> None:
     with machine(tmp_path / "here", STRIPE_KEY="made-up-variable"):
-        outcome = execute(resolve(project(tmp_path / "p", image, LEAKY)), tmp_path / "runs")
+        outcome = decide(resolve(project(tmp_path / "p", image, LEAKY)), tmp_path / "runs")
     assert outcome.verdict == "fail", outcome.problem
     assert b"made-up" not in everything(outcome.folder.path)
     assert b"${STRIPE_KEY} ${POSTGRES_PASSWORD}" in everything(outcome.folder.logs)
@@ -205,6 +227,7 @@ PASSWORDS = st.sampled_from(
 
 @needs_supervisor
 @needs_namespaces
+@pytest.mark.system
 @settings(max_examples=examples(1, 60), suppress_health_check=list(HealthCheck))
 @given(PASSWORDS, st.booleans())
 @example("postgres", True)
@@ -216,7 +239,7 @@ def test_no_password_changes_the_verdict_or_the_replay(
     value = json.dumps(password.replace("$", "$$") if is_literal else "${POSTGRES_PASSWORD}")
     with machine(folder / "here", **({} if is_literal else {"POSTGRES_PASSWORD": password})):
         plan = project(folder / "p", image, {"compose.yaml": WORDY.replace("VALUE", value), "say": SAID})
-        outcome = execute(resolve(plan), folder / "runs")
+        outcome = decide(resolve(plan), folder / "runs")
     assert outcome.verdict == "pass", outcome.to_json()
     assert [claim.stats["explained"] for claim in outcome.claims if claim.id == "no-crash"] == [1]
     with machine(folder / "here"):
