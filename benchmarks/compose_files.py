@@ -44,7 +44,10 @@ def differences(ours: Project, output: str) -> list[str]:
     with TemporaryDirectory() as folder:
         (file := Path(folder, "resolved.yaml")).write_text(output, encoding="utf-8")
         has_profiles = any(service.profiles for service in ours.content.services.values())
-        theirs = project.load(syntax.read(file), profiles=["*"] * has_profiles)
+        # Compose's output still names the variable of a secret.
+        files = (*ours.content.secrets.values(), *ours.content.configs.values())
+        variables = {one.environment: one.content for one in files if one.environment and one.content is not None}
+        theirs = project.load(syntax.read(file), profiles=["*"] * has_profiles, variables=variables)
     return list(_differing(_comparable(ours), _comparable(theirs), ""))
 
 

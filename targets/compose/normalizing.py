@@ -109,7 +109,7 @@ class _Normalizer:
                 return node.holding([f"{name}={address}" for name in hosts for address in hosts[name]])
             case ("env_file" | "label_file" | "tmpfs" | "dns" | "dns_search",), str(text):
                 return node.holding([text] if text else [])
-            case ("build",), str(context):
+            case ("build",), str(context) if context:
                 return node.holding({"context": context})
             case ("extends",), str(service):
                 return node.holding({"service": service})

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Collection, Mapping
 
 from splitbrain.harness.clusters import voidstar
@@ -11,6 +12,7 @@ from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.system import ALL_FAULTS, Condition
 from splitbrain.harness.images.image import Defaults, Healthcheck, Image
+from splitbrain.harness.running.planning import documents
 from splitbrain.targets.compose import mounts, networks, references
 from splitbrain.targets.compose.fields import Service
 from splitbrain.targets.compose.planned import PlannedHealth, PlannedService
@@ -97,7 +99,6 @@ def _planned(
     if not network.get("networks"):  # a node that shares another node's network also shares its network faults
         spared = sorted({*spared, *_FAMILIES["network"]})
     owner = (account.uid, account.gid) if service.user else (0, 0)
-    options = service.engine_options(service.deploy.resources)
     return PlannedService.model_validate(
         {
             "image": image.id,
@@ -125,7 +126,7 @@ def _planned(
             "memory_limit": service.memory_limit,
             "ulimits": {resource: (limit.soft, limit.hard) for resource, limit in service.ulimits.items()},
             "no_new_privileges": service.no_new_privileges,
-            "engine_options": {key: value for key, (_, value) in options.items()},
+            "engine_options": _engine_options(project, name),
             "spared": spared,
             "tests": _tests(image),
             "has_sdk_stub": image.find(voidstar.PATH) is not None,
@@ -141,6 +142,17 @@ def _argv(service: Service, defaults: Defaults) -> list[str]:
     if not argv or not argv[0]:
         raise UsageError("neither the service nor its image has a command")
     return argv
+
+
+def _engine_options(project: Project, name: str) -> dict[str, object]:
+    """Returns the options for the engine. As in Compose, the path of a seccomp profile is replaced by the profile."""
+    service = project.content.services[name]
+    options = {key: value for key, (_, value) in service.engine_options(service.deploy.resources).items()}
+    for place, option in enumerate(options.get("SecurityOpt", ())):
+        if (found := re.fullmatch(r"seccomp[:=](.+)", option)) and found[1] not in ("unconfined", "builtin"):
+            profile = documents.read_text(project.files[0].parent / found[1])
+            options["SecurityOpt"][place] = f"seccomp={' '.join(profile.split())}"
+    return options
 
 
 def _restart(service: Service) -> dict[str, object]:

@@ -40,6 +40,7 @@ SMOKE = [
     ),
     smoke("checkers", r"valid 10,000 # s # s # s # MB # MB \| # s # s # MB #x", marks=(needs("go"),)),
     smoke("compose", "1 1 MB empty # s # s # s # s # MB", "1 1 MB filled # s # s # s # s # MB"),
+    smoke("compose_files", r"(\d+) of \1 files load and agree with Compose", marks=(needs("docker-compose"),)),
     smoke(
         "conformance",
         "3 of 3 tests that pass natively pass simulated; 0 hang",

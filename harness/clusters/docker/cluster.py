@@ -22,7 +22,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
-from splitbrain.harness.clusters.docker import engine, mounts, names, remove
+from splitbrain.harness.clusters.docker import engine, mounts, names, remove, wiring
 from splitbrain.harness.clusters.docker import image as node_image
 from splitbrain.harness.clusters.docker.launch import DATA
 from splitbrain.harness.clusters.docker.node import DockerNode, Placement
@@ -209,7 +209,7 @@ class DockerCluster(AgentCluster):
             self._check_not_stopped()
             run, by_node = self._record.run, self._make_network(client)
             self._check_not_stopped()
-            placement = Placement(run, self._controller, image, names.network(run), by_node, self._system.host_names())
+            placement = self._placement(run, image, by_node)
             self._faults.prepare(client, placement, self._stop)
             settings = mounts.prepare(client, self._system, self._record)
             for node in self._system.nodes:
@@ -232,8 +232,21 @@ class DockerCluster(AgentCluster):
 
             # The engine fills a new volume when it creates a container, and cannot do that twice at once.
             with ThreadPoolExecutor(max_workers=1 if mounts.share_a_volume(self._system) else 8) as pool:
-                for made in [pool.submit(make, node) for node in self._members.values()]:
-                    made.result()
+                for is_guest in (False, True):  # a network namespace must exist before it is shared
+                    nodes = [node for node in self._members.values() if bool(node.described.network_of) == is_guest]
+                    list(pool.map(make, nodes))
+
+    def _placement(self, run: str, image: str, addresses: Mapping[str, str]) -> Placement:
+        system = self._system
+        return Placement(
+            run,
+            self._controller,
+            image,
+            names.network(run),
+            {node.name: addresses[node.name] for node in system.nodes if wiring.is_attached(node)},
+            wiring=wiring.settings(system, run, addresses),
+            unreachable={name: wiring.unreachable(system, name, addresses) for name in system.names},
+        )
 
     def _image(self, client: APIClient, service: Service | None) -> str:
         """Returns the image for nodes that do not specify an image, and builds it if necessary."""
@@ -247,13 +260,15 @@ class DockerCluster(AgentCluster):
 
     async def _begin(self, *, probe: bool = False) -> None:
         by_name = {name: node.address for name, node in self._members.items()}
+        attached = {name: node.address for name, node in self._members.items() if wiring.is_attached(node.described)}
         await self._faults.begin(
             {
                 name: {
                     "run": self._record.run,
                     "controller": str(self._controller),
                     "node": name,
-                    "addresses": by_name,
+                    "addresses": attached | {name: node.address},
+                    "unreachable": wiring.unreachable(self._system, name, by_name),
                     "daemons": [asdict(daemon) for daemon in node.daemons],
                     "speaks": node.speaks,
                     "container": node.described.container and asdict(node.described.container),
@@ -285,7 +300,7 @@ class DockerCluster(AgentCluster):
             raise ClusterError(
                 f"the Docker engine at {engine.endpoint()} created a network that is not visible on this machine"
             )
-        return by_node
+        return {name: by_node[self._system.network_owner(name).name] for name in by_node}
 
     def _remove(self) -> None:
         self._stop.set()

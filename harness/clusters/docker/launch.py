@@ -12,8 +12,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from splitbrain.harness.clusters.linux import processes, sdk_output
+from splitbrain.harness.clusters.linux.node import ServiceNode
 from splitbrain.harness.clusters.linux.programs import user_of
 from splitbrain.harness.contracts.system import Container
+from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.target import NOBODY, Daemon
 
 DATA = "/var/lib/splitbrain"
@@ -67,6 +69,13 @@ def command_line(daemon: Daemon) -> list[str]:
 def environment(daemon: Daemon, start: int) -> dict[str, str]:
     """Returns the environment variables that are added to the container's environment for a program."""
     return {"HOME": DATA, **daemon.env, **sdk_output.variables(SDK_OUTPUT, daemon.name, start)}
+
+
+def isolate(node: ServiceNode, addresses: Sequence[str]) -> None:
+    """Removes a node's routes to some addresses. Raises `ClusterError`."""
+    routes = "".join(f"route add unreachable {address}\n" for address in addresses)
+    if routes and (done := node.enter(["ip", "-batch", "-"], routes.encode(), SETTLE_TIMEOUT_S)).code:
+        raise ClusterError(f"cannot separate {node.name} from the nodes on other networks: {done.complaint}")
 
 
 def wait_for_program(pid: int, *before: Sequence[str]) -> None:

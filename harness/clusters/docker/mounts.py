@@ -6,6 +6,8 @@ files that a container wrote as root, even if the controller is not root.
 
 from __future__ import annotations
 
+import io
+import os
 import tarfile
 import tempfile
 from collections.abc import Mapping
@@ -57,7 +59,8 @@ def prepare(client: APIClient, system: System, record: ledger.Record) -> dict[st
                 mounts = [bind(output, launch.SDK_OUTPUT)]
                 settings[name] = {"HostConfig": {"Mounts": mounts}}
                 if own := containers.get(name):
-                    mounts += [bind(_pause(record.scratch), _PAUSE, read_only=True), *map(volumes.mount, own.mounts)]
+                    mounts.append(bind(_pause(record.scratch), _PAUSE, read_only=True))
+                    mounts += [volumes.mount(mount) for mount in own.mounts if not mount.temporary]
                     settings[name] = _of_image(images[own.image], own, mounts)
     except OSError as problem:
         raise ClusterError(f"cannot prepare the files of the services: {problem}") from problem
@@ -71,14 +74,34 @@ def _of_image(image: str, container: Container, mounts: list[dict[str, Any]]) ->
         "Cmd": [],
         "User": "0:0",
         "Healthcheck": {"Test": ["NONE"]},
-        "HostConfig": {
-            "Mounts": mounts,
-            "Privileged": container.privileged,
-            "CapAdd": list(container.capabilities),
-            "GroupAdd": list(map(str, container.groups)),
-            "SecurityOpt": [],  # an entrypoint may use sudo
-        },
+        "HostConfig": {"Mounts": mounts, **_host_config(container)},
     }
+
+
+def _host_config(container: Container) -> dict[str, Any]:
+    """Returns the limits and privileges of a container, and its mounts in memory."""
+    options = dict(container.engine_options)
+    if "NanoCpus" in options:  # the engine refuses a limit that this machine cannot reach
+        options["NanoCpus"] = min(options["NanoCpus"], (os.cpu_count() or 1) * 10**9)
+    return {
+        **options,
+        "Privileged": container.privileged,
+        "CapAdd": list(container.capabilities),
+        "CapDrop": list(container.dropped_capabilities),
+        "GroupAdd": list(map(str, container.groups)),
+        "SecurityOpt": [*options.get("SecurityOpt", ()), *["no-new-privileges"] * container.no_new_privileges],
+        "ReadonlyRootfs": container.read_only,
+        "ShmSize": container.shm_size or 0,
+        "Memory": container.memory_limit or 0,
+        "Ulimits": [{"Name": name, "Soft": soft, "Hard": hard} for name, (soft, hard) in container.ulimits.items()],
+        "Tmpfs": {mount.at: _tmpfs_options(mount) for mount in container.mounts if mount.temporary},
+    }
+
+
+def _tmpfs_options(mount: Mount) -> str:
+    options = ["exec", "ro" if mount.read_only else "rw", f"uid={mount.owner[0]}", f"gid={mount.owner[1]}"]
+    options += [f"size={mount.size}"] if mount.size else []
+    return ",".join(options if mount.mode is None else [*options, f"mode={mount.mode:o}"])
 
 
 def _pause(directory: Path) -> Path:
@@ -99,24 +122,30 @@ class _Volumes:
         self._labels = names.labels("volume", record.run, record.identity)
         self._named: dict[str, str] = {}
         self._binds = BindMounts(mount.source for one in containers.values() for mount in one.mounts if mount.source)
+        written = dict.fromkeys(
+            mount for one in containers.values() for mount in one.mounts if mount.contents is not None
+        )
+        self._written = {mount: f"written-{number}" for number, mount in enumerate(written)}
         self._copy = self._copied(image, record.scratch)
 
     def mount(self, mount: Mount) -> dict[str, Any]:
         """Returns a mount in the format of the Docker API, and creates the mount's volume if necessary."""
         if mount.source:
             return bind(self._copy / self._binds.place(mount.source), mount.at, read_only=mount.read_only)
-        if mount.temporary:
-            return {"Type": "tmpfs", "Target": mount.at}
+        if mount in self._written:
+            return bind(self._copy / self._written[mount], mount.at, read_only=mount.read_only)
         if mount.volume not in self._named:
             self._named[mount.volume] = self._create(str(len(self._named)))["Name"]
-        return {"Type": "volume", "Source": self._named[mount.volume], "Target": mount.at, "ReadOnly": mount.read_only}
+        volume = {"Type": "volume", "Source": self._named[mount.volume], "VolumeOptions": {"NoCopy": mount.no_copy}}
+        return volume | {"Target": mount.at, "ReadOnly": mount.read_only}
 
     def _create(self, name: str) -> Mapping[str, Any]:
         return self._client.create_volume(names.volume(self._run, name), labels=self._labels)
 
     def _copied(self, image: str, scratch: Path) -> PurePosixPath:
-        """Copies the bind mounts into a new volume, and returns the volume's path on the engine's machine."""
-        if not (entries := self._binds.entries()):
+        """Puts the bind mounts and the files with given contents into a new volume, and returns the volume's path on
+        the engine's machine."""
+        if not (entries := self._binds.entries()) and not self._written:
             return PurePosixPath()
         volume = self._create("binds")
         mounts = [{"Type": "volume", "Source": volume["Name"], "Target": _BINDS}]
@@ -132,6 +161,11 @@ class _Volumes:
                         missing = tarfile.TarInfo(str(entry.name))
                         missing.type, missing.mode = tarfile.DIRTYPE, 0o755
                         archive.addfile(missing)
+                for mount, name in self._written.items():
+                    info, data = tarfile.TarInfo(name), str(mount.contents).encode(errors="surrogateescape")
+                    info.size, info.mode = len(data), 0o444 if mount.mode is None else mount.mode
+                    info.uid, info.gid = mount.owner
+                    archive.addfile(info, io.BytesIO(data))
             file.seek(0)
             self._client.put_archive(holder, _BINDS, file)
         return PurePosixPath(volume["Mountpoint"])

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 from typing import TYPE_CHECKING, Any
 
-from splitbrain.harness.clusters.docker import engine, launch, names
+from splitbrain.harness.clusters.docker import engine, launch, memory_mounts, names, wiring
 from splitbrain.harness.clusters.docker.execution import Execution
 from splitbrain.harness.clusters.docker.launch import DATA, LOGS, POLL_S, SETTLE_TIMEOUT_S
 from splitbrain.harness.clusters.linux import commands, logs, processes, status
@@ -24,7 +24,7 @@ from splitbrain.harness.clusters.linux.node import Done
 from splitbrain.harness.clusters.linux.programs import user_of
 from splitbrain.harness.clusters.linux.tracked_node import TrackedNode
 from splitbrain.harness.contracts.errors import ClusterError
-from splitbrain.harness.contracts.system import SystemNode
+from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.contracts.target import Daemon
 
 if TYPE_CHECKING:
@@ -48,7 +48,11 @@ process, not the controller, when memory runs out."""
 
 @dataclass(frozen=True, slots=True)
 class Placement:
-    """The settings shared by all containers of a run."""
+    """The settings shared by all containers of a run.
+
+    `addresses` has the nodes that have their own device on the bridge. `wiring` holds the network settings of each
+    container, and `unreachable` the addresses to which each has no route.
+    """
 
     run: str
     controller: Identity
@@ -56,6 +60,8 @@ class Placement:
     network: str
     addresses: Mapping[str, str]
     host_names: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    wiring: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    unreachable: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
 
 @dataclass(slots=True)
@@ -96,28 +102,25 @@ class DockerNode(TrackedNode):
         """Creates and starts the container, without the service. Raises `ClusterError`."""
         name = names.container(placement.run, self.name)
         ours = names.labels("node", placement.run, placement.controller) | {names.NODE_LABEL: self.name}
-        hosts = {node: placement.host_names.get(node, [node]) for node in placement.addresses}
-        endpoint = {"IPAMConfig": {"IPv4Address": self.address}, "Aliases": list(hosts[self.name])}
+        network = placement.wiring.get(self.name) or _on_one_network(placement)[self.name]
+        own = self.settings.get("HostConfig", {})
         config = {
             "Image": placement.image,
             "Cmd": list(_SLEEP),
-            "Hostname": hosts[self.name][0],
             "Labels": ours,
             # The engine creates a missing working directory only together with the container.
             "WorkingDir": self.daemons[0].directory if self.described.container else "",
             **self.settings,
+            **network,
             "HostConfig": {
                 "Init": True,
-                "NetworkMode": placement.network,
-                "ExtraHosts": [f"{one}:{placement.addresses[node]}" for node in hosts for one in hosts[node]],
-                # The rules match IPv4 addresses, so nodes must not reach each other over link-local IPv6.
-                "Sysctls": {"net.ipv6.conf.all.disable_ipv6": "1"} if Path("/proc/sys/net/ipv6").exists() else {},
                 "SecurityOpt": ["no-new-privileges"],
                 "LogConfig": {"Type": "none"},
                 "OomScoreAdj": OOM_SCORE_ADJ,
-                **self.settings.get("HostConfig", {}),
+                **own,
+                **network["HostConfig"],
+                "Sysctls": own.get("Sysctls", {}) | network["HostConfig"].get("Sysctls", {}),
             },
-            "NetworkingConfig": {"EndpointsConfig": {placement.network: endpoint}},
         }
         with engine.explained(f"creating the container of {self.name}"):
             self.client.create_container_from_config(config, name)  # type: ignore[no-untyped-call]  # untyped in the stubs
@@ -143,6 +146,11 @@ class DockerNode(TrackedNode):
         if not self.namespace:
             return []
         return [pid for pid in processes.in_namespace(self.namespace) if pid not in self.keepers]
+
+    def launch(self) -> list[int]:
+        if self.described.container and self.init:
+            memory_mounts.empty(self.init)
+        return TrackedNode.launch(self)
 
     def status(self, pid: int) -> int | None:
         """Returns the exit status of a program or command, or None while it runs."""
@@ -241,6 +249,13 @@ class DockerNode(TrackedNode):
                 if len(raw) > LOG_BYTES_MAX:
                     break
         return _plain_files(bytes(raw))
+
+
+def _on_one_network(placement: Placement) -> dict[str, dict[str, Any]]:
+    """Returns the network settings for a placement that has only addresses and host names."""
+    hosts = {node: placement.host_names.get(node, [node]) for node in placement.addresses}
+    nodes = tuple(SystemNode(node, hostname=hosts[node][0], aliases=tuple(hosts[node])) for node in hosts)
+    return wiring.settings(System(nodes), placement.run, placement.addresses)
 
 
 def _plain_files(archive: bytes) -> dict[str, bytes]:

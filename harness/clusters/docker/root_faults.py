@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from splitbrain.harness.clusters.docker.launch import DATA
+from splitbrain.harness.clusters.docker.launch import DATA, isolate
 from splitbrain.harness.clusters.docker.node import DockerNode, Placement
 from splitbrain.harness.clusters.linux import cgroups, nft
 from splitbrain.harness.clusters.linux.capabilities import NodeCapabilities
@@ -39,7 +39,8 @@ class RootFaults:
         self._volumes = made.volumes
         self._images: Path | None = None
         self._table = table
-        self._inside = HostNetwork(members, table.name, table.owner)
+        self._attached: dict[str, DockerNode] = {}
+        self._inside = HostNetwork(self._attached, table.name, table.owner)
         self.network: BridgeNetwork | HostNetwork = self._inside
         """The network capability.
 
@@ -62,6 +63,9 @@ class RootFaults:
         """Finds the processes of a started container. If `give_volumes` was called, also creates the container's
         dedicated file system. Raises `ClusterError`."""
         node.settle()
+        if node.name in placement.addresses:
+            self._attached[node.name] = node
+        isolate(node, placement.unreachable.get(node.name, ()))
         if self._images is not None:
             made = Volume(node.name, node.data, DATA, node.init, self._images / f"{node.name}.ext4")
             self._volumes[node.name] = made

@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.clusters.docker import launch
+from splitbrain.harness.clusters.docker import launch, memory_mounts
 from splitbrain.harness.clusters.docker.launch import DATA, LOGS
 from splitbrain.harness.clusters.linux import commands, logs, nft, processes, status
 from splitbrain.harness.clusters.linux.agent import beside
@@ -105,6 +105,11 @@ class NeighbourNode(TrackedNode):
             if pid not in self.keepers and _root_of(str(pid)) not in (None, own) and processes.alive(pid)
         )
 
+    def launch(self) -> list[int]:
+        if self.container:
+            memory_mounts.empty(1)
+        return TrackedNode.launch(self)
+
     def status(self, pid: int) -> int | None:
         """Returns the exit status of a program or command, or None while it runs."""
         code = self._children[pid].poll()
@@ -160,10 +165,11 @@ class NeighbourNode(TrackedNode):
         """Returns a command prefix that runs a node's program without the sidecar's extra Linux capabilities."""
         own = self.container
         added = {name.upper().removeprefix("CAP_") for name in own.capabilities} if own else set()
+        hardening = ["--no-new-privs"] if not own or own.no_new_privileges else []
         if own and (own.privileged or "ALL" in added):
-            return []
+            return ["setpriv", *hardening] if hardening else []
         changes = ",".join(f"{'+' if name in added else '-'}{name.lower()}" for name in launch.OF_THE_AGENT)
-        return ["setpriv", f"--bounding-set={changes}", *(() if own else ("--no-new-privs",))]
+        return ["setpriv", f"--bounding-set={changes}", *hardening]
 
     def _outer(self, pid: int) -> int:
         return self._children[pid].pid
@@ -197,7 +203,8 @@ def _no_group(node: ServiceNode) -> Group:
 
 async def assemble(order: Mapping[str, Any]) -> beside.Assembled:
     """Builds the agent's capabilities from its configuration, `order`. The keys of `order` are `run`, `controller`,
-    `node`, `addresses` (of all nodes), `daemons`, `speaks`, `container`, `start_timeout_s` and `probe`."""
+    `node`, `addresses` (of all nodes), `unreachable`, `daemons`, `speaks`, `container`, `start_timeout_s` and
+    `probe`."""
     name, by_name = order["node"], order["addresses"]
     node = NeighbourNode(
         name=name,
@@ -208,6 +215,7 @@ async def assemble(order: Mapping[str, Any]) -> beside.Assembled:
         start_timeout_s=order["start_timeout_s"],
     )
     await asyncio.to_thread(node.settle)
+    await asyncio.to_thread(launch.isolate, node, order.get("unreachable", ()))
     nodes: dict[str, Any] = {other: Peer(other, address) for other, address in by_name.items()} | {name: node}
     made = NodeCapabilities({name: node}, _no_group)
     network = HostNetwork(nodes, nft.PREFIX + order["run"], order["controller"], here=name)

@@ -43,10 +43,11 @@ TOOLS = image.of_packages(
 )
 """The recipe of the agent's base image, which contains Python and the tools that inject faults."""
 
-_OURS = tuple(f"clusters/docker/{name}.py" for name in ("__init__", "enter", "launch", "sidecar"))
+_OURS = tuple(f"clusters/docker/{name}.py" for name in ("__init__", "enter", "launch", "memory_mounts", "sidecar"))
 _NOTHING = b'"""The part of this package that an agent needs."""\n'
 
 SAID_BYTES_MAX = 4096
+_AGENT_BYTES = 64 << 20
 _HEADER = 8
 _ERRORS = 2
 
@@ -88,6 +89,7 @@ class SidecarFaults:
     def prepare(self, client: APIClient, placement: Placement, stop: threading.Event) -> None:
         """Builds the agent's image if necessary. Called before any container is created. Raises `ClusterError`."""
         self._image = ensure_image(client, ledger.SCRATCH / placement.run, stop)
+        self.network = SpreadNetwork({node: RemoteNetwork(self.agents[node]) for node in placement.addresses})
 
     def take(self, client: APIClient, node: DockerNode, placement: Placement) -> None:
         """Starts the sidecar of a running container. Raises `ClusterError`."""
@@ -112,6 +114,7 @@ class SidecarFaults:
                 "SecurityOpt": ["seccomp=unconfined", "apparmor=unconfined"],
                 "AutoRemove": True,
                 "LogConfig": {"Type": "none"},
+                **_limits(node.settings.get("HostConfig", {})),
             },
         }
         name = f"{names.container(placement.run, node.name)}-sidecar"
@@ -144,6 +147,12 @@ class SidecarFaults:
             agent.close()
         for stream in self._streams.values():
             stream.close()
+
+
+def _limits(of_node: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns a sidecar's limits. The node's programs are children of the agent, so they get the sidecar's limits."""
+    limits = {name: of_node[name] for name in ("Ulimits", "NanoCpus", "CpusetCpus") if name in of_node}
+    return limits | {"Memory": of_node["Memory"] + _AGENT_BYTES} if of_node.get("Memory") else limits
 
 
 class AttachedStream:
