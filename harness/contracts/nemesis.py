@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     import random
 
     from splitbrain.harness.contracts.cluster import Cluster
+    from splitbrain.harness.contracts.system import System
     from splitbrain.harness.contracts.target import Target
 
 ROLES = "roles"
@@ -138,6 +139,15 @@ class MeetsTarget(Protocol):
     def meet(self, target: Target) -> None:
         """Receives the target once, before the run starts. Raises `Unsupported` if the target lacks a required
         feature."""
+        ...
+
+
+@runtime_checkable
+class MeetsSystem(Protocol):
+    """A nemesis that needs the roles or the host names of all nodes, including those that it may not affect."""
+
+    def meet_system(self, system: System) -> None:
+        """Receives the system once, before any other method is called. May raise `UsageError`."""
         ...
 
 

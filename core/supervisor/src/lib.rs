@@ -44,7 +44,8 @@
 //! | Field | Description |
 //! | --- | --- |
 //! | `name`, `address` | The node's name and IPv4 address. |
-//! | `hostname`, `aliases` | The node's host name, and its other names in `/etc/hosts`. |
+//! | `hostname`, `aliases` | The node's host name, and its other names. |
+//! | `network` | `{"networks": ["back"], "names": {"db": ["db-1", "db-2"]}, "hosts": [["name", "10.9.9.9"]], "namespace_of": "n2"}`: the node's networks, the names that it resolves, more lines for its `/etc/hosts`, and the node whose address and ports it shares. By default, a node reaches and resolves every node. |
 //! | `disk` | The directories that lose unsynced data at a power loss, as the node sees them. |
 //! | `stalls` | Whether the node's threads are occasionally suspended. |
 //! | `harness` | If `true`, the node's programs take no virtual time, are excluded from the report's `hash`, and keep the supervisor's user and files. |
@@ -73,6 +74,10 @@
 //! | `{"do": "cut", "fault": "f1", "links": [["n1", "n2"]], "reject": false}` | Drops all traffic from n1 to n2. With `reject`, the sender receives an error. |
 //! | `{"do": "shape", "fault": "f2", "links": [["n1", "n2"]], "delay_ms": 9, "jitter_ms": 3, "loss": 0.1, "duplicate": 0.1, "reorder": 0.1, "rate_kbit": 100}` | Degrades the links. Every numeric parameter is optional. |
 //! | `{"do": "mend", "fault": "f1"}` | Removes a network fault. Returns `{"links": [["n1", "n2", 12]]}`, the number of affected messages per link. |
+//! | `{"do": "dependencies", "recent_ms": 5000, "idle": true}` | Returns the pairs of a caller and a callee whose TCP connections have recently carried data or, with `idle`, are open. |
+//! | `{"do": "disrupt", "fault": "f5", "links": [["api", "db"]], "kind": "delay", "delay_ms": 500}`, `restore` | Injects or removes a fault on the connections from each caller to its callee: `delay`, `stall`, `reset`, `vanish`, `vanish-caller`, `dns` or `dns-timeout`. Returns `[["api", "db", 12]]`, the number of affected packets, connections or lookups so far. |
+//! | `{"do": "intercept", "fault": "f6", "links": [["api", "db"]], "message": "reply", "action": "lose", "after_ms": 20, "seed": 7, "recent_ms": 5000, "selective_ms": 1000}` | Waits for one `request` or `reply`. `delay` and `lose` hold it back, and `after_ms` later deliver it or reset the connection. `pause-caller` and `pause-callee` pause a node `after_ms` later. For `selective_ms`, only a message that resembles a random recent one qualifies. |
+//! | `{"do": "intercepted", "fault": "f6"}`, `release` | Returns `{"caller", "callee", "port", "bytes", "after_ms"}`, or null if no message was hit. `after_ms` is null until the action has ended. `release` also removes the fault, and ends a `delay` or `lose`. |
 //! | `{"do": "clock", "node": "n1", "offset_ms": 200.5}` | Sets the wall-clock offset and returns `{"offset_ms": 200.5}`. `"drift_ppm": 1000` makes the clock drift from its current value. With neither field, only reads the offset. |
 //! | `{"do": "power", "node": "n1", "loses": "some"}` | Cuts power until the next program starts on the node. The disk loses `some` or `all` of its unsynced changes. In the reply, `bytes` and `names` count what was lost, and `kept_bytes` and `kept_names` count what survived. The reply also has the fields `file_system`, `torn_pages`, `reordered`, `reverted` and `files`. |
 //! | `{"do": "aim", "fault": "f4", "node": "n1", "at": "during-sync", "selective_ms": 0, "sync_delay_ms": 0}` | Pauses the node when it reaches the event. Returns `false` if another fault is already aimed at the node. |

@@ -119,7 +119,7 @@ class DockerCluster(AgentCluster):
             return dict.fromkeys(("available", *CAPABILITIES), reason)
         if os.geteuid() != 0:
             return cls._probe_sidecar()
-        return {"available": None, **problems(at_bridge=True)}
+        return {"available": None, **problems(at_bridge=True, has_name_server=True)}
 
     @classmethod
     def _probe_sidecar(cls) -> Mapping[str, str | None]:

@@ -194,7 +194,7 @@ def _environment() -> dict[str, str]:
 
 def powers() -> dict[str, str | None]:
     """Returns the faults that a sidecar can inject, in the format of `harness.contracts.cluster.Cluster.probe`."""
-    return problems(at_bridge=False) | dict.fromkeys((MEMORY, CPU, *OF_A_VOLUME), CANNOT)
+    return problems(at_bridge=False, has_name_server=True) | dict.fromkeys((MEMORY, CPU, *OF_A_VOLUME), CANNOT)
 
 
 def _no_group(node: ServiceNode) -> Group:

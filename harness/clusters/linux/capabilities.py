@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from splitbrain.harness.clusters.linux import cgroups, nft, packets, vdso_self_test
+from splitbrain.harness.clusters.linux import cgroups, disruptions, nft, packets, vdso_self_test
 from splitbrain.harness.clusters.linux.cgroups import Group
 from splitbrain.harness.clusters.linux.clocks import PatchedClocks
 from splitbrain.harness.clusters.linux.disks import capability as disks
@@ -61,17 +61,19 @@ class NodeCapabilities:
         }
 
 
-def problems(*, at_bridge: bool) -> dict[str, str | None]:
+def problems(*, at_bridge: bool, has_name_server: bool = False) -> dict[str, str | None]:
     """Maps each of `harness.contracts.cluster.CAPABILITIES` to the reason why it is unavailable. An available
     capability maps to None.
 
     `at_bridge` is true if a bridge on this machine connects the nodes, so that links can also be cut at the bridge.
+    `has_name_server` is true if the nodes find each other through Docker's DNS server.
     """
     families = ("bridge", "inet") if at_bridge else ("inet",)
     refused = [nft.problem(family) for family in families]
     return {
         "partition": None if None in refused else refused[-1],
         **packets.problems(),
+        **disruptions.problems(has_name_server=has_name_server),
         "kill": None,
         "signal": None,
         "pause": None,

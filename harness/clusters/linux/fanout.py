@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from typing import Any
+from typing import Any, cast
 
+from splitbrain.harness.clusters.linux.disruptions import acting_nodes
 from splitbrain.harness.contracts.cluster import Drops, Network, Shape
+from splitbrain.harness.contracts.dependencies import Dependency, Disruption, DisruptsDependencies
 from splitbrain.harness.contracts.errors import HarnessError, UsageError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
 
@@ -45,6 +47,23 @@ class SpreadNetwork:
         asked = self._at if shape.loss else dict.fromkeys(nodes)
         self._begin(fault, asked)
         return await ask({node: self._at[node].shape(fault, nodes, shape) for node in asked})
+
+    async def dependencies(self) -> Sequence[Dependency]:
+        """Returns the dependencies that the reachable nodes report."""
+
+        async def of(node: str) -> Sequence[Dependency]:
+            try:
+                return await cast(DisruptsDependencies, self._at[node]).dependencies()
+            except (HarnessError, OSError):
+                return ()
+
+        return sorted({link for links in await asyncio.gather(*map(of, self._at)) for link in links})
+
+    async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
+        nodes = acting_nodes(links, disruption)
+        self._begin(fault, nodes)
+        networks = {node: cast(DisruptsDependencies, self._at[node]) for node in nodes}
+        return await ask({node: network.disrupt(fault, links, disruption) for node, network in networks.items()})
 
     async def mend(self, fault: str) -> Mapping[str, Evidence]:
         return await self._asked.mend(fault, lambda node: self._at[node].mend(fault))

@@ -17,10 +17,12 @@ from typing import Any, TypeVar
 from splitbrain.harness.clusters.linux import echo, inbound, packets, tc
 from splitbrain.harness.clusters.linux.egress import Egress, Names, describe
 from splitbrain.harness.clusters.linux.filter import Filter
+from splitbrain.harness.clusters.linux.host_dependencies import HostDependencies
 from splitbrain.harness.clusters.linux.node import ServiceNode
 from splitbrain.harness.clusters.linux.undo import UndoLog
 from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.contracts.cluster import Drops, Shape, combine
+from splitbrain.harness.contracts.dependencies import Dependency, Disruption
 from splitbrain.harness.contracts.errors import ClusterError, UsageError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
 
@@ -86,6 +88,7 @@ class HostNetwork:
         self._filters: dict[str, Filter] = {}
         self._egress: dict[str, Egress] = {}
         self._faults: dict[str, _Blocked | _Shaped] = {}
+        self._dependencies = HostDependencies(nodes, name, owner, here, log)
         self._made = 0
         self._lock = asyncio.Lock()
 
@@ -122,8 +125,22 @@ class HostNetwork:
                 if node in own or received
             }
 
+    async def dependencies(self) -> Sequence[Dependency]:
+        """See `harness.contracts.dependencies.DisruptsDependencies`."""
+        return await self._dependencies.in_use()
+
+    async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
+        """See `harness.contracts.dependencies.DisruptsDependencies`."""
+        for node in {node for link in links for node in link}:
+            self._address(node)
+        async with self._lock:
+            self._check_new(fault)
+            return await self._dependencies.disrupt(fault, links, disruption)
+
     async def mend(self, fault: str) -> Mapping[str, Evidence]:
         async with self._lock:
+            if fault in self._dependencies:
+                return await self._dependencies.mend(fault)
             found = self._faults.get(fault)
             if found is None:
                 return {}
@@ -137,6 +154,7 @@ class HostNetwork:
         """Stops the daemons that delay packets. Call this before the nodes are removed."""
         for egress in self._egress.values():
             egress.close()
+        self._dependencies.close()
 
     async def _block(self, fault: str, drops: Drops, *, refuses: bool) -> Mapping[str, Evidence]:
         senders = {node: frozenset(map(self._address, sources)) for node, sources in drops.items()}
@@ -326,7 +344,7 @@ class HostNetwork:
         return {name: by_address[node.address] for name, node in self._nodes.items() if node.address in by_address}
 
     def _check_new(self, fault: str) -> None:
-        if fault in self._faults:
+        if fault in self._faults or fault in self._dependencies:
             raise UsageError(f"the fault {fault!r} is already active on the network; each fault needs its own id")
 
     def _address(self, node: str) -> str:

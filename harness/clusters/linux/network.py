@@ -9,6 +9,7 @@ from splitbrain.harness.clusters.linux import nft
 from splitbrain.harness.clusters.linux.host_network import HostNetwork
 from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.contracts.cluster import Drops, Shape
+from splitbrain.harness.contracts.dependencies import Dependency, Disruption
 from splitbrain.harness.contracts.errors import UsageError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
 
@@ -54,6 +55,13 @@ class BridgeNetwork:
     async def shape(self, fault: str, nodes: Sequence[str], shape: Shape) -> Mapping[str, Evidence]:
         """Applies `shape` to the packets that `nodes` send. The shaping takes place inside the nodes."""
         return await self._inside.shape(fault, nodes, shape)
+
+    async def dependencies(self) -> Sequence[Dependency]:
+        return await self._inside.dependencies()
+
+    async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
+        """Injects a fault on dependencies inside the nodes, which know their own connections."""
+        return await self._inside.disrupt(fault, links, disruption)
 
     async def mend(self, fault: str) -> Mapping[str, Evidence]:
         """Heals a fault at the bridge and inside the nodes. For each node, the evidence counts the packets that were

@@ -29,7 +29,7 @@ def problems() -> Mapping[str, str | None]:
     filtering = nft.problem("inet")
 
     def queueing(instead: str) -> str | None:
-        refused = filtering or _queueing_problem()
+        refused = filtering or queueing_problem()
         return refused and f"{instead}, and its packets cannot be queued to a program instead: {refused}"
 
     if not has_netem():
@@ -100,7 +100,9 @@ def _tc_problem(kind: str, *options: str) -> str | None:
 
 
 @cache
-def _queueing_problem() -> str | None:
+def queueing_problem() -> str | None:
+    """Returns why the daemon that delays packets cannot run, or None if it can."""
+
     def entering(argv: Sequence[str]) -> list[str]:
         return [*_unshared(), *argv]
 

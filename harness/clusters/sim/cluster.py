@@ -26,6 +26,7 @@ from splitbrain.harness.clusters.sim.processes import SimProcesses
 from splitbrain.harness.clusters.sim.quotas import enforced
 from splitbrain.harness.clusters.sim.tapped import TappedConnection, TappedLink
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, PACKETS, Cluster, Shape
+from splitbrain.harness.contracts.dependencies import DISRUPTION_CAPABILITIES, EXCHANGES
 from splitbrain.harness.contracts.errors import ClusterError, QuotaExceeded, Unsupported, UsageError
 from splitbrain.harness.contracts.options import choices, flag, number
 from splitbrain.harness.contracts.quotas import Quotas
@@ -37,7 +38,8 @@ from splitbrain.harness.judging.messages import MessageObserver
 T = TypeVar("T")
 
 _DISK = (*(f"disk-{kind}" for kind in IMPAIRMENTS), "power-loss", "corrupt")
-_SUPPORTED = ("partition", *PACKETS, "kill", "signal", "pause", "clock", "wipe", *_DISK)
+_NETWORK = ("partition", *PACKETS, "connection-delay", "connection-stall")
+_SUPPORTED = (*_NETWORK, "kill", "signal", "pause", "clock", "wipe", *_DISK)
 
 RANGE_MS_MAX = 3_600_000.0
 
@@ -130,6 +132,11 @@ class SimCluster(Cluster):
             ("memory", "cpu"), "simulated nodes use no virtual CPU time and share one process's memory"
         )
         missing["reject"] = "messages in the simulator have no connections that could be reset"
+        missing |= dict.fromkeys(
+            (*DISRUPTION_CAPABILITIES, EXCHANGES),
+            "messages between Python stores have no connections, so only the behaviours `delay` and `stall` of "
+            "`dependency` work; to run the store as real programs, set the cluster's option `programs`",
+        )
         return {**missing, **dict.fromkeys(("available", *_SUPPORTED))}
 
     @classmethod

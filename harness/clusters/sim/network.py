@@ -10,6 +10,7 @@ from dataclasses import asdict
 from splitbrain.harness.clusters.sim.link import Deliver, Link
 from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.contracts.cluster import Drops, Shape
+from splitbrain.harness.contracts.dependencies import Dependency, Disruption
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults import Evidence, Status
 
@@ -41,6 +42,7 @@ class SimNetwork:
         self._cut: dict[str, dict[Link, dict[str, int]]] = {}
         self._shaped: dict[str, dict[Link, dict[str, int]]] = {}
         self._shapes: dict[str, Shape] = {}
+        self._delayed: set[str] = set()
         self._reshape(self._pairs())
 
     def links(self, source: str) -> Mapping[str, Link]:
@@ -80,8 +82,24 @@ class SimNetwork:
 
     async def shape(self, fault: str, nodes: Sequence[str], shape: Shape) -> Mapping[str, Evidence]:
         """Applies a packet fault to the traffic from `nodes` to other nodes, in addition to any active faults."""
+        return self._shape(fault, [link for node in nodes for link in self._others(node)], shape)
+
+    async def dependencies(self) -> Sequence[Dependency]:
+        """Returns the links that have carried a message. A node sends all of its messages on its own connections."""
+        return sorted((link.source, link.dest) for link in self._pairs() if link.sent)
+
+    async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
+        """Delays the messages from each caller to its callee, or drops them for a stall."""
+        if disruption.kind == "stall":
+            return await self.cut(fault, {dest: [a for a, b in links if b == dest] for _, dest in links})
+        if disruption.kind != "delay":
+            raise Unsupported(f"the simulator cannot inject {disruption.kind}, because it has no connections or DNS")
+        evidence = self._shape(fault, [self._link(*link) for link in links], Shape(delay_ms=disruption.delay_ms))
+        self._delayed.add(fault)
+        return evidence
+
+    def _shape(self, fault: str, links: Sequence[Link], shape: Shape) -> Mapping[str, Evidence]:
         self._check_new(fault)
-        links = [link for node in nodes for link in self._others(node)]
         self._shapes[fault] = shape
         self._shaped[fault] = {link: link.counters() for link in links}
         self._reshape(links)
@@ -110,7 +128,10 @@ class SimNetwork:
             counts = {
                 name: sum(link.counters()[name] - shaped[link][name] for link in links) for name in links[0].counters()
             }
+            if fault in self._delayed:
+                counts = {"delayed_packets": counts["sent_packets"]}
             evidence[source] = _applied(counts | asdict(links[0].shape))
+        self._delayed.discard(fault)
         return evidence
 
     def _check_new(self, fault: str) -> None:

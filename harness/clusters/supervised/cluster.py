@@ -35,6 +35,7 @@ from splitbrain.harness.clusters.supervised.nodes import Node
 from splitbrain.harness.clusters.supervised.processes import Processes
 from splitbrain.harness.clusters.supervised.view import View, is_native
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
+from splitbrain.harness.contracts.dependencies import DISRUPTION_CAPABILITIES, EXCHANGES
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.options import choices, flag, integer, number
 from splitbrain.harness.contracts.service import CommandService, Daemon, LineService, NodeService, has_system, system_of
@@ -136,7 +137,11 @@ class ProgramsCluster(Cluster):
     @classmethod
     def probe(cls) -> Mapping[str, str | None]:
         missing = dict.fromkeys(_SCARCE, "simulated programs share this machine's memory and use no virtual CPU time")
-        return {**dict.fromkeys((*CAPABILITIES, "aimed-faults")), **missing, "available": _unavailable_reason()}
+        return {
+            **dict.fromkeys((*CAPABILITIES, *DISRUPTION_CAPABILITIES, EXCHANGES, "aimed-faults")),
+            **missing,
+            "available": _unavailable_reason(),
+        }
 
     @classmethod
     def sweep(cls) -> list[str]:

@@ -7,6 +7,7 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from splitbrain.harness.clusters.supervised.control import Control
+from splitbrain.harness.clusters.supervised.dependencies import Dependencies
 from splitbrain.harness.contracts.cluster import Drops, Shape
 from splitbrain.harness.contracts.errors import UsageError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
@@ -27,13 +28,12 @@ class _Cut:
     did: str
 
 
-class Network:
+class Network(Dependencies):
     """The capability to inject network faults between simulated programs. If a partition blocks data, the sender's TCP
     keeps retransmitting the data until the partition is healed."""
 
     def __init__(self, control: Control, nodes: Sequence[str]) -> None:
-        self._control = control
-        self._nodes = nodes
+        super().__init__(control, nodes)
         self._cut: dict[str, _Cut] = {}
         self._shaped: dict[str, list[Link]] = {}
 
@@ -60,7 +60,7 @@ class Network:
         """See `harness.contracts.cluster.Network`. Counts the packets that the fault blocked, lost or delayed."""
         cut, shaped = self._cut.pop(fault, None), self._shaped.pop(fault, [])
         if cut is None and not shaped:
-            return {}
+            return await super().mend(fault)
         counts = {(source, dest): count for source, dest, count in self._control.ask("mend", fault=fault)["links"]}
         evidence = self._restored(cut, counts) if cut else {}
         for source, dests in _grouped(shaped, (), by=0).items():

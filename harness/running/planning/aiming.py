@@ -21,6 +21,7 @@ from splitbrain.harness.contracts.nemesis import (
     ChoosesLate,
     CutsLinks,
     FaultImpact,
+    MeetsSystem,
     MeetsTarget,
     Nemesis,
     TooFewNodes,
@@ -39,6 +40,8 @@ def aimed(nemesis: Nemesis, system: System, options: Mapping[str, Any]) -> Nemes
     Raises `UsageError` for an unknown role or node.
     """
     family = nemesis.family
+    if isinstance(nemesis, MeetsSystem):
+        nemesis.meet_system(system)
     spared = _named(system, family, SPARE, options.get(SPARE) or [])
     kinds = (family, *description_of(nemesis).like)
     allowed = [node.name for node in system.nodes if not any(map(node.is_spared, kinds)) and node.name not in spared]

@@ -77,7 +77,7 @@ def test_everything_is_available_everywhere() -> None:
         SimCluster.probe()[power] is None
         for power in ("available", "partition", *PACKETS, "kill", "pause", "clock", "disk-full", "corrupt")
     )
-    assert set(SimCluster.probe()) == {"available", *CAPABILITIES}
+    assert set(SimCluster.probe()) >= {"available", *CAPABILITIES}
     assert SimCluster.sweep() == []
 
 

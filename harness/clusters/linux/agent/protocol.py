@@ -25,12 +25,13 @@ from typing import Any, Protocol
 
 from splitbrain.harness.contracts import errors
 from splitbrain.harness.contracts.cluster import Corruption, Impairment, Shape
+from splitbrain.harness.contracts.dependencies import Disruption
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.system import Command, Exit, Finished
 
 METHODS: Mapping[str, tuple[str, ...]] = {
-    "network": ("cut", "reject", "shape", "mend"),
+    "network": ("cut", "reject", "shape", "dependencies", "disrupt", "mend"),
     "processes": ("kill", "signal", "start", "pause", "resume", "alive"),
     "clocks": ("skew", "drift", "offsets"),
     "limits": ("limit", "lift"),
@@ -45,7 +46,7 @@ _FDS_MAX = 16
 _CHUNK = 65536
 
 _CLASSES: Mapping[str, Any] = {
-    cls.__name__: cls for cls in (Evidence, Shape, Impairment, Corruption, Command, Finished, Exit)
+    cls.__name__: cls for cls in (Evidence, Shape, Disruption, Impairment, Corruption, Command, Finished, Exit)
 }
 
 _BUILTIN_ERRORS = (

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from splitbrain.harness.clusters.linux.agent.remote import Agent
 from splitbrain.harness.contracts.cluster import Corruption, Drops, Impairment, Shape
+from splitbrain.harness.contracts.dependencies import Dependency, Disruption
 from splitbrain.harness.contracts.faults import Evidence
 
 
@@ -23,6 +24,12 @@ class RemoteNetwork:
 
     async def shape(self, fault: str, nodes: Sequence[str], shape: Shape) -> Mapping[str, Evidence]:
         return await self._agent.evidence("network.shape", fault, nodes, shape)
+
+    async def dependencies(self) -> Sequence[Dependency]:
+        return [(caller, callee) for caller, callee in await self._agent.call("network.dependencies")]
+
+    async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
+        return await self._agent.evidence("network.disrupt", fault, links, disruption)
 
     async def mend(self, fault: str) -> Mapping[str, Evidence]:
         return await self._agent.evidence("network.mend", fault)

@@ -1,6 +1,6 @@
 """The daemon that delays packets from this network namespace to the given peers.
 
-Usage: `python3 -m splitbrain.harness.clusters.linux.delays TABLE OWNER PEER...`
+Usage: `python3 -m splitbrain.harness.clusters.linux.delays TABLE OWNER PEER...`. `table.queue_to` describes a peer.
 
 Each input line is a JSON object with the fields of a `Shape`, such as `delay_ms`. The daemon applies these settings and
 replies with a line of packet counters. When the input ends, for example because the parent has exited, the daemon sends
@@ -36,7 +36,7 @@ class Daemon:
         self.schedule = Schedule()
         self.queue = Queue()
         self._copies = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
-        self._copies.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, table.COPY)
+        self._copies.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, table.copy_priority(peers))
         with suppress(OSError):  # not permitted in a user namespace
             self._copies.setsockopt(socket.SOL_SOCKET, _SEND_BUFFER_FORCE, _SEND_BYTES)
         self._copies.setblocking(False)

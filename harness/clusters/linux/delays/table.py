@@ -43,6 +43,12 @@ priority keeps them from being queued again.
 tc reads this priority as a class of a nonexistent qdisc.
 """
 
+_EARLY_COPY = COPY + 1
+"""The priority of the copies of a daemon that selects packets by port.
+
+Such a daemon sees packets first, and its copies then pass through any other daemon, so that the delays add up.
+"""
+
 CHAIN = "output"
 PRIORITY = -150
 
@@ -52,19 +58,28 @@ _NEW_TABLE, _NEW_CHAIN, _NEW_RULE = (_NFTABLES << 8 | kind for kind in (0, 3, 6)
 _OWNED = 2
 _LOCAL_OUT = 3
 _REGISTER = 1
-_EQUAL, _DIFFERENT = 0, 1
+_EQUAL, _DIFFERENT, _AT_MOST, _AT_LEAST = 0, 1, 3, 5
 _NETWORK_HEADER, _DESTINATION = 1, 16
-_META_PRIORITY = 2
+_TRANSPORT_HEADER, _SOURCE_PORT = 2, 0
+_META_PRIORITY, _META_PROTOCOL = 2, 16
 _BYPASS = 1
+
+
+def copy_priority(peers: Sequence[str]) -> int:
+    """Returns the priority that marks the copies of the packets for `peers`."""
+    return _EARLY_COPY if any(":" in peer for peer in peers) else COPY
 
 
 def queue_to(name: str, owner: str, peers: Sequence[str], queue: int) -> socket.socket:
     """Creates a table that sends packets for `peers` to the queue numbered `queue`. Returns the netlink socket that
-    owns the table. Closing the socket removes the table. Raises OSError."""
+    owns the table. Closing the socket removes the table. Raises OSError.
+
+    A peer is an address, or `ADDRESS:FIRST-LAST` to select only the TCP packets from a range of local ports.
+    """
     netlink = opened()
     family = socket.AF_INET
     table = text(1, name)
-    hook = nested(4, number(1, _LOCAL_OUT), number(2, PRIORITY))
+    hook = nested(4, number(1, _LOCAL_OUT), number(2, PRIORITY - (copy_priority(peers) - COPY)))
     parts = [
         message(_NEW_TABLE, ACK | CREATE, family, 0, table + number(2, _OWNED)),
         message(_NEW_CHAIN, ACK | CREATE, family, 0, table + text(3, CHAIN) + hook + text(7, "filter")),
@@ -81,19 +96,32 @@ def queue_to(name: str, owner: str, peers: Sequence[str], queue: int) -> socket.
 
 def _rule(peer: str, owner: str, queue: int) -> bytes:
     target = struct.pack("=HHHxx", queue, 1, _BYPASS)
+    address, _, ports = peer.partition(":")
     expressions = nested(
         4,
         _expression("meta", number(1, _REGISTER) + number(2, _META_PRIORITY)),
-        _expression("cmp", _compare(_DIFFERENT, struct.pack("=I", COPY))),
+        *(_expression("cmp", _compare(_DIFFERENT, struct.pack("=I", own))) for own in {COPY, copy_priority([peer])}),
         _expression(
             "payload", number(1, _REGISTER) + number(2, _NETWORK_HEADER) + number(3, _DESTINATION) + number(4, 4)
         ),
-        _expression("cmp", _compare(_EQUAL, socket.inet_aton(peer))),
+        _expression("cmp", _compare(_EQUAL, socket.inet_aton(address))),
+        *(_from_ports(*map(int, ports.split("-"))) if ports else ()),
         _expression("counter", b""),
         _expression("target", text(1, "NFQUEUE") + number(2, 3) + attribute(3, target)),
     )
     comment = owner.encode()[:127] + b"\0"
     return text(2, CHAIN) + expressions + attribute(7, bytes([0, len(comment)]) + comment)
+
+
+def _from_ports(first: int, last: int) -> list[bytes]:
+    source_port = number(1, _REGISTER) + number(2, _TRANSPORT_HEADER) + number(3, _SOURCE_PORT) + number(4, 2)
+    return [
+        _expression("meta", number(1, _REGISTER) + number(2, _META_PROTOCOL)),
+        _expression("cmp", _compare(_EQUAL, bytes([socket.IPPROTO_TCP]))),
+        _expression("payload", source_port),
+        _expression("cmp", _compare(_AT_LEAST, struct.pack("!H", first))),
+        _expression("cmp", _compare(_AT_MOST, struct.pack("!H", last))),
+    ]
 
 
 def _expression(name: str, data: bytes) -> bytes:

@@ -30,7 +30,7 @@ def kernel(monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[..., FakeTc]]:
         forget()
         made = FakeTc(**has)
         monkeypatch.setattr(commands, "run", made.run)
-        monkeypatch.setattr(packets, "_queueing_problem", lambda: None)
+        monkeypatch.setattr(packets, "queueing_problem", lambda: None)
         return made
 
     yield boot
@@ -113,7 +113,7 @@ def test_where_a_second_netem_is_refused_a_program_copies(kernel: Callable[..., 
 
 def test_what_neither_can_do_is_said(kernel: Callable[..., FakeTc], monkeypatch: pytest.MonkeyPatch) -> None:
     kernel(mixes=False)
-    monkeypatch.setattr(packets, "_queueing_problem", lambda: "no NFQUEUE")
+    monkeypatch.setattr(packets, "queueing_problem", lambda: "no NFQUEUE")
     monkeypatch.setattr(packets.nft, "problem", lambda family: None)
     found = packets.problems()
     assert found["delay"] is None and found["reorder"] is None
@@ -122,6 +122,6 @@ def test_what_neither_can_do_is_said(kernel: Callable[..., FakeTc], monkeypatch:
         "and its packets cannot be queued to a program instead: no NFQUEUE"
     )
     kernel(netem=False)
-    monkeypatch.setattr(packets, "_queueing_problem", lambda: "no NFQUEUE")
+    monkeypatch.setattr(packets, "queueing_problem", lambda: "no NFQUEUE")
     found = packets.problems()
     assert "has no netem" in str(found["delay"]) and found["duplicate"] == found["delay"]

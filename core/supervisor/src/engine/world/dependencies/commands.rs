@@ -22,7 +22,7 @@ fn disruption(command: &Value) -> Result<Disruption, String> {
         "stall" => Disruption::Stall,
         "reset" => Disruption::Reset,
         "vanish" => Disruption::Vanish(Side::Server),
-        "vanish-client" => Disruption::Vanish(Side::Client),
+        "vanish-caller" => Disruption::Vanish(Side::Client),
         "dns" => Disruption::Lookups(Lookup::Failed),
         "dns-timeout" => Disruption::Lookups(Lookup::Unanswered),
         other => return Err(format!("kind: unknown disruption {other:?}")),
@@ -33,8 +33,8 @@ fn action(command: &Value) -> Result<Action, String> {
     Ok(match command["action"].as_str().unwrap_or_default() {
         "delay" => Action::Delay,
         "lose" => Action::Lose,
-        "pause-client" => Action::Pause(Side::Client),
-        "pause-server" => Action::Pause(Side::Server),
+        "pause-caller" => Action::Pause(Side::Client),
+        "pause-callee" => Action::Pause(Side::Server),
         other => return Err(format!("action: unknown action {other:?}")),
     })
 }
@@ -48,7 +48,9 @@ impl World {
         Ok(match command["do"].as_str().unwrap_or_default() {
             "dependencies" => {
                 let mut links = self.dependencies.exchanges.links_since(since);
-                links.extend(self.open_flows().iter().map(|(flow, _)| flow.link));
+                if command["idle"] == true {
+                    links.extend(self.open_flows().iter().map(|(flow, _)| flow.link));
+                }
                 links.into_iter().map(|link| json!(self.names_of(link))).collect()
             }
             "disrupt" => {
@@ -92,6 +94,6 @@ impl World {
     fn describe_message(&self, hit: Option<&Hit>) -> Value {
         let Some(Hit { flow, bytes, at, ended, .. }) = hit else { return Value::Null };
         let ([client, server], after_ms) = (self.names_of(flow.link), ended.map(|end| (end - at) as f64 / 1e6));
-        json!({"client": client, "server": server, "port": flow.port, "bytes": bytes, "after_ms": after_ms})
+        json!({"caller": client, "callee": server, "port": flow.port, "bytes": bytes, "after_ms": after_ms})
     }
 }

@@ -1,0 +1,100 @@
+"""The base class of the nemeses whose faults affect a dependency. It implements the options `callers` and `callees`."""
+
+from __future__ import annotations
+
+import random as _random
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, ClassVar
+
+from splitbrain.harness.contracts import options
+from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.dependencies import CLIENTS, Dependency
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import Evidence, Injection, Status
+from splitbrain.harness.contracts.nemesis import AlwaysSkipped
+from splitbrain.harness.contracts.suggestions import did_you_mean, listed
+from splitbrain.harness.contracts.system import System
+
+LINKS = "links"
+"""The parameter of a fault that lists its dependencies. A nemesis chooses them just before the injection."""
+
+
+class OnDependencies:
+    """A nemesis whose faults affect the connections from some nodes to others.
+
+    Args:
+        interval: mean duration of a fault, and of the pause before the next one, such as `10s`.
+        callers: the roles or nodes that open the connections; by default, any node.
+        callees: the roles or nodes that accept the connections; by default, any node.
+    """
+
+    family: ClassVar[str]
+    allows_clients: ClassVar[bool] = False
+    """Whether `callers` may name the workload's clients."""
+
+    def __init__(self, *, interval: float | str = 10, callers: Any = None, callees: Any = None) -> None:
+        self.interval_s = options.interval(self.family, interval)
+        self.callers, self.callees = self._names("callers", callers), self._names("callees", callees)
+        self._others: Sequence[str] = ()
+
+    def meet_system(self, system: System) -> None:
+        """Resolves the roles in the options. Raises `UsageError` for an unknown name."""
+        self.system = system
+        for option, names in (("callers", self.callers), ("callees", self.callees)):
+            clients = [CLIENTS] if option == "callers" and self.allows_clients else []
+            known = list(dict.fromkeys([*filter(None, system.roles), *system.names, *clients]))
+            if unknown := [name for name in names if name not in known]:
+                raise UsageError(
+                    f"{self.family}: {option}: there is no role or node {unknown[0]!r}: "
+                    f"{did_you_mean(unknown[0], known)}expected one of {listed(known)}"
+                )
+
+    def isolate_from(self, others: Sequence[str]) -> None:
+        """See `harness.contracts.nemesis.CutsLinks`."""
+        self._others = others
+
+    def check_nodes(self, nodes: Sequence[str]) -> None:
+        """Raises `AlwaysSkipped` if no fault could ever affect a dependency."""
+        if not self.candidates(nodes):
+            raise AlwaysSkipped(
+                f"{self.family} needs a caller and a different callee, neither of which is spared: "
+                "add nodes, change `callers` or `callees`, or choose another fault"
+            )
+
+    def candidates(self, nodes: Sequence[str]) -> list[Dependency]:
+        """Returns the dependencies that a fault may affect. One end of each is among `nodes`."""
+        allowed = {*nodes, *self._others, CLIENTS}
+        return [link for link in self.named_links() if allowed.issuperset(link) and not set(link).isdisjoint(nodes)]
+
+    def named_links(self) -> list[Dependency]:
+        """Returns the dependencies that the options `callers` and `callees` allow."""
+        callers, callees = (self.system.select(names or self.system.names) for names in (self.callers, self.callees))
+        callers += [CLIENTS] if self.allows_clients and CLIENTS in self.callers else []
+        return [(caller, callee) for caller in callers for callee in callees if caller != callee]
+
+    async def setup(self, cluster: Cluster) -> None:
+        """Does nothing."""
+
+    async def teardown(self, cluster: Cluster) -> None:
+        """Does nothing, because the cluster removes any remaining network faults when it shuts down."""
+
+    def _names(self, option: str, raw: Any) -> tuple[str, ...]:
+        names = [raw] if isinstance(raw, str) else raw
+        if raw is not None and not (isinstance(names, list | tuple) and names and all(type(n) is str for n in names)):
+            raise UsageError(f"{self.family}: {option} must be a role, a node or a list of them, not {raw!r}")
+        return tuple(names or ())
+
+
+def pick(candidates: Sequence[Dependency], in_use: Iterable[Dependency], seed: int) -> Dependency:
+    """Returns a random candidate that is in use, or any candidate if none is."""
+    used = set(in_use)
+    return _random.Random(seed).choice([link for link in candidates if link in used] or candidates)
+
+
+def links_of(draw: Mapping[str, Any]) -> list[Dependency]:
+    return [(caller, callee) for caller, callee in draw.get(LINKS, ())]
+
+
+def skipped(links: Sequence[Dependency], why: str) -> Injection:
+    """Returns the result of a fault that found nothing to affect."""
+    return Injection({"nodes": []}, {callee: Evidence(Status.SKIPPED, why=why) for _, callee in links})
