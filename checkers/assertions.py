@@ -57,12 +57,13 @@ class Assertions:
                 f"an assertion of {unreadable[0].node or 'a node'} could not be read: {unreadable[0].value.get('text')}"
             )
             return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, why)
+        if nodes := dict.fromkeys(str(op.node) for op in messages if op.value.get("type") == "truncated"):
+            why = f"a process on {', '.join(nodes)} overwrote another's output, so assertions may be missing"
+            return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, f"{why}: use an SDK that appends to its file")
         if not known and not messages:
             why = "no program reported anything through an Antithesis SDK"
             return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, why)
         why = f"{count(reached, 'assertion')} held" + (f"; {missed:,} not hit in this run" if missed else "")
-        if nodes := dict.fromkeys(str(op.node) for op in messages if op.value.get("type") == "truncated"):
-            why += f"; a process on {', '.join(nodes)} overwrote another's output, so assertions may be missing"
         return Result(Verdict.PASS, ASSERTIONS, (), stats, why)
 
 

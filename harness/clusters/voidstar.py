@@ -1,15 +1,11 @@
-"""Provides the library that replaces the native library of the Antithesis SDKs in an image. Its source is
-core/python/voidstar/lib.rs."""
+"""Provides the native library of the Antithesis SDKs to nodes. Its source is core/python/voidstar/lib.rs."""
 
 from __future__ import annotations
 
-import hashlib
-import os
 from pathlib import Path
 
 from splitbrain.harness import _core
-from splitbrain.harness.contracts import files
-from splitbrain.harness.contracts.errors import ClusterError
+from splitbrain.harness.clusters.helper_files import cached
 
 PATH = "/usr/lib/libvoidstar.so"
 """The fixed path from which the Antithesis SDKs load their native library."""
@@ -17,14 +13,10 @@ PATH = "/usr/lib/libvoidstar.so"
 
 def library() -> Path:
     """Returns the path of the library on this machine, and writes the file if necessary. Raises `ClusterError`."""
-    path = files.cache() / f"voidstar-{hashlib.sha256(_core.VOIDSTAR).hexdigest()[:16]}" / Path(PATH).name
-    try:
-        if not path.is_file():
-            path.parent.mkdir(parents=True, exist_ok=True)
-            partial = path.with_suffix(f".{os.getpid()}")
-            partial.write_bytes(_core.VOIDSTAR)
-            partial.chmod(0o755)
-            partial.replace(path)
-    except OSError as problem:
-        raise ClusterError(f"cannot write {path}: {problem.strerror}") from problem
-    return path
+    return cached("voidstar", Path(PATH).name, _core.VOIDSTAR)
+
+
+def install(directory: Path) -> None:
+    """Puts the library into a simulated node's directory for SDK output. The node then sees it at `PATH`."""
+    (file := directory / Path(PATH).name).write_bytes(_core.VOIDSTAR)
+    file.chmod(0o755)

@@ -1,16 +1,20 @@
 //! A replacement for `libvoidstar.so`, the native library of the Antithesis SDKs.
 //!
-//! An SDK that finds this library does not write to its output file. Some images contain the vendor's stub, which
-//! discards all messages, and programs in them may be linked against it. This library is mounted over the stub, and
-//! appends the messages to the file that the SDK would have used. It collects no coverage.
+//! An SDK that finds this library calls it instead of writing to the file that an environment variable names. Its
+//! messages then arrive even if `su`, `sudo` or `env -i` has removed that variable, and no SDK truncates the file. The
+//! library also replaces the vendor's stub, which discards all messages. It collects no coverage.
 //!
 //! `build.rs` compiles this file on its own. The library is not linked against a C library. It uses the C library that
 //! the program has loaded, so it works with both glibc and musl.
 #![no_std]
 
-use core::ffi::{c_char, c_int, c_uint, c_void};
+use core::ffi::{c_char, c_int, c_uint, c_void, CStr};
 
 const O_WRONLY_CREAT_APPEND_CLOEXEC: c_int = 0o1 | 0o100 | 0o2000 | 0o2000000;
+
+/// The output directory of a node in the simulator and in Docker, each with the file that all programs may append to.
+const OUTPUTS: [(&CStr, &CStr); 2] =
+    [(c"/splitbrain.d/sdk/", c"/splitbrain.d/sdk/sdk.jsonl"), (c"/.splitbrain/sdk/", c"/.splitbrain/sdk/sdk.jsonl")];
 
 /// A lease that lets instrumented code skip reporting the next million hits of a coverage edge. Bits 0 to 19 are the
 /// hits that remain, bits 20 to 39 the hits granted, and the rest is the epoch.
@@ -28,6 +32,7 @@ extern "C" {
     fn getenv(name: *const c_char) -> *const c_char;
     fn getrandom(buffer: *mut c_void, length: usize, flags: c_uint) -> isize;
     fn open(path: *const c_char, flags: c_int, ...) -> c_int;
+    fn strncmp(one: *const c_char, other: *const c_char, length: usize) -> c_int;
     fn writev(fd: c_int, parts: *const IoVec, count: c_int) -> isize;
 }
 
@@ -43,11 +48,21 @@ fn panic(_: &core::panic::PanicInfo<'_>) -> ! {
 /// `data` must point to `length` readable bytes.
 #[no_mangle]
 pub unsafe extern "C" fn fuzz_json_data(data: *const c_void, length: usize) {
-    let path = getenv(c"ANTITHESIS_SDK_LOCAL_OUTPUT".as_ptr());
-    let fd = if path.is_null() { -1 } else { open(path, O_WRONLY_CREAT_APPEND_CLOEXEC, 0o666 as c_uint) };
-    if fd >= 0 {
-        writev(fd, [IoVec(data, length), IoVec(c"\n".as_ptr().cast(), 1)].as_ptr(), 2);
-        close(fd);
+    let append = |path: *const c_char| {
+        let fd = open(path, O_WRONLY_CREAT_APPEND_CLOEXEC, 0o666 as c_uint);
+        if fd >= 0 {
+            writev(fd, [IoVec(data, length), IoVec(c"\n".as_ptr().cast(), 1)].as_ptr(), 2);
+            close(fd);
+        }
+        fd >= 0
+    };
+    let named = getenv(c"ANTITHESIS_SDK_LOCAL_OUTPUT".as_ptr());
+    let mut is_read = false;
+    if !named.is_null() && append(named) {
+        is_read = OUTPUTS.iter().any(|(directory, _)| strncmp(named, directory.as_ptr(), directory.count_bytes()) == 0);
+    }
+    if !is_read {
+        OUTPUTS.iter().any(|(_, shared)| append(shared.as_ptr()));
     }
 }
 

@@ -2,6 +2,7 @@
 
 The directory is not part of the node's disk, so a power loss or a disk fault loses no message. Each start of a program
 gets a new file, because some SDKs truncate their file when they open it. Scripts append to the shared `sdk.jsonl`.
+If a simulated program tries to overwrite `NAME.jsonl`, the simulator gives it a new file, such as `NAME+1.jsonl`.
 
 The directory is untrusted: it may contain links, pipes, malformed lines and huge files. This module needs only the
 standard library, so that agents can use it.
@@ -40,7 +41,7 @@ files.
 """
 
 _MARK_BYTES = 4096
-_FILE = re.compile(r"(.+?)(?:\.([0-9]{1,9}))?\.jsonl")
+_FILE = re.compile(r"(.+?)(?:\.([0-9]{1,9}))?(?:\+[0-9]+)?\.jsonl")
 _MESSAGE = re.compile(r'\{\s*"(?:antithesis_[a-z]+|splitbrain_stop_faults)"\s*:')
 _ASSERT = "antithesis_assert"
 
@@ -122,7 +123,9 @@ class Reader:
         with suppress(OSError):
             for name in os.listdir(self._directory):  # noqa: PTH208 - this runs many times a second
                 if match := _FILE.fullmatch(name):
-                    starts.setdefault("" if name == SHARED else match[1], []).append((int(match[2] or 0), name))
+                    starts.setdefault("" if f"{match[1]}.jsonl" == SHARED and not match[2] else match[1], []).append(
+                        (int(match[2] or 0), name)
+                    )
         return [
             (program, name)
             for program, files in sorted(starts.items())

@@ -50,7 +50,7 @@ class SdkObserver:
         try:
             reports = await self._cluster.reports(last)
         except (HarnessError, OSError) as problem:
-            if last and self._seen:
+            if last:
                 self._journal.mark(SDK, {"type": "unreadable", "text": str(problem)})
             _log.warning("cannot read the assertions of the nodes: %s", problem)
             return
