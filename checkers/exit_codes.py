@@ -70,6 +70,8 @@ def _outcome(completed: Operation | None) -> str:
 
 def _unproven(planned: Mapping[str, Any], succeeded: set[str], started: set[str]) -> str:
     """Checks that enough test commands succeeded for a pass. Returns the problem, or an empty string."""
+    if not started and planned.get("all") == []:
+        return "there is nothing to run: add `test` or `client` to the settings"
     if not started:
         return "no test command was executed"
     if planned.get("load") and succeeded.isdisjoint(planned["load"]):

@@ -51,7 +51,7 @@ def _is_family(value: Any) -> bool:
     return isinstance(value, str)
 
 
-_FAMILIES = list_of("fault families", _is_family)
+FAMILIES = list_of("fault families", _is_family)
 _PATTERNS = list_of("regular expressions", _is_pattern)
 
 
@@ -69,7 +69,7 @@ class NoCrash:
     def __init__(
         self,
         *,
-        faults: Annotated[Sequence[str] | None, Takes(_FAMILIES)] = None,
+        faults: Annotated[Sequence[str] | None, Takes(FAMILIES)] = None,
         expected: Annotated[Sequence[str] | None, Takes(_PATTERNS)] = None,
     ) -> None:
         self._faults = faults

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import ClassVar
 
 from splitbrain.harness.contracts.command_suite import WORKLOAD
-from splitbrain.harness.contracts.observations import ASSERTIONS, EXIT_CODES, NO_CRASH
+from splitbrain.harness.contracts.observations import ASSERTIONS, EXIT_CODES, HEALTHY, NO_CRASH
 from splitbrain.harness.contracts.options import number
 from splitbrain.workloads.idle import Idle
 
@@ -24,7 +24,7 @@ class Commands(Idle):
 
     name: ClassVar[str] = WORKLOAD
     model: ClassVar[str] = WORKLOAD
-    expectations: ClassVar[Sequence[str]] = (EXIT_CODES, ASSERTIONS, NO_CRASH)
+    expectations: ClassVar[Sequence[str]] = (EXIT_CODES, ASSERTIONS, NO_CRASH, HEALTHY)
 
     def __init__(self, *, rate: float = 5, concurrency: int = 10) -> None:
         super().__init__(concurrency=concurrency)

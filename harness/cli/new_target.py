@@ -5,17 +5,20 @@ from __future__ import annotations
 import os
 import shlex
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from importlib import resources
 from pathlib import Path
+from typing import Any
 
 import yaml
 
 from splitbrain.harness.cli import ci_job
 from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.observations import EXIT_CODES, HEALTHY, NO_CRASH
 from splitbrain.harness.running.planning import target_files
+from splitbrain.harness.running.planning.compose_starter import Starter
 
 TEMPLATES = "splitbrain.harness.templates"
 
@@ -66,21 +69,26 @@ claims:
 """
 
 COMPOSE = """
-# Crashes and violated assertions fail every run. Antithesis test templates in the images run by themselves.
+# Every run reports crashes, violated assertions, and services that do not become healthy again after the faults.
+# Antithesis test templates run by themselves. A run can pass only if it has a load: a test command or a client.
+"""
+
+_TESTS = """
 # Each of these commands runs in a service while faults are injected, and must exit with 0.
 test:
   # - {{{node}, command: /path/to/load-test}}
   # - {{{node}, command: /path/to/check-results, when: final}}
+  # - {{service: NAME}}  # a service whose own command runs the tests
+"""
 
+_CLIENT = """
 # A client sends generated operations to these services, and the results must be linearizable.
-{client}"""
+"""
 
 COMPOSE_CLAIMS = """\
 # splitbrain gate claims.yaml
 defaults: {{target: {name}.yaml, time: 10s, seeds: 5}}
 claims:
-  - {{id: survives-partitions, nemeses: [{{name: partition, interval: 2s}}], expect: no-crash}}
-  - {{id: survives-kills, nemeses: [{{name: kill, interval: 2s}}], expect: no-crash}}
 """
 
 
@@ -101,19 +109,53 @@ def write(folder: Path, language: str, client: str, own: str | None) -> str:
 def write_for_compose(folder: Path, compose: Path, language: str, client: str | None) -> str:
     """Creates a test project for the system in a compose file, and returns instructions for the next steps.
 
-    The compose file is not changed. If `client` is None, the client settings are commented out. Raises `PlanError` if
-    the compose file is invalid.
+    The compose file is not changed, and the settings that it has are copied. If `client` is None, the client settings
+    are commented out. Raises `PlanError` if the compose file is invalid.
     """
-    ports = plugins.load("definitions", target_files.COMPOSE).outline(compose)
-    role = next((role for role in reversed(ports) if ports[role]), list(ports)[-1])
-    described, sources, builds = _client(language, client or "http")
-    described = _yaml(clients=role, port=next(iter(ports[role]), 8080)) + described
-    settings = _yaml(compose=os.path.relpath(compose, folder)) + COMPOSE.format(
-        node=_yaml(node=list(ports)[-1]).strip(),
-        client=described if client else "".join(f"# {line}\n" for line in described.splitlines()),
+    starter: Starter = plugins.load("definitions", target_files.COMPOSE).starter(
+        compose, folder, finds_tests=not client
     )
-    claims = CLAIMS if client else COMPOSE_CLAIMS
-    return _write(folder, settings, claims.format(name=folder.name), sources, builds, compose)
+    kept, ports = _plain(starter.settings), starter.ports
+    if client and "client" in kept:
+        raise UsageError(f"{compose} already has a client: leave out --client")
+    role = next((role for role in reversed(list(ports)) if ports[role]), list(ports)[-1])
+    described, sources, builds = _client(language, client or "http")
+    usual = {"clients": role, "port": next(iter(ports[role]), 8080)}
+    described = "".join(_yaml(**{name: one}) for name, one in usual.items() if name not in kept) + described
+    settings = _yaml(**{name: one for name, one in kept.items() if one or name != "test"}) + COMPOSE
+    if not kept.get("test"):
+        settings += _TESTS.format(node=_yaml(node=list(ports)[-1]).strip())
+    if "client" not in kept:
+        settings += _CLIENT + (described if client else "".join(f"# {line}\n" for line in described.splitlines()))
+    faults = ["partition", "kill"] if starter.can_partition else ["kill"]
+    claims = COMPOSE_CLAIMS.format(name=folder.name) + "".join(
+        f"  - {{id: {expect}-after-{fault}, nemeses: [{{name: {fault}, interval: 2s}}], expect: {expect}}}\n"
+        for fault in faults
+        for expect in _expectations(kept | ({"client": {}} if client else {}))
+    )
+    guessed = "".join(f"the service {name} is taken to be the test: see `test`\n" for name in starter.guessed)
+    return guessed + _write(folder, settings, claims, sources, builds, compose, faults=faults)
+
+
+def _expectations(settings: Mapping[str, Any]) -> list[str]:
+    """Returns the checkers that a gate can apply to the default workload of a compose file with these settings."""
+    found, tests = [NO_CRASH, HEALTHY], settings.get("test") or []
+    if isinstance(client := settings.get("client"), Mapping):
+        workload = next(iter(client.get("http") or client.get("workloads") or ["read-write"]))
+        own = [one for one in settings.get("claims") or () if isinstance(one, str)]
+        found += own or plugins.load("workloads", workload).expectations[: 0 if settings.get("claims") else 1]
+        tests = [one for one in tests if isinstance(one, Mapping) and one.get("when") == "final"]
+    found += [EXIT_CODES] if tests else []
+    return [name for name in dict.fromkeys(found) if name not in (settings.get("drop_claims") or ())]
+
+
+def _plain(value: Any) -> Any:
+    """Returns a value that was read from YAML with only the built-in types, which can be written again."""
+    if isinstance(value, Mapping):
+        return {_plain(name): _plain(inner) for name, inner in value.items()}
+    if isinstance(value, list | tuple):
+        return list(map(_plain, value))
+    return next((kind(value) for kind in (bool, int, float, str) if isinstance(value, kind)), value)
 
 
 def _client(language: str, kind: str) -> tuple[str, dict[str, str], list[str]]:
@@ -128,11 +170,18 @@ def _client(language: str, kind: str) -> tuple[str, dict[str, str], list[str]]:
 
 
 def _write(
-    folder: Path, target: str, claims: str, sources: Mapping[str, str], builds: list[str], compose: Path | None = None
+    folder: Path,
+    target: str,
+    claims: str,
+    sources: Mapping[str, str],
+    builds: list[str],
+    compose: Path | None = None,
+    *,
+    faults: Sequence[str] = ("partition", "kill"),
 ) -> str:
     if folder.exists():
         raise UsageError(f"{folder} already exists: choose another name")
-    run = f"splitbrain run {folder.name}.yaml --nemesis partition,kill --interval 2s --time 20s"
+    run = f"splitbrain run {folder.name}.yaml --nemesis {','.join(faults)} --interval 2s --time 20s"
     texts = {
         f"{folder.name}.yaml": "".join(f"# {line}\n" for line in (*builds, run)) + target,
         "claims.yaml": claims,

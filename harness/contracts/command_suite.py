@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal, Protocol, runtime_checkable
 
 from splitbrain.harness.contracts.system import PlacedCommand
@@ -45,12 +45,14 @@ class CommandSuite:
 
     If `awaits_setup` is true, nothing starts until a program reports that the setup is complete. `timeout_s` applies
     separately to three stages: the setup with the first command, the commands still running after the load, and the
-    final commands.
+    final commands. `ports` has the ports on which nodes without a health check must accept connections again after
+    the faults.
     """
 
     commands: tuple[SuiteCommand, ...] = ()
     awaits_setup: bool = False
     timeout_s: float = TIMEOUT_S
+    ports: Mapping[str, int] = field(default_factory=dict)
 
 
 @runtime_checkable
@@ -59,6 +61,15 @@ class HasCommandSuite(Protocol):
 
     def command_suite(self, nodes: Sequence[str]) -> CommandSuite:
         """Returns the test commands for `nodes`. Raises `UsageError` if a command cannot run on those nodes."""
+        ...
+
+
+@runtime_checkable
+class HasCaveats(Protocol):
+    """A target that adds notes to the verdict."""
+
+    def caveats(self, nodes: Sequence[str]) -> list[str]:
+        """Returns notes on what the current run leaves untested."""
         ...
 
 

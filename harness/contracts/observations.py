@@ -9,6 +9,8 @@ concerned, and its value is one of these JSON objects:
                  "function": "Put", "details": "{...}", "program": "etcd"}
     sdk         {"type": "sdk", "language": "Go", "version": "0.9.0"}, or the type `unreadable` or `truncated`
     commands    {"all": ["a", "b"], "load": ["a"], "final": ["b"]}: the target's test commands, and those of this run
+    health      {"state": "unhealthy", "text": "it keeps exiting", "log": [...], "waited_s": 60.5}: a node after the
+                faults; the other states are `healthy` and `stopped`
 
 `expected` is true if the node's restart policy covers the exit. `start` is `confirmed` if the node had been seen to be
 ready, `assumed` if nothing checks its readiness, and `incomplete` if the system was not ready yet. An assertion with
@@ -31,9 +33,10 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 EXIT, ASSERTION, SDK, COMMANDS, COMMAND = "exit", "assertion", "sdk", "commands", "command"
+HEALTH = "health"
 
-NO_CRASH, ASSERTIONS, EXIT_CODES = "no-crash", "assertions", "exit-codes"
-DEFAULT_CLAIMS = (NO_CRASH, ASSERTIONS, EXIT_CODES)
+NO_CRASH, ASSERTIONS, EXIT_CODES, HEALTHY = "no-crash", "assertions", "exit-codes", "healthy"
+DEFAULT_CLAIMS = (NO_CRASH, ASSERTIONS, EXIT_CODES, HEALTHY)
 """The claims that are checked by default for every target.
 
 A target may disable them. Each claim has the name of its checker.

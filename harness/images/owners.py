@@ -44,7 +44,7 @@ def recorded(path: Path) -> tuple[tuple[int, int] | None, int]:
     """Returns the owner and the mode of a file, as `record` takes them. Raises OSError."""
     mode = path.stat().st_mode & 0o7777
     try:
-        user, group, octal = os.getxattr(path, ATTRIBUTE).decode().split(":") if sys.platform == "linux" else ()
+        user, group, octal = (os.getxattr(path, ATTRIBUTE) if sys.platform == "linux" else b"").decode().split(":")
         return (None if "*" in (user, group) else (int(user), int(group))), int(octal, 8)
     except (OSError, ValueError):
         return ROOT, mode

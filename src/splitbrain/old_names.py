@@ -193,6 +193,7 @@ RENAMED: dict[str, dict[str, str]] = {
         "pairs": "targets.compose.normalizing:pairs",
     },
     "targets.compose.merging": {"resolved": "released:with_extends_resolved"},
+    "targets.compose.planning": {"TEMPLATES": "targets.program.suite:TEMPLATES"},
     "targets.compose.project": {"interpolated": "targets.compose.environment:interpolated"},
     "harness.clusters.supervised.configuration": {"MODULES_CHARS": "released:MODULES_CHARS"},
     "harness.running.supervised.inner_harness": {"BEGIN_S": "released:BEGIN_S"},

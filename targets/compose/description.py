@@ -13,7 +13,16 @@ from splitbrain.harness.contracts.suggestions import listed, no_such
 from splitbrain.harness.running.planning import documents, target_files, withholding
 from splitbrain.harness.running.planning.documents import Document
 from splitbrain.harness.running.planning.literal_secrets import withheld
-from splitbrain.targets.compose import planning, provenance, references, secret_mounts, service_images, settings
+from splitbrain.targets.compose import (
+    planning,
+    provenance,
+    references,
+    secret_mounts,
+    service_images,
+    settings,
+    suite_planning,
+    suite_services,
+)
 from splitbrain.targets.compose.fields import SETTINGS
 from splitbrain.targets.compose.planned import PlannedService, escaped, role_of
 from splitbrain.targets.compose.project import Project
@@ -27,6 +36,7 @@ there is nothing to check. Add a test command, or a client and its claims:
   x-splitbrain:
     test:
       - {{node: {service}, command: /path/in/the/image}}  # must exit with 0
+      - {{service: {service}}}  # or a service whose own command runs the tests
 
 or
 
@@ -35,7 +45,7 @@ or
     client: {{python: client.py:Client}}
     claims: [linearizable]
 
-With `test: []`, only crashes and assertions are checked, as suits a system that generates its own load.
+With `test: []`, only crashes, assertions and health checks are judged, as suits a system with its own load.
 `splitbrain new target --from {file}` writes such settings to a separate file (see docs/compose.md)"""
 
 _log = logging.getLogger(__name__)
@@ -56,9 +66,10 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     )
     on_host = {key: one for key, one in given.items() if key == "client"}
     client = settings.validated(TestFields, on_host, document, folder=folder, as_typed=True)
+    suite_planning.check_services(chosen, project, document)
     _check_names(chosen, project, document)
     images = service_images.of(project, chosen.images, folder)
-    services = planning.planned(project, images, chosen.one_shot)
+    services = suite_planning.with_templates(project, planning.planned(project, images, chosen.one_shot))
     described = {
         "folder": str(folder),
         "files": list(dict.fromkeys(str(one.resolve()) for one in (project.files[0], file))),
@@ -84,10 +95,10 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     return withholding.with_secrets(target, secret_mounts.of(services.values(), project.files[0].parent), origins)
 
 
-def outline(file: Path) -> dict[str, list[int]]:
+def outline(file: Path, options: Mapping[str, Any] | None = None) -> dict[str, list[int]]:
     """Returns the declared ports of each role. A port range is represented by its first port. Raises `PlanError`."""
     roles: dict[str, list[int]] = {}
-    for name, service in settings.read(file, {})[0].content.services.items():
+    for name, service in settings.read(file, options or {})[0].content.services.items():
         for node in references.nodes_of(name, service):
             roles.setdefault(role_of(node), []).extend(first for first, _ in (*service.ports, *service.expose))
     return roles
@@ -128,7 +139,9 @@ def _serving(chosen: Settings, services: Mapping[str, PlannedService], document:
 
     Raises `PlanError` if those services have different roles.
     """
-    lasting = {name: one for name, one in services.items() if not one.one_shot and not one.tests} or services
+    tests = suite_services.nodes(chosen, services)
+    lasting = {name: one for name, one in services.items() if not (one.one_shot or one.tests or name in tests)}
+    lasting = lasting or dict(services)
     port = chosen.port if "port" in chosen.model_fields_set else None
     found = [name for name, one in lasting.items() if (one.has_port(port) if port else one.ports)] or list(lasting)
     if len(roles := dict.fromkeys(map(role_of, found))) > 1:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Collection, Mapping
 
@@ -21,8 +20,6 @@ from splitbrain.targets.compose.values import signal_number
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 """The default `PATH` for an image that does not set one."""
-
-TEMPLATES = "/opt/antithesis/test/v1"
 
 SPARING_LABELS = ("com.antithesis.exclude_from_faults", "com.antithesis.exclude.faults")
 """The labels and annotations that list the faults from which a service is exempt."""
@@ -128,7 +125,6 @@ def _planned(
             "no_new_privileges": service.no_new_privileges,
             "engine_options": _engine_options(project, name),
             "spared": spared,
-            "tests": _tests(image),
             "has_sdk_stub": image.find(voidstar.PATH) is not None,
         }
     )
@@ -199,15 +195,3 @@ def _spared(labels: Mapping[str, str | None]) -> list[str]:
         problem.fields = ("labels",)
         raise problem
     return sorted({family for word in words for family in _FAMILIES.get(word, (word,))})
-
-
-def _tests(image: Image) -> dict[str, bool]:
-    """Maps each file in the image's test templates, named as `TEMPLATE/NAME`, to True if the file is executable."""
-
-    def names(path: str) -> list[str]:
-        directory = image.find(path)
-        return sorted(os.listdir(directory)) if directory and directory.is_dir() else []  # noqa: PTH208 - only names
-
-    paths = [f"{template}/{name}" for template in names(TEMPLATES) for name in names(f"{TEMPLATES}/{template}")]
-    files = {path: image.find(f"{TEMPLATES}/{path}") for path in paths}
-    return {path: bool(file.stat().st_mode & 0o111) for path, file in files.items() if file and file.is_file()}

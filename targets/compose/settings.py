@@ -25,6 +25,8 @@ from splitbrain.targets.program.fields import TestFields
 COMPOSE = "compose"
 """The field in a separate settings file that holds the path of the compose file, or a list of files to merge."""
 
+INTERPOLATE = "interpolate"
+
 _Model = TypeVar("_Model", bound=BaseModel)
 
 
@@ -35,6 +37,7 @@ class Reading(Strict):
     - `ignore`: the fields, the services and the host paths of the bind mounts to leave out.
     - `join_networks`: whether to put all services on one network.
     - `images`: replacements for images, by the name of the image or of a service.
+    - `interpolate`: whether to replace the variables in a separate file as in the compose file.
     """
 
     profiles: Names = Field([])
@@ -42,6 +45,7 @@ class Reading(Strict):
     ignore: Names = Field([])
     join_networks: bool = False
     images: dict[str, str] = Field({})
+    interpolate: bool = False
 
 
 class Settings(Reading, TestFields):
@@ -60,17 +64,8 @@ def read(file: Path, options: Mapping[str, Any], *, tokens: bool = False) -> tup
     `file` is either the compose file or a separate settings file. Returns the project, and the settings as a document
     whose value is a mapping. `options` override the settings. For `tokens`, see `Environment`.
     """
-    document = syntax.read(file)
-    top = document.value if isinstance(document.value, dict) else {}
-    if is_separate := COMPOSE in top and "services" not in top:
-        own = documents.read(file, Record({COMPOSE: str | list[str], **_types()}))
-        first, *overrides = _files(own, file.parent)
-        document = syntax.read(first)
-    else:
-        overrides = loading.automatic_overrides(file)
-        trees = [tree_of(one) for one in (document, *map(syntax.read, overrides))]
-        sections = [tree.holding({SETTINGS: tree.value[SETTINGS]}) for tree in trees if SETTINGS in tree.entries]
-        own = _section(Sourced.of(reduce(merging.merged, sections, trees[0].holding({})), document.file))
+    document, overrides, own = as_written(file)
+    is_separate = Path(document.file) != file
     given = {name: value for name, value in {**own.value, **options}.items() if name in Reading.model_fields}
     reading = validated(Reading, interpolated(own, given, (SETTINGS,), Environment(tokens=tokens).get), own)
     # A compose file that uses ${PWD} expects to be run from its own directory, not from that of the separate file.
@@ -87,8 +82,27 @@ def read(file: Path, options: Mapping[str, Any], *, tokens: bool = False) -> tup
         )
     except project.UnknownProfile as problem:
         raise own.error(str(problem), ("profiles",)) from None
-    own = own if is_separate else _section(loaded.document)
+    if not is_separate:
+        own = _section(loaded.document)
+    elif reading.interpolate:
+        own = replace(own, value=conform(interpolated(own, own.value, (SETTINGS,), loaded.environment.get), Settings))
     return loaded, replace(own, value={**own.value, **options, **reading.model_dump(exclude_unset=True)})
+
+
+def as_written(file: Path) -> tuple[Document, list[Path], Document]:
+    """Returns the compose file, the files that override it, and the settings, all with their variables in place."""
+    document = syntax.read(file)
+    top = document.value if isinstance(document.value, dict) else {}
+    if COMPOSE in top and "services" not in top:
+        own = documents.read(file, Record({COMPOSE: str | list[str], **_types()}))
+        first, *overrides = _files(own, file.parent)
+        document = syntax.read(first)
+    else:
+        overrides = loading.automatic_overrides(file)
+        trees = [tree_of(one) for one in (document, *map(syntax.read, overrides))]
+        sections = [tree.holding({SETTINGS: tree.value[SETTINGS]}) for tree in trees if SETTINGS in tree.entries]
+        own = _section(Sourced.of(reduce(merging.merged, sections, trees[0].holding({})), document.file))
+    return document, overrides, own
 
 
 def _files(settings: Document, folder: Path) -> list[Path]:

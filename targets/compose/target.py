@@ -4,19 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import Any
 
 from pydantic import Field, ValidationError
 
+from splitbrain.harness.clusters import voidstar
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.command_suite import WORKLOAD, CommandSuite
+from splitbrain.harness.contracts.observations import ASSERTIONS
 from splitbrain.harness.contracts.system import ALL_FAULTS, READY_S, System, SystemNode
 from splitbrain.harness.contracts.target import CommandService
 from splitbrain.harness.images import sources
 from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning.compose_starter import Starter
+from splitbrain.targets.compose import suite_services
 from splitbrain.targets.compose.planned import PlannedService, ServiceName, unescaped
 from splitbrain.targets.program import readiness
 from splitbrain.targets.program.described import Described
@@ -45,10 +50,13 @@ class Compose(Described):
             raise documents.explain(problem, None, Planned) from None
         templates = {node: service.tests for node, service in planned.services.items()}
         super().__init__(name, planned, templates, has_api=bool(planned.clients))
-        self._services = services = planned.services
+        self._services = services = _as_run(planned)
+        self._test_services = {
+            node: planned.services[node].argv for node in suite_services.nodes(planned, planned.services)
+        }
         self.node_names = list(services)
         self.nodes_needed = len(services)
-        nodes = tuple(_node(node, planned) for node in services)
+        nodes = tuple(_node(node, services[node], planned) for node in services)
         checks_s = sum(service.health.longest_s for service in services.values() if service.health)
         system = self.completed(System(nodes, ready_timeout_s=READY_S + checks_s, subnet=planned.subnet))
         self._clients = system.select(planned.clients)
@@ -80,6 +88,14 @@ class Compose(Described):
 
         return description.outline(file)
 
+    @staticmethod
+    def starter(file: Path, folder: Path, *, finds_tests: bool) -> Starter:
+        """Returns the first settings for a test of a compose file, to be written to `folder`. Raises `PlanError`."""
+        from splitbrain.targets.compose import provenance, starter
+
+        with provenance.readable_errors():
+            return starter.of(file, folder, finds_tests=finds_tests)
+
     def build(self) -> None:
         """Fetches the images that are not cached, as when a run is replayed on another machine."""
         for image, source in {service.image: service.source for service in self._services.values()}.items():
@@ -90,6 +106,16 @@ class Compose(Described):
         own = next((first for first, _ in self._services[node].ports), None)
         is_chosen = "port" in self._fields.model_fields_set and node in self._clients
         return self._fields.port if is_chosen or own is None else own
+
+    def ports_of(self, node: str) -> Sequence[int]:
+        return () if "port" in self._fields.model_fields_set else [first for first, _ in self._services[node].ports]
+
+    def command_suite(self, nodes: Sequence[str]) -> CommandSuite:
+        """Returns the test commands. If nothing else checks the system, the services' ports show their health."""
+        found = super().command_suite(nodes)
+        if found.commands or self._workload != WORKLOAD:
+            return found
+        return replace(found, ports={node: one.ports[0][0] for node, one in self._services.items() if one.ports})
 
     async def ready(self, cluster: Cluster) -> None:
         """Waits until the services that serve clients accept connections.
@@ -103,12 +129,22 @@ class Compose(Described):
         await super().ready(cluster)
 
 
-def _node(name: str, planned: Planned) -> SystemNode:
+def _as_run(planned: Planned) -> dict[str, PlannedService]:
+    """Returns the services as they run: test services are idle, and all have the library of the assertion SDKs."""
+    idle, services = suite_services.nodes(planned, planned.services), {}
+    for name, service in planned.services.items():
+        in_mount = any(PurePosixPath(mount.at) in PurePosixPath(voidstar.PATH).parents for mount in service.mounts)
+        wants_library = ASSERTIONS not in planned.drop_claims and not in_mount
+        services[name] = suite_services.idle(service) if name in idle else service
+        services[name] = services[name].model_copy(update={"has_sdk_stub": service.has_sdk_stub or wants_library})
+    return services
+
+
+def _node(name: str, service: PlannedService, planned: Planned) -> SystemNode:
     """Converts a service to a node.
 
     If the service only runs test templates, the node is exempt from faults by default.
     """
-    service = planned.services[name]
     node = service.node(name)
     has_servers = any(not other.tests and not other.one_shot for other in planned.services.values())
     is_named = service.spared or {name, node.role} & planned.spare.keys()

@@ -5,10 +5,11 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from types import MappingProxyType
 
 from pydantic import ValidationError
 
@@ -19,9 +20,10 @@ from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, StartsCl
 from splitbrain.harness.contracts.command_suite import WORKLOAD, CommandSuite
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults.description import installed_description
-from splitbrain.harness.contracts.observations import NO_CRASH
+from splitbrain.harness.contracts.observations import HEALTHY, NO_CRASH
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.service import system_of
+from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.system import Command, Place, SetupStep, System, SystemNode
 from splitbrain.harness.contracts.target import Bug, CommandService, Trial
 from splitbrain.harness.contracts.workload import Workload
@@ -55,6 +57,8 @@ class Described:
     """
 
     service: CommandService
+    _test_services: Mapping[str, Sequence[str]] = MappingProxyType({})
+    """The commands of the nodes that the `test` list names as a `service`."""
 
     def __init__(
         self, name: str, fields: TestFields, templates: suite.Listings | None = None, *, has_api: bool = True
@@ -80,6 +84,23 @@ class Described:
     def port_of(self, node: str) -> int | None:
         """Returns the port on which a node serves clients, if any."""
         return self._fields.port
+
+    def ports_of(self, node: str) -> Sequence[int]:
+        """Returns the ports among which `port_of` has chosen. The result is empty if the file chooses the port."""
+        return ()
+
+    def caveats(self, nodes: Sequence[str]) -> list[str]:
+        """Returns notes on what a run leaves untested although the file suggests otherwise."""
+        if self._workload == WORKLOAD:
+            return []
+        notes = [
+            f"the clients connect to port {self.port_of(node)} of {node}, and never to {listed(map(str, others))}: "
+            "set `port` to choose"
+            for node in system_of(self, nodes).serving
+            if (others := sorted({*self.ports_of(node)} - {self.port_of(node)}))
+        ]
+        unused = f"only final test commands run with the workload {self._workload}: the others need --workload commands"
+        return notes[:1] + [unused] * (WORKLOAD in self.workloads)
 
     def peers_of(self, node: str) -> Peers:
         """Returns the format of a node's `{peers}` and `{nodes}`."""
@@ -130,7 +151,7 @@ class Described:
     def command_suite(self, nodes: Sequence[str]) -> CommandSuite:
         """Returns the target's test commands. Test templates are included only for the workload `commands`."""
         templates = self._templates if self._workload == WORKLOAD else {}
-        return suite.suite_of(self._fields, templates, system_of(self, nodes), self.command)
+        return suite.suite_of(self._fields, templates, system_of(self, nodes), self.command, self._test_services)
 
     def meet(self, workload: Workload) -> None:
         """Raises `Unsupported` if the workload deletes keys but the target file has no delete request."""
@@ -217,7 +238,9 @@ class Described:
         If the entry names no workload, the result has a claim for each workload that supports the entry's checker.
         """
         name = plugins.spelled("checkers", Expectation.parse(promise.expect).name)
-        able = [one for one in self.workloads if name in (*plugins.load("workloads", one).expectations, NO_CRASH)]
+        able = [
+            one for one in self.workloads if name in (*plugins.load("workloads", one).expectations, NO_CRASH, HEALTHY)
+        ]
         described = {name: installed_description(name) for name in plugins.names("nemeses")}
         faults = [name for name, one in described.items() if one.claimed_by_default and not one.on_request]
         faults += ["operator"] * bool(self._fields.operator)

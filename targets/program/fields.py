@@ -359,6 +359,7 @@ class TestFields(Strict):
         operated = {key: one.node for key, one in self.operator.items() if one.node not in LEADERSHIP}
         yield from ((("operator", key, "node"), name) for key, name in operated.items() if name)
         yield from ((("membership", "node"), one.node) for one in [self.membership] if one and one.node)
+        yield from ((("test", place, "service"), one.service) for place, one in enumerate(self.test) if one.service)
         yield from ((("ready", "nodes"), name) for name in (self.ready.nodes if self.ready else ()))
         yield from ((("lists", key, "nodes"), name) for key, one in self.lists.items() for name in one.nodes)
 
@@ -387,6 +388,9 @@ class Fields(TestFields, NodeFields):
     def _is_consistent(self, info: ValidationInfo) -> Fields:
         if self.image is not None and self.dockerfile is not None:
             raise ValueError("give an image or a dockerfile, not both")
+        for place, entry in enumerate(self.test):
+            if entry.service is not None:
+                raise invalid(("test", place, "service"), "only a compose file has services: write `command`")
         check_nodes(self)
         nodes = nodes_of(self)
         known = [*self.roles, *(node.name for node in nodes)]

@@ -50,6 +50,11 @@ _KINDS: Mapping[str, Kind] = {
 _INTERPRETERS = ("python", "sh", "bash", "node", "java", "ruby", "perl", "env")
 
 
+def is_command(name: str) -> bool:
+    """Returns whether a file name is that of a command in a test template."""
+    return name.startswith(tuple(_PREFIXES))
+
+
 def has_load(fields: TestFields, in_images: Listings) -> bool:
     """Returns whether there are test commands other than final checks."""
     return any(entry.when != "final" for entry in fields.test) or any(in_images.values())
@@ -67,10 +72,15 @@ def promises(fields: TestFields) -> list[Promise]:
 
 
 def suite_of(
-    fields: TestFields, in_images: Listings, system: System, placed: Callable[[Sequence[str], Place], Command]
+    fields: TestFields,
+    in_images: Listings,
+    system: System,
+    placed: Callable[[Sequence[str], Place], Command],
+    services: Mapping[str, Sequence[str]] | None = None,
 ) -> CommandSuite:
     """Returns the test commands. `placed` is a function that replaces the placeholders in a command.
 
+    `services` has the command of each node that an entry names as its `service`.
     Raises `UsageError` for an invalid template or an unknown node.
     """
     own, counts = [], Counter[str]()
@@ -82,15 +92,27 @@ def suite_of(
     ]
     for entry in fields.test:
         nodes, indeterminate = _nodes(entry, system), frozenset(entry.indeterminate)
-        if entry.command is None:
+        if entry.templates is not None:
             listed_here = _of_templates(str(entry.templates), entry.files, nodes)
             found += (replace(one, indeterminate=indeterminate) for one in listed_here)
             continue
-        name = entry.name or _name(entry.command)
+        name = entry.name or entry.service or _name(entry.command or ())
         counts[name] += 1
         name += f"-{counts[name]}" if counts[name] > 1 else ""
-        own.append(SuiteCommand(name, _KINDS[entry.when], nodes, partial(placed, entry.command), "", indeterminate))
+        command = partial(placed, entry.command) if entry.command else partial(_of_service, services or {})
+        own.append(SuiteCommand(name, _KINDS[entry.when], nodes, command, "", indeterminate))
     return CommandSuite((*own, *_merged(found)), bool(found), fields.test_timeout or TIMEOUT_S)
+
+
+def named_by(name: str, roles: Mapping[str, str]) -> tuple[str, ...]:
+    """Returns the nodes of the service `name`. `roles` maps each node to its role."""
+    if name in roles:
+        return (name,)
+    return tuple(node for node, role in roles.items() if role == name)
+
+
+def _of_service(services: Mapping[str, Sequence[str]], place: Place) -> Command:
+    return Command(tuple(services[place.node]))
 
 
 def _nodes(entry: SuiteEntry, system: System) -> tuple[str, ...]:
@@ -100,6 +122,8 @@ def _nodes(entry: SuiteEntry, system: System) -> tuple[str, ...]:
     node that serves clients.
     """
     lasting = [node for node in system.nodes if not node.one_shot]
+    if entry.service is not None:
+        return named_by(entry.service, {node.name: node.role for node in lasting})
     if entry.node is None:
         return (next((node.name for node in lasting if ALL_FAULTS in node.spared), system.serving[0]),)
     if nodes := tuple(node.name for node in lasting if entry.node in (node.name, node.role)):
@@ -117,6 +141,10 @@ def _name(words: Sequence[str]) -> str:
 def _of_templates(directory: str, files: Mapping[str, bool], nodes: tuple[str, ...]) -> Iterator[SuiteCommand]:
     for path, is_executable in files.items():
         template, _, name = path.partition("/")
+        if not name and is_command(template):
+            raise UsageError(f"{directory}/{path} on {nodes[0]} is in no template: move it to {directory}/main/{path}")
+        if not name:
+            continue
         if name.startswith(_NEVER_RUN) or template.startswith(_NEVER_RUN):
             continue
         kind = next((kind for prefix, kind in _PREFIXES.items() if name.startswith(prefix)), None)

@@ -17,7 +17,7 @@ from splitbrain.targets.program.field_types import Names, NodeWords, Strict, fol
 
 
 class SuiteEntry(Strict):
-    """An entry in the `test` list: one command, or a directory of Antithesis test templates.
+    """An entry in the `test` list: a command, a compose `service` whose command runs tests, or Antithesis templates.
 
     If `node` is a role, the command runs on a random node of that role. An exit code in `indeterminate` is neither a
     success nor a violation. `files` is filled in from `templates`: it maps each `TEMPLATE/NAME` to whether it is
@@ -26,6 +26,7 @@ class SuiteEntry(Strict):
 
     command: NodeWords | None = None
     when: Literal["serial", "parallel", "once", "anytime", "final"] = "serial"
+    service: str | None = None
     node: str | None = None
     name: Annotated[str, Field(min_length=1, max_length=100)] | None = None
     indeterminate: list[Annotated[int, Field(ge=1, le=255)]] = []
@@ -37,6 +38,8 @@ class SuiteEntry(Strict):
     def _expanded(cls, raw: Any, info: ValidationInfo) -> Any:
         if not isinstance(raw, Mapping):
             return {"command": raw}
+        if raw.get("service") is not None:
+            return {"when": "once", **raw}
         if isinstance(raw.get("templates"), str) and (folder := folder_of(info)):
             directory = folder / raw["templates"]
             return {**raw, "templates": str(directory), "files": _listing(directory)}
@@ -44,8 +47,13 @@ class SuiteEntry(Strict):
 
     @model_validator(mode="after")
     def _is_consistent(self) -> Self:
-        if (self.command is None) == (self.templates is None):
-            raise ValueError("set exactly one of command and templates")
+        if [self.command, self.service, self.templates].count(None) != 2:
+            raise ValueError(
+                "set exactly one of command, service and templates; `service` runs the command that a compose service "
+                "has, and `node` says where another command runs"
+            )
+        if self.service is not None and self.node is not None:
+            raise ValueError("node: not allowed with service, whose command runs in that service")
         if self.templates is not None:
             if extra := sorted(self.model_fields_set & {"when", "name"}):
                 raise ValueError(f"{extra[0]}: not allowed with templates; the file names determine when commands run")
@@ -60,6 +68,7 @@ def _listing(directory: Path) -> dict[str, bool]:
     paths = [path for path in sorted(directory.glob("*/*")) if path.is_file()]
     if not paths:
         raise ValueError(f"templates: expected commands such as {directory}/main/parallel_driver_load, found none")
+    paths += [path for path in sorted(directory.glob("*")) if path.is_file()]  # a command there is a mistake
     return {str(path.relative_to(directory)): os.access(path, os.X_OK) for path in paths}
 
 

@@ -62,6 +62,11 @@ class Program(Described):
     def port_of(self, node: str) -> int | None:
         return self._member(node).port
 
+    def ports_of(self, node: str) -> Sequence[int]:
+        member = self._member(node)
+        is_chosen = "port" in self._file.model_fields_set or (member.role and member.fields.port)
+        return () if is_chosen else [one.port for one in self._programs_of(member).values() if one.port]
+
     def peers_of(self, node: str) -> Peers:
         return self._member(node).fields.peers
 
@@ -78,7 +83,7 @@ class Program(Described):
         if changes := self._file.membership:
             yield from (changes.members, changes.leave, changes.join)
         yield from (entry.command for entry in self._file.test if entry.command)
-        yield from ((f"{entry.templates}/{path}",) for entry in self._file.test for path in entry.files)
+        yield from ((f"{entry.templates}/{path}",) for entry in self._file.test for path in entry.files if "/" in path)
         yield from filter(None, [self._file.ready and self._file.ready.command])
 
     def _files(self, commands: Sequence[Sequence[str]]) -> tuple[str, ...]:

@@ -164,7 +164,7 @@ def test_a_file_can_allow_exits(tmp_path: Path, more: dict[str, Any], claims: di
     [
         ({"test": [{"command": "true", "node": "bd"}]}, r"db.yaml:\d+: .*no role or node 'bd'"),
         ({"test": [{"command": "true", "when": "often"}]}, r"db.yaml:\d+: .*often"),
-        ({"test": [{"when": "once"}]}, r"db.yaml:\d+: .*one of command and templates"),
+        ({"test": [{"when": "once"}]}, r"db.yaml:\d+: .*one of command, service and templates"),
         ({"test": [{"templates": "nowhere"}]}, r"db.yaml:\d+: .*found none"),
         ({"test": [{"templates": "a"}]}, "main/load on client is not a test command"),
         ({"test": [{"templates": "b"}]}, "main needs a driver"),

@@ -11,6 +11,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.clusters import voidstar
 from splitbrain.harness.clusters.linux import logs, sdk_output
 from splitbrain.harness.clusters.linux.logs import TAIL_BYTES as TAIL_BYTES
 from splitbrain.harness.clusters.supervised.control import ADDRESS
@@ -104,6 +105,8 @@ class Node:
         """Creates the data and log directories. Raises OSError."""
         self.data.mkdir(parents=True, exist_ok=True)
         sdk_output.prepare(self.sdk)
+        if self.described.container is None:
+            voidstar.install(self.sdk)
 
     def write_files(self, files: Mapping[str, str]) -> None:
         """Writes `files` to the data directory, skipping any that already exist.

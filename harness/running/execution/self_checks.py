@@ -1,4 +1,4 @@
-"""Adds a system's own checks to a run: process exits, assertions and test commands."""
+"""Adds a system's own checks to a run: process exits, assertions, health checks and test commands."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
 from splitbrain.harness.contracts.command_suite import WORKLOAD, CommandSuite, HasCommandSuite, ReadsSdkOutput
 from splitbrain.harness.contracts.errors import NodeError, Unsupported
 from splitbrain.harness.contracts.generators import Generator, concat, nemesis, sleep, synchronize, time_limit
-from splitbrain.harness.contracts.observations import COMMANDS
+from splitbrain.harness.contracts.observations import COMMANDS, HEALTHY
 from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.system import SystemNode
+from splitbrain.harness.contracts.target import optional
 from splitbrain.harness.running.execution.after_load import AfterLoad
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.commands.generators import Suspendable, Until
@@ -19,6 +21,7 @@ from splitbrain.harness.running.execution.commands.runner import Runner
 from splitbrain.harness.running.execution.commands.selection import select
 from splitbrain.harness.running.execution.exits import ExitObserver
 from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
+from splitbrain.harness.running.execution.health import HealthObserver
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.execution.sdk_messages import POLL_S, SdkObserver
 from splitbrain.harness.running.execution.watchdog import LOOK_S, WATCHDOG
@@ -50,6 +53,8 @@ class SelfChecks:
         self._sdk: SdkObserver | None = None
         if isinstance(cluster, ReadsSdkOutput):
             self._sdk = SdkObserver(cluster, journal, expects_messages=self._is_workload)
+        watched = _must_be_healthy(experiment)
+        self._health = HealthObserver(cluster, watched, self._suite.ports, journal, has_watchdog=plan.watchdog)
         random = experiment.load_streams.stream("commands")
         self._selection = select(self._suite.commands, random, is_workload=self._is_workload)
         self._runner: Runner | None = None
@@ -73,6 +78,8 @@ class SelfChecks:
         Raises `NodeError` if the setup fails.
         """
         self._spawn(self._watch_exits())
+        if self._health.nodes:
+            self._spawn(self._health.watch_ports())
         if self._sdk is not None:
             self._spawn(_watch_sdk(self._sdk))
         if self._runner is None:
@@ -90,18 +97,20 @@ class SelfChecks:
     def load(self, load: Generator, injectors: Sequence[FaultInjector]) -> Generator:
         """Returns the generator of the load phase.
 
-        If the workload consists of test commands, those commands can pause or end the phase.
+        If the workload consists of test commands, those commands can pause or end the phase. The phase is
+        extended only for repeated commands: a command that runs once may begin its checks when the planned time is up.
         """
         runner = self._runner
         if runner is None or not self._is_workload:
             return load
         heal = concat(AfterLoad(injectors, [WATCHDOG], healing(injectors)), synchronize(None))
         faults = Suspendable(load, heal, self._sdk.quiet_requests if self._sdk else ())
-        return time_limit(self._plan.time + self._plan.extend, Until(lambda: runner.is_exhausted, faults))
+        extend_s = self._plan.extend if self._selection.repeated or self._selection.anytime else 0
+        return time_limit(self._plan.time + extend_s, Until(lambda: runner.is_exhausted, faults))
 
     def final(self, thread: str) -> list[Generator]:
-        """Returns the phases that run the final commands. `thread` is the harness's own thread."""
-        if self._runner is None:
+        """Returns the phases that run the final commands and health checks. `thread` is the harness's thread."""
+        if self._runner is None and not self._health.nodes:
             return []
         finished = Until(lambda: self._finishing is not None and self._finishing.done(), sleep(_FOREVER_S))
         return [nemesis(thread, Operation(FINAL_COMMANDS)), finished]
@@ -112,14 +121,21 @@ class SelfChecks:
             await self.exits.look()
             if self._sdk is not None:
                 await self._sdk.look(last=True)
+        elif op.f == FINAL_COMMANDS:
+            self._finishing = self._spawn(self._finish())
         elif self._runner is None:
             return
         elif op.value == "load":
             self._runner.start_load(self._plan.time)
         elif op.value == "heal":
             self._runner.end_load()
-        elif op.f == FINAL_COMMANDS:
-            self._finishing = self._spawn(self._runner.finish())
+
+    async def _finish(self) -> None:
+        health = self._spawn(self._health.check()) if self._health.nodes else None
+        if self._runner is not None:
+            await self._runner.finish()
+        if health is not None:
+            await asyncio.wait([health])
 
     async def _wait_for_setup(self) -> None:
         if not self._awaits_setup or self._sdk is None:
@@ -144,6 +160,15 @@ class SelfChecks:
         while True:
             await asyncio.sleep(LOOK_S)
             await self.exits.look()
+
+
+def _must_be_healthy(experiment: Experiment) -> list[SystemNode]:
+    """Returns the nodes whose health is checked at the end: by default, the containers of a run with faults."""
+    lasting = [node for node in experiment.system.nodes if not node.one_shot]
+    if any(claim.expect.name == HEALTHY for claim in experiment.claims):
+        return lasting
+    is_default = experiment.nemeses and HEALTHY not in optional(experiment.target, "dropped_claims")
+    return [node for node in lasting if node.container and is_default]
 
 
 async def _watch_sdk(observer: SdkObserver) -> None:

@@ -1,4 +1,4 @@
-"""Judges the claims that every target has by default: `no-crash`, `assertions` and `exit-codes`.
+"""Judges the claims that every target has by default: `no-crash`, `assertions`, `exit-codes` and `healthy`.
 
 A default claim gets a verdict only if the run recorded a relevant event, such as a process exit. A passing run of an
 earlier release has no such record, so it still passes. A target drops a default claim by naming it in `dropped_claims`,
@@ -18,6 +18,7 @@ from typing import Any
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.command_suite import HasCaveats
 from splitbrain.harness.contracts.faults import nemesis_ops, phases, spans
 from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.contracts.history import History
@@ -30,6 +31,8 @@ from splitbrain.harness.contracts.observations import (
     EXIT,
     EXIT_CODES,
     FAILED_RESTART,
+    HEALTH,
+    HEALTHY,
     NO_CRASH,
     NO_RECOVERY,
     SDK,
@@ -40,7 +43,7 @@ from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.start_errors import failed_starts
 from splitbrain.harness.running.planning.experiment import Experiment
 
-_SUBJECTS = {EXIT: NO_CRASH, ASSERTION: ASSERTIONS, SDK: ASSERTIONS, COMMANDS: EXIT_CODES}
+_SUBJECTS = {EXIT: NO_CRASH, ASSERTION: ASSERTIONS, SDK: ASSERTIONS, COMMANDS: EXIT_CODES, HEALTH: HEALTHY}
 """Maps each kind of marker event in a history to the default claim that checks such events."""
 
 
@@ -48,8 +51,10 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
     """Returns the verdicts on the experiment's claims and the default claims, and the accompanying notes."""
     defaults = _defaults(experiment, history)
     verdicts = replace(experiment, claims=[*experiment.claims, *defaults]).judge(history, logs)
+    target = experiment.target
+    caveats = target.caveats(experiment.plan.node_names) if isinstance(target, HasCaveats) else []
     if not experiment.plan.expect:
-        return verdicts, []
+        return verdicts, caveats
     own = len(experiment.claims)
     # A failed start that no expectation reports is a harness failure, whose message already quotes the log.
     quoted = {one.node for one in failed_starts(history, spans(history))} - crashed_nodes(verdicts[:own])
@@ -59,7 +64,7 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
         for one in verdicts[own:]
         if one.verdict is Verdict.FAIL
     ]
-    return [*verdicts[:own], *(one for one in verdicts[own:] if one.verdict is Verdict.ERROR)], notes
+    return [*verdicts[:own], *(one for one in verdicts[own:] if one.verdict is Verdict.ERROR)], notes + caveats
 
 
 def crashed_nodes(verdicts: Sequence[ClaimVerdict]) -> set[str]:
@@ -89,14 +94,14 @@ def _defaults(experiment: Experiment, history: History) -> list[Claim]:
 
 
 def _expectation(name: str, experiment: Experiment) -> Any:
-    options: dict[str, Any] = {}
-    if name == NO_CRASH:
+    options: dict[str, Any] = {"allow_stopped": True} if name == HEALTHY else {}
+    if name in (NO_CRASH, HEALTHY):
         tolerated = _tolerated(experiment.target)
         tolerated |= {family for family in experiment.plan.families if covers(tolerated, family)}
         if not tolerated.issuperset(experiment.plan.families):
             options["faults"] = sorted(tolerated.intersection(plugins.names("nemeses")))
-        if expected := optional(experiment.target, "expected_exits"):
-            options["expected"] = list(expected)
+    if name == NO_CRASH and (expected := optional(experiment.target, "expected_exits")):
+        options["expected"] = list(expected)
     return {name: options} if options else name
 
 

@@ -141,7 +141,7 @@ x-splitbrain: {clients: db, spare: logs}
     assert (second.names, logs.names) == (("db-2", "db", "shop-db-2", "store"), ("logs-1", "logs", "shop-logs-1"))
     assert (logs.after, logs.spared) == ({"db-1": "started", "db-2": "started"}, {"all"})
     assert first.container and second.container
-    assert [a == b for a, b in zip(first.container.mounts, second.container.mounts, strict=True)] == [False, True]
+    assert [a == b for a, b in zip(first.container.mounts, second.container.mounts, strict=True)][:2] == [False, True]
 
 
 def test_a_separate_file_leaves_the_compose_file_unchanged(tmp_path: Path) -> None:

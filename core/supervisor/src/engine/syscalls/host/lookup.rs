@@ -38,6 +38,9 @@ impl Engine {
             self.record.received(&bytes);
             return Some(in_memory(c"random", &bytes, flags));
         }
+        if let Some(result) = self.open_for_sdk(c, &path, flags) {
+            return Some(result);
+        }
         if let Some(result) = self.open_shared(c, &path, flags, mode) {
             return Some(result);
         }

@@ -7,6 +7,7 @@ mod lookup;
 mod machine;
 mod process_files;
 mod random;
+mod sdk;
 mod shm;
 mod system_files;
 

@@ -1,0 +1,69 @@
+"""Healthy: after the faults are healed, every service becomes healthy again.
+
+`harness.running.execution.health` checks the nodes. No node has to be healthy after files were corrupted, or after a
+fault that the claim does not cover.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Annotated
+
+from splitbrain.checkers.collection import ANOMALIES_MAX, count
+from splitbrain.checkers.no_crash import FAMILIES
+from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.faults import Effect, Status, spans
+from splitbrain.harness.contracts.observations import HEALTH, HEALTHY, markers
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.option_signatures import FLAG, Takes, declared
+from splitbrain.harness.contracts.verdict import Verdict
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+
+class Healthy:
+    """Healthy: after the faults are healed, every service passes its health check again, or else keeps running.
+
+    Args:
+        faults: the fault families from which the services must recover; all by default.
+        allow_stopped: whether to ignore a service that has stopped for good, which `no-crash` judges.
+    """
+
+    covered_by_invocations = True
+
+    @declared(HEALTHY)
+    def __init__(
+        self,
+        *,
+        faults: Annotated[Sequence[str] | None, Takes(FAMILIES)] = None,
+        allow_stopped: Annotated[bool, Takes(FLAG)] = False,
+    ) -> None:
+        self._faults = faults
+        self._allowed = ("healthy", "stopped") if allow_stopped else ("healthy",)
+
+    def check(self, history: History, *, budget: Budget) -> Result:
+        """Checks the health of the nodes at the end of the run. `stats["nodes"]` has the state of each node."""
+        checked = list(markers(history, HEALTH))
+        states = {str(op.node): op.value.get("state") for op in checked}
+        stats = {"nodes": states}
+        if not checked:
+            return Result(Verdict.INCONCLUSIVE, HEALTHY, (), stats, "the health of no service was checked")
+        healthy = f"{list(states.values()).count('healthy')} of {count(len(states), 'service')} healthy at the end"
+        if not (sick := [op for op in checked if op.value.get("state") not in self._allowed]):
+            return Result(Verdict.PASS, HEALTHY, (), stats, healthy)
+        for fault in spans(history):
+            is_excuse = fault.has(Effect.DAMAGES) or (self._faults is not None and fault.family not in self._faults)
+            if is_excuse and fault.status is not Status.SKIPPED:
+                return Result(Verdict.PASS, HEALTHY, (), stats, f"{healthy}, which is allowed after {fault.id}")
+        return Result(Verdict.FAIL, HEALTHY, list(map(_anomaly, sick[:ANOMALIES_MAX])), stats, healthy)
+
+
+def _anomaly(op: Operation) -> Anomaly:
+    details = {"node": op.node, "time_s": op.time / 1e9}
+    if op.value.get("state") == "stopped":
+        return Anomaly("unhealthy", f"{op.node} is not running", (op.index,), None, details)
+    message = (
+        f"{op.node} did not become healthy again within {op.value.get('waited_s', 0):.0f} s: {op.value.get('text')}"
+    )
+    return Anomaly("unhealthy", message, (op.index,), None, details | {"log": op.value.get("log", [])})

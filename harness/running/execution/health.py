@@ -1,0 +1,131 @@
+"""Records whether each node is healthy again after the faults. The `healthy` checker reads these events."""
+
+from __future__ import annotations
+
+import asyncio
+import shlex
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from splitbrain.harness.contracts.cluster import Cluster, ReportsExits, RunsCommands
+from splitbrain.harness.contracts.errors import NodeError
+from splitbrain.harness.contracts.observations import HEALTH
+from splitbrain.harness.contracts.system import Command, Exit, HealthCheck, SystemNode
+from splitbrain.harness.running.execution.journal import Journal
+from splitbrain.harness.running.execution.log_excerpt import excerpt
+
+_LIMIT_S = 60.0
+"""The time that a node gets in addition to the start period and the retries of its health check."""
+
+_LIMIT_S_MAX = 600.0
+_PAUSE_S, _PAUSE_S_MAX = 0.5, 5.0
+_STEADY_S = 1.0
+_CONNECT_S = 2.0
+
+
+class HealthObserver:
+    """Checks the health of `nodes`. `ports` has a port for some nodes without a health check.
+
+    A node is healthy if its health check succeeds. A node without one must keep running for a second, and must accept
+    connections on its port if it ever did. `has_watchdog` is true if every node that stops is started again.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        nodes: Sequence[SystemNode],
+        ports: Mapping[str, int],
+        journal: Journal,
+        *,
+        has_watchdog: bool,
+    ) -> None:
+        self.nodes = nodes
+        self._cluster = cluster
+        self._ports = {node.name: ports[node.name] for node in nodes if node.name in ports and not node.health}
+        self._journal = journal
+        self._has_watchdog = has_watchdog
+        self._listened: set[str] = set()
+
+    async def watch_ports(self) -> None:
+        """Finds out which nodes accept connections. A declared port may be unused."""
+        while waiting := [node for node in self._ports if node not in self._listened]:
+            for node, accepts in zip(waiting, await asyncio.gather(*map(self._accepts, waiting)), strict=True):
+                if accepts:
+                    self._listened.add(node)
+            await asyncio.sleep(_PAUSE_S)
+
+    async def check(self) -> None:
+        """Waits until each node is healthy or its time is up, and records the results."""
+        await asyncio.gather(*map(self._await, self.nodes))
+
+    async def _await(self, node: SystemNode) -> None:
+        now = asyncio.get_running_loop().time
+        began_s, pause_s = now(), _PAUSE_S
+        while True:
+            exits = await self._exits(node.name)
+            if not await self._is_alive(node.name) and exits and node.finishes(exits[-1].status):
+                return
+            problem, output = await self._problem(node, exits)
+            is_stopped = bool(problem) and await self._stays_stopped(node)
+            if not problem or is_stopped or now() - began_s >= _limit_s(node):
+                break
+            await asyncio.sleep(pause_s)
+            pause_s = min(2 * pause_s, _PAUSE_S_MAX)
+        if is_stopped and (exits := await self._exits(node.name)) and node.finishes(exits[-1].status):
+            return
+        state = "stopped" if is_stopped else "unhealthy" if problem else "healthy"
+        log = excerpt(self._journal.hide(output))[0] if problem else []
+        value = {"state": state, "text": problem, "log": log, "waited_s": round(now() - began_s, 3)}
+        self._journal.mark(HEALTH, value, node.name)
+
+    async def _problem(self, node: SystemNode, exits: Sequence[Exit]) -> tuple[str, str]:
+        """Checks a node once. Returns what is wrong, if anything, and the output that explains it."""
+        was_alive = await self._is_alive(node.name)
+        if was_alive and node.health:
+            return await self._run(node.name, node.health)
+        await asyncio.sleep(_STEADY_S if was_alive else 0)
+        later = await self._exits(node.name)
+        if not was_alive or len(later) > len(exits):
+            if later and later[-1].status == 0 and not node.health and node.restart.follows(0):
+                return "", ""  # a job that its restart policy repeats
+            return ("it keeps exiting", later[-1].log) if later else ("it is not running", "")
+        if node.name in self._listened and not await self._accepts(node.name):
+            return f"it no longer accepts connections on port {self._ports[node.name]}", ""
+        return "", ""
+
+    async def _run(self, node: str, check: HealthCheck) -> tuple[str, str]:
+        assert isinstance(self._cluster, RunsCommands), "the health check has run during the start"
+        command = check.command if isinstance(check.command, Command) else check.command(self._cluster.place(node))
+        try:
+            finished = await self._cluster.execute(node, replace(command, timeout_s=command.timeout_s or _LIMIT_S))
+        except NodeError:
+            return "it is not running", ""
+        ending = "timed out" if finished.timed_out else f"ended with status {finished.status}"
+        return f"its health check {shlex.join(command.argv)} {ending}" if finished.status else "", finished.output
+
+    async def _stays_stopped(self, node: SystemNode) -> bool:
+        if self._has_watchdog or await self._is_alive(node.name):
+            return False
+        exits = await self._exits(node.name)
+        return not (exits and node.restart.follows(exits[-1].status, len(exits) - 1))
+
+    async def _is_alive(self, node: str) -> bool:
+        return self._cluster.processes is None or (await self._cluster.processes.alive())[node]
+
+    async def _exits(self, node: str) -> list[Exit]:
+        exits = await self._cluster.exits() if isinstance(self._cluster, ReportsExits) else ()
+        return [one for one in exits if one.node == node]
+
+    async def _accepts(self, node: str) -> bool:
+        try:
+            async with asyncio.timeout(_CONNECT_S):
+                (await self._cluster.dial(node, self._ports[node])).close()
+        except OSError:
+            return False
+        return True
+
+
+def _limit_s(node: SystemNode) -> float:
+    check = node.health
+    own_s = check.start_period_s + (check.retries or 0) * check.interval_s if check else 0.0
+    return min(node.start_timeout_s or _LIMIT_S + own_s, _LIMIT_S_MAX)
