@@ -1,7 +1,8 @@
 """Measures the startup time, CPU time and memory of a simulated compose file as its size grows.
 
-The number of services and the size of the image are each multiplied by ten. Every case runs twice: first with an empty
-image cache, and then with the image cached. Memory is the peak of the proportional set size of all processes.
+The number of services and the size of the image are each multiplied by ten. Every case runs with an empty image cache,
+with the image cached, and with one small layer changed. Memory is the peak of the proportional set size of all
+processes.
 """
 
 from __future__ import annotations
@@ -26,11 +27,13 @@ POLL_S = 0.02
 SAMPLE_EVERY = 5
 
 
-def write(folder: Path, services: int, megabytes: int) -> str:
-    """Writes an image and a compose file, and returns the random prefix of the service names."""
+def write(folder: Path, services: int, megabytes: int, version: str = "1") -> str:
+    """Writes an image and a compose file, and returns the random prefix of the service names. `version` is the content
+    of the image's smallest layer."""
     content = random.Random(1).randbytes(FILE_BYTES)
     files = (images.entry(f"data/{number // 100}/{number}", content) for number in range(megabytes * MB // FILE_BYTES))
-    image = images.oci_archive(folder / "image.tar", images.programs("sh", "sleep"), images.layer(files))
+    layers = (images.programs("sh", "sleep"), images.layer(files), images.layer([images.entry("version", version)]))
+    image = images.oci_archive(folder / "image.tar", *layers)
     role = f"s{secrets.token_hex(4)}x"
     service = {"image": image, "command": ["sh", "-c", "echo started; exec sleep 1000"]}
     described = {
@@ -100,8 +103,8 @@ def main() -> None:
     print("services   image  cache   first service  CPU time  whole run  CPU time   memory")
     for case in dict.fromkeys([(services, megabytes), (services * factor, megabytes), (services, megabytes * factor)]):
         with TemporaryDirectory() as name:
-            role = write(Path(name), *case)
-            for cache in ("empty", "filled"):
+            for cache, version in (("empty", "1"), ("filled", "1"), ("rebuilt", "2")):
+                role = write(Path(name), *case, version)
                 print(f"{case[0]:8} {case[1]:4} MB  {cache:7} {measure(Path(name), role)}", flush=True)
 
 

@@ -6,6 +6,7 @@ import gzip
 import hashlib
 import io
 import json
+import logging
 import platform
 import re
 import shutil
@@ -13,7 +14,7 @@ import subprocess
 import tarfile
 import tempfile
 import zlib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -32,10 +33,18 @@ JSON_BYTES_MAX = 8 << 20
 INDEXES_MAX = 4
 """The maximum nesting of image indexes."""
 
+_QUIET_BYTES_MAX = 8_000_000
+"""The size from which unpacking a layer is announced."""
+
+_PROGRESS_BYTES = 100_000_000
+"""The amount of unpacked data between two lines of progress."""
+
 _NAMES = ("org.opencontainers.image.ref.name", "io.containerd.image.name")
 _GZIP, _ZSTD = b"\x1f\x8b", b"\x28\xb5\x2f\xfd"
 _MALFORMED = (tarfile.TarError, gzip.BadGzipFile, zlib.error, EOFError, ValueError, RecursionError)
 _MISSHAPEN = (LookupError, TypeError, AttributeError)
+
+_log = logging.getLogger(__name__)
 
 _Open = Callable[[str], IO[bytes]]
 """A function that opens a file of an archive by name. Raises ValueError if there is no such file."""
@@ -44,31 +53,52 @@ _Open = Callable[[str], IO[bytes]]
 @dataclass(frozen=True, slots=True)
 class Archive:
     """One image in an open archive. `config` is the image's JSON configuration, and `layers` holds the names of the
-    image's layers."""
+    image's layers. `label` names the image in messages."""
 
     config: bytes
     layers: tuple[str, ...]
     open: _Open
+    label: str = "the image"
 
     @property
     def id(self) -> str:
         """The image's ID: the digest of its configuration, which lists the digest of every layer."""
         return f"sha256:{hashlib.sha256(self.config).hexdigest()}"
 
-    def unpack(self, root: Path) -> None:
-        """Unpacks the image into an empty directory, and verifies the digest of each layer."""
-        digests = json.loads(self.config)["rootfs"]["diff_ids"] or []
+    @property
+    def digests(self) -> list[str]:
+        """The digest of each uncompressed layer. Raises ValueError if they do not match the list of layers."""
+        digests: list[str] = json.loads(self.config)["rootfs"]["diff_ids"] or []
         if len(digests) != len(self.layers):
             raise ValueError(
                 f"the manifest lists {len(self.layers)} layers, but the configuration lists {len(digests)}"
             )
-        tree = Tree(root)
-        for name, digest in zip(self.layers, digests, strict=True):
-            with self.open(name) as stored, _decompressed(stored, root.parent) as plain:
-                layer = _Hashed(plain)
-                tree.apply(cast("IO[bytes]", layer))
-                if (found := layer.digest()) != digest:
-                    raise ValueError(f"the layer {name} has the digest {found}, not {digest}")
+        return [_checked(digest) for digest in digests]
+
+    def unpack(self, root: Path) -> None:
+        """Unpacks the image into an empty directory, and verifies the digest of each layer."""
+        self.apply(Tree(root), range(len(self.layers)), root.parent)
+
+    def apply(self, tree: Tree, places: Iterable[int], temporary: Path) -> None:
+        """Applies and verifies some layers, given by their places, and then finishes `tree`. `temporary` is a directory
+        for temporary files."""
+        digests = self.digests
+        for place in places:
+            step = f"unpacking layer {place + 1} of {len(digests)} of {self.label}"
+            with self.open(self.layers[place]) as stored:
+                size = stored.seek(0, io.SEEK_END)
+                stored.seek(0)
+                if size >= _QUIET_BYTES_MAX:
+                    _log.warning("%s (%d MB)", step, size / 1e6)
+                with _decompressed(stored, temporary) as plain:
+                    layer = _Hashed(plain, step)
+                    try:
+                        tree.apply(cast("IO[bytes]", layer))
+                    except tarfile.ReadError:
+                        if layer.size:  # Docker accepts a layer without any tar block
+                            raise
+                    if (found := layer.digest()) != digests[place]:
+                        raise ValueError(f"the layer {self.layers[place]} has the digest {found}, not {digests[place]}")
         tree.finish()
 
     def write(self, stream: IO[bytes], tag: str) -> None:
@@ -98,7 +128,7 @@ def opened(source: Path | IO[bytes], label: str, name: str = "") -> Iterator[Arc
             else:
                 file = stack.enter_context(_regular(source)) if isinstance(source, Path) else source
                 open_file = _of_tar(stack.enter_context(_tar(file)))
-            yield _image(open_file, name)
+            yield _image(open_file, name, label)
     except _MALFORMED as problem:
         raise UsageError(f"{label} cannot be read as an image: {problem}") from None
     except _MISSHAPEN as problem:
@@ -138,7 +168,7 @@ def _of_tar(archive: tarfile.TarFile) -> _Open:
     return open_file
 
 
-def _image(open_file: _Open, name: str) -> Archive:
+def _image(open_file: _Open, name: str, label: str) -> Archive:
     try:
         open_file("manifest.json").close()
     except ValueError:
@@ -147,7 +177,7 @@ def _image(open_file: _Open, name: str) -> Archive:
         saved = json.loads(_read(open_file, "manifest.json"))
         chosen = _only([(one.get("RepoTags") or [], one) for one in saved], name)
         config, layers = chosen["Config"], chosen["Layers"] or []
-    image = Archive(_read(open_file, config), tuple(layers), open_file)
+    image = Archive(_read(open_file, config), tuple(layers), open_file, label)
     described = json.loads(image.config)
     built_for = f"{described.get('os') or 'linux'}/{described.get('architecture') or ARCHITECTURE}"
     if built_for != f"linux/{ARCHITECTURE}":
@@ -185,9 +215,13 @@ def _only(images: list[tuple[list[str], Any]], name: str) -> Any:
 
 
 def _blob(descriptor: Mapping[str, Any]) -> str:
-    if not DIGEST.fullmatch(digest := descriptor["digest"]):
+    return f"blobs/{_checked(descriptor['digest']).replace(':', '/')}"
+
+
+def _checked(digest: str) -> str:
+    if not DIGEST.fullmatch(digest):
         raise ValueError(f"{digest!r:.80} is not a SHA-256 digest")
-    return f"blobs/{digest.replace(':', '/')}"
+    return digest
 
 
 def _read(open_file: _Open, name: str) -> bytes:
@@ -226,15 +260,20 @@ def _decompressed(stored: IO[bytes], temporary: Path) -> Iterator[IO[bytes]]:
 
 
 class _Hashed:
-    """A stream that computes the digest of everything that is read from it."""
+    """A stream that computes the digest of everything that is read from it, and logs the progress of `step`."""
 
-    def __init__(self, stream: IO[bytes]) -> None:
+    def __init__(self, stream: IO[bytes], step: str) -> None:
+        self.size = 0
         self._stream = stream
+        self._step = step
         self._hash = hashlib.sha256()
 
     def read(self, size: int) -> bytes:
         data = self._stream.read(size)
         self._hash.update(data)
+        self.size += len(data)
+        if self.size % _PROGRESS_BYTES < len(data):
+            _log.warning("%s: %d MB so far", self._step, self.size // _PROGRESS_BYTES * _PROGRESS_BYTES / 1e6)
         return data
 
     def digest(self) -> str:

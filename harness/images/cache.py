@@ -1,7 +1,7 @@
-"""The cache of unpacked images, keyed by image ID.
+"""The cache of unpacked images. Each layer is stored once, by its digest, and an image is a list of layers.
 
-An image is unpacked into a temporary directory under a lock, and the directory is then renamed. Concurrent runs
-therefore unpack an image only once. A killed run may leave the temporary directory, which is removed when the next
+An entry is written into a temporary directory under a lock, and the directory is then renamed. Concurrent runs
+therefore unpack a layer only once. A killed run may leave the temporary directory, which is removed when the next
 image is added.
 """
 
@@ -12,18 +12,25 @@ import hashlib
 import os
 import shutil
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts.errors import HarnessError
+from splitbrain.harness.images import layers
 from splitbrain.harness.images.archives import DIGEST, Archive
+from splitbrain.harness.images.stack import Stack
+from splitbrain.harness.images.unpacking import Tree
 
 UNUSED_S_MAX = 30 * 86400
-"""The time for which an unused image stays in the cache."""
+"""The time for which an unused image or layer stays in the cache."""
 
 _PARTIAL = ".partial"
+_IMAGES, _LAYERS = "stacks", "layers"
+
+_MOUNT_OPTION_BYTES = 3300
+"""The room for the paths of an image's layers. Linux limits all options of a mount to one page."""
 
 
 def directory() -> Path:
@@ -31,43 +38,132 @@ def directory() -> Path:
     return files.cache() / "images"
 
 
+def stack(image: str) -> Stack:
+    """Returns the files of a cached image. Nothing may write to them. Raises OSError."""
+    digests = (_entry(_IMAGES, image) / "layers").read_text(encoding="ascii").split()
+    return Stack(_entry(_LAYERS, digest) / layers.FILES for digest in digests)
+
+
 def root(image: str) -> Path:
-    """Returns the root file system of a cached image. Nothing may write to it."""
-    return _entry(image) / "root"
+    """Returns a cached image as one directory, to which nothing may write. The first call copies all of its files."""
+    return _stored(_derived("copy", image), lambda entry: stack(image).copy("/", entry / layers.FILES)) / layers.FILES
 
 
 def config(image: str) -> Path:
     """Returns the JSON configuration of a cached image."""
-    return _entry(image) / "config.json"
+    return _entry(_IMAGES, image) / "config.json"
 
 
 def has(image: str) -> bool:
     """Returns whether an image is cached, and records its use."""
-    with suppress(OSError):  # the cache may be read-only
-        os.utime(_entry(image))
-    return _entry(image).is_dir()
+    try:
+        return _use([_entry(_IMAGES, image), *(layer.parent for layer in stack(image).layers)])
+    except OSError:
+        return False
 
 
 def add(archive: Archive) -> str:
-    """Unpacks an image unless it is cached, and returns its ID. Raises `HarnessError` or the errors of `unpack`."""
+    """Unpacks the layers of an image that are not yet cached, and returns the image's ID. Raises `HarnessError` or the
+    errors of `Archive.apply`."""
     image = archive.id
     if has(image):
         return image
-    entry = _entry(image)
+    entry = _entry(_IMAGES, image)
     with locked(entry.name):
-        if not entry.is_dir():
+        if not has(image):
             _drop_unused()
-            partial = entry.with_suffix(_PARTIAL)
-            shutil.rmtree(partial, ignore_errors=True)
-            try:
-                (partial / "root").mkdir(parents=True)
-                (partial / "root").chmod(0o755)
-                archive.unpack(partial / "root")
+            digests = _unpack(archive)
+            with _replacing(entry) as partial:
                 (partial / "config.json").write_bytes(archive.config)
-                partial.rename(entry)
-            finally:
-                shutil.rmtree(partial, ignore_errors=True)
+                (partial / "layers").write_text("\n".join(digests), encoding="ascii")
     return image
+
+
+def _unpack(archive: Archive) -> list[str]:
+    """Stores an image's layers, and returns the keys of the directories that make up the image, from the bottom up.
+
+    Layers that cannot be stacked are merged with all layers below them.
+    """
+    digests = archive.digests
+
+    def unpacked(key: str, kind: type[Tree], places: Sequence[int]) -> Path:
+        def write(entry: Path) -> None:
+            (entry / layers.FILES).mkdir()
+            (entry / layers.FILES).chmod(0o755)
+            archive.apply(tree := kind(entry / layers.FILES), places, entry)
+            layers.save_notes(entry, tree)
+
+        return _stored(key, write)
+
+    def merged(count: int) -> list[str]:
+        unpacked(key := _derived(*digests[:count]), Tree, range(count))
+        return [key]
+
+    # If there are too many layers, the lowest are merged in steps of eight, which rarely changes with a new build.
+    room = _MOUNT_OPTION_BYTES // len(os.fsencode(_entry(_LAYERS, archive.id) / layers.FILES))
+    first = min(len(digests), max(0, len(digests) - room + 8) // 8 * 8)
+    keys = merged(first) if first or not digests else []
+    has_merged = False
+    for place, digest in enumerate(digests[first:], first):
+        below = Stack(_entry(_LAYERS, key) / layers.FILES for key in keys)
+        with suppress(layers.DependentLayerError):
+            was_merged = _entry(_LAYERS, _derived(*digests[: place + 1])).is_dir()
+            if not was_merged and layers.fits(unpacked(digest, layers.SeparateLayer, [place]), below):
+                keys = [*(key for key in keys if key != digest), digest]  # overlayfs refuses a repeated directory
+                continue
+        if has_merged:  # merging again and again would take quadratic time
+            return merged(len(digests))
+        keys, has_merged = merged(place + 1), True
+    return keys
+
+
+def _derived(*parts: str) -> str:
+    """Returns the key of a directory that is made from other entries."""
+    return f"sha256:{hashlib.sha256(repr(parts).encode()).hexdigest()}"
+
+
+def _stored(key: str, write: Callable[[Path], None]) -> Path:
+    """Returns the entry of a layer. If the entry is missing, `write` first fills its directory."""
+    entry = _entry(_LAYERS, key)
+    if not _use([entry]):
+        with locked(entry.name):
+            if not entry.is_dir():
+                with _replacing(entry) as partial:
+                    write(partial)
+    return entry
+
+
+@contextmanager
+def _replacing(entry: Path) -> Iterator[Path]:
+    """Yields an empty directory that becomes `entry` if the block succeeds. The caller holds the entry's lock."""
+    partial = entry.with_suffix(_PARTIAL)
+    shutil.rmtree(partial, ignore_errors=True)
+    try:
+        partial.mkdir(parents=True)
+        yield partial
+        shutil.rmtree(entry, ignore_errors=True)
+        partial.rename(entry)
+    finally:
+        shutil.rmtree(partial, ignore_errors=True)
+
+
+def _use(entries: Sequence[Path]) -> bool:
+    """Returns whether all `entries` exist, and records their use."""
+    with _eviction(fcntl.LOCK_SH):
+        for entry in entries:
+            with suppress(OSError):  # the cache may be read-only
+                os.utime(entry)
+        return all(entry.is_dir() for entry in entries)
+
+
+@contextmanager
+def _eviction(mode: int) -> Iterator[None]:
+    """Holds the lock that keeps an entry from being used between the check of its age and its removal."""
+    with ExitStack() as held:
+        with suppress(OSError):  # some network file systems cannot lock a directory
+            held.callback(os.close, descriptor := os.open(directory(), os.O_RDONLY))
+            fcntl.flock(descriptor, mode)
+        yield
 
 
 def named(name: str) -> str | None:
@@ -100,19 +196,21 @@ def locked(name: str, *, wait: bool = True) -> Iterator[None]:
 
 
 def _drop_unused() -> None:
-    """Removes the temporary directories of killed runs, and the images that have not been used for a long time."""
-    for entry in list(directory().iterdir()):
+    """Removes the temporary directories of killed runs, and the entries that have not been used for a long time."""
+    # Earlier releases stored whole images at the top.
+    for entry in [entry for kind in (".", _IMAGES, _LAYERS) for entry in (directory() / kind).glob("*")]:
         if DIGEST.fullmatch(f"sha256:{entry.stem}"):
             with suppress(HarnessError), locked(entry.stem, wait=False):
                 partial = entry.with_suffix(_PARTIAL)
-                if entry != partial and entry.stat().st_mtime < time.time() - UNUSED_S_MAX:
-                    entry.rename(partial)
+                with _eviction(fcntl.LOCK_EX):
+                    if entry != partial and entry.stat().st_mtime < time.time() - UNUSED_S_MAX:
+                        entry.rename(partial)
                 shutil.rmtree(partial, ignore_errors=True)
 
 
-def _entry(image: str) -> Path:
-    assert DIGEST.fullmatch(image), f"{image!r} is not an image ID"
-    return directory() / image.removeprefix("sha256:")
+def _entry(kind: str, digest: str) -> Path:
+    assert DIGEST.fullmatch(digest), f"{digest!r} is not a digest"
+    return directory() / kind / digest.removeprefix("sha256:")
 
 
 def _name_file(name: str) -> Path:

@@ -11,8 +11,9 @@ from pydantic import BaseModel, ConfigDict, ValidationError
 from pydantic.alias_generators import to_pascal
 
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.images import cache
+from splitbrain.harness.images import cache, layers
 from splitbrain.harness.images.paths import inside
+from splitbrain.harness.images.stack import Stack
 
 TABLE_BYTES_MAX = 8 << 20
 ID_MAX = (1 << 31) - 1
@@ -72,12 +73,24 @@ class Image:
             field = ".".join(map(str, problem.errors()[0]["loc"]))
             raise UsageError(f"the image has an invalid setting {field}") from None
 
+    @property
+    def files(self) -> Stack:
+        """The image's files."""
+        return cache.stack(self.id)
+
     def find(self, path: str) -> Path | None:
-        """Returns the host path of a file or directory in the image, or None if the image lacks it."""
+        """Returns the host path of a file or directory in the image, or None if the image lacks it.
+
+        A directory is found in a copy of the whole image, because it can span layers. `files` avoids that copy.
+        """
         with suppress(OSError):
-            if (found := inside(cache.root(self.id), path)).exists():
-                return found
+            found = self.files.find(path)
+            return inside(cache.root(self.id), path) if found and found.is_dir() else found
         return None
+
+    def certificates(self) -> list[int]:
+        """Returns the Unix times from which the certificates in the image are valid."""
+        return list(layers.certificates(self.files))
 
     def account(self, user: str, more_groups: tuple[str, ...] = ()) -> Account:
         """Looks up `user` or `user:group` in the same way as Docker. Each part is a name or a number. Raises

@@ -17,7 +17,6 @@ from splitbrain.harness.images import cache, owners
 from splitbrain.harness.images.bind_mounts import BindMounts
 from splitbrain.harness.images.container_options import options_of
 from splitbrain.harness.images.image import Image
-from splitbrain.harness.images.paths import inside
 
 _DISK = "disk.json"
 
@@ -45,12 +44,9 @@ def lay_out(directory: Path, containers: Mapping[str, Container]) -> dict[str, d
         if not volume.exists():
             volume.mkdir()
             volume.chmod(0o755)
-        if (
-            not mount.no_copy
-            and (content := inside(cache.root(image), mount.at)).is_dir()
-            and not any(volume.iterdir())
-        ):
-            _fill(volume, content)
+        stack = cache.stack(image)
+        if not mount.no_copy and (content := stack.find(mount.at)) and content.is_dir() and not any(volume.iterdir()):
+            stack.copy(mount.at, volume)  # as Docker does
         return volume
 
     try:
@@ -68,7 +64,7 @@ def lay_out(directory: Path, containers: Mapping[str, Container]) -> dict[str, d
             (directory / "layers" / name / _DISK).write_text(json.dumps(disk), encoding="utf-8")
             nodes[name] = {
                 "image": {
-                    "layers": [str(cache.root(container.image))],
+                    "layers": list(map(str, cache.stack(container.image).layers)),
                     **{key: str(one) for key, one in layer.items()},
                     "owners": owners.are_kept(cache.directory()) and owners.are_kept(directory),
                     **options_of(container),
@@ -95,18 +91,9 @@ def disk_of(directory: Path, node: str) -> dict[str, Path]:
 
 def _in_memory(mount: Mount, image: Image) -> dict[str, Any]:
     """Returns the fields of a temporary mount. As in Docker, its default mode is that of the image's directory."""
-    hidden = image.find(mount.at)
+    hidden = image.files.find(mount.at)
     mode = mount.mode if mount.mode is not None else owners.recorded(hidden)[1] if hidden else 0o1777
     return {"at": mount.at, "size": mount.size or None, "mode": mode, "owner": mount.owner}
-
-
-def _fill(volume: Path, content: Path) -> None:
-    """Copies an image's directory into an empty volume, as Docker does."""
-
-    def pipes(parent: str, names: list[str]) -> list[str]:
-        return [name for name in names if stat.S_ISFIFO(Path(parent, name).lstat().st_mode)]
-
-    shutil.copytree(content, volume, symlinks=True, ignore=pipes, dirs_exist_ok=True)
 
 
 def _copy(binds: BindMounts, directory: Path) -> None:

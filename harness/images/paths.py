@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+from collections.abc import Callable
 from pathlib import Path
 
 LINKS_MAX = 40
@@ -17,6 +18,11 @@ def inside(root: Path, path: str) -> Path:
     The target of an absolute symbolic link is resolved from `root`, and `..` never leaves `root`. The file need not
     exist. Raises OSError for a loop of links or a path that is too deep.
     """
+    return root.joinpath(*resolved(path, lambda parts: link_target(root.joinpath(*parts))))
+
+
+def resolved(path: str, target_of: Callable[[tuple[str, ...]], str | None]) -> tuple[str, ...]:
+    """Returns the components of `path` as `inside` resolves it. `target_of` reads a link, given its components."""
     pending = path.split("/")[::-1]
     done: list[str] = []
     links = 0
@@ -25,7 +31,7 @@ def inside(root: Path, path: str) -> Path:
         if name == "..":
             del done[-1:]
         elif name not in ("", "."):
-            target = _link(root.joinpath(*done, name))
+            target = target_of((*done, name))
             if target is None:
                 done.append(name)
             else:
@@ -35,10 +41,10 @@ def inside(root: Path, path: str) -> Path:
         if links > LINKS_MAX or len(done) > DEPTH_MAX:
             number = errno.ELOOP if links > LINKS_MAX else errno.ENAMETOOLONG
             raise OSError(number, os.strerror(number), path)
-    return root.joinpath(*done)
+    return tuple(done)
 
 
-def _link(path: Path) -> str | None:
+def link_target(path: Path) -> str | None:
     """Returns the target of a symbolic link, or None if `path` is something else or does not exist."""
     try:
         return os.readlink(path)  # noqa: PTH115 - `Path` would normalize the target

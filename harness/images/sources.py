@@ -105,6 +105,7 @@ def build(context: str, options: Sequence[str]) -> str:
     """Runs `docker build` with `options`, and returns an image name that can be passed to `fetch`. Raises
     `UsageError`."""
     name = f"{REPOSITORY}:{hashlib.sha256(repr((context, options)).encode()).hexdigest()[:16]}"
+    _log.warning("building %s", context)
     try:
         with cache.locked(name):
             tools.run(["docker", "build", "--quiet", "--force-rm", f"--tag={name}", *options, "--", context])
@@ -144,6 +145,7 @@ def _from_engine(name: str) -> str | None:
         return image
     with cache.locked(known):
         if (image := cache.named(known)) is None:
+            _log.warning("reading the image %s from Docker", name)
             with _written_by(["docker", "save", known], name) as found:
                 image = cache.add(found)
             cache.remember(known, image)

@@ -12,9 +12,9 @@ import posixpath
 import shutil
 import tarfile
 from pathlib import Path
-from typing import IO
+from typing import IO, TypedDict
 
-from splitbrain.harness.images import owners
+from splitbrain.harness.images import certificates, owners
 from splitbrain.harness.images.paths import inside
 
 WHITEOUT = ".wh."
@@ -27,12 +27,26 @@ _TIME_S_MAX = 1 << 33
 _CHUNK_BYTES = 1 << 20
 
 
+class _Notes(TypedDict):
+    """Facts about a tree that are collected while it is unpacked. Paths are relative to the root.
+
+    - `certificates`: the times from which the certificates in each file are valid.
+    - `implied`: the directories that have no entry of their own.
+    - `whiteouts`: the directories that contain whiteouts for overlayfs.
+    """
+
+    certificates: dict[str, list[int]]
+    implied: list[str]
+    whiteouts: list[str]
+
+
 class Tree:
     """A root file system that is built from layers in the empty directory `root`. No other process may change that
     directory meanwhile."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
+        self.notes = _Notes(certificates={}, implied=[], whiteouts=[])
         self._directories: dict[str, Path] = {}
         """A cache of resolved directory names. It is cleared whenever a link or directory is removed."""
         self._times: dict[Path, int] = {}
@@ -51,6 +65,8 @@ class Tree:
         """Sets the modification times of the directories, so that the tree does not depend on when it was unpacked."""
         for directory, _, _ in os.walk(self._root):
             time_s = self._times.get(Path(directory), 0)
+            if Path(directory) not in self._times and Path(directory) != self._root:
+                self.notes["implied"].append(self._name(Path(directory)))
             os.utime(directory, (time_s, time_s))
 
     def _apply(self, archive: tarfile.TarFile, entry: tarfile.TarInfo) -> None:
@@ -58,12 +74,12 @@ class Tree:
         if not name:  # the root itself
             return
         if name == OPAQUE:
-            self._hide(list(self._directory(directory).iterdir()))
+            self._delete(directory, "")
         elif name.startswith(WHITEOUT):
             hidden = name.removeprefix(WHITEOUT)
             if hidden in ("", ".", ".."):
                 raise ValueError(f"invalid whiteout {entry.name!r}")
-            self._hide([inside(self._root, directory) / hidden])
+            self._delete(directory, hidden)
         else:
             path = self._directory(directory) / name
             self._create(archive, entry, path)
@@ -73,14 +89,15 @@ class Tree:
 
     def _create(self, archive: tarfile.TarFile, entry: tarfile.TarInfo, path: Path) -> None:
         time_s = int(min(max(entry.mtime, 0), _TIME_S_MAX))
+        existed = os.path.lexists(path)
+        if existed and not (entry.isdir() and _is_directory(path)):
+            self._replace(path)
+            existed = False
         if entry.isdir():
-            if not (existed := _is_directory(path)):
-                self._remove(path)
-                path.mkdir()
+            path.mkdir(exist_ok=existed)
             owners.record(path, (entry.uid, entry.gid), entry.mode, always=existed)
             self._times[path] = time_s
             return
-        self._remove(path)
         if entry.islnk():
             directory, name = _split(entry.linkname)
             os.link(inside(self._root, directory) / name, path, follow_symlinks=False)
@@ -92,11 +109,27 @@ class Tree:
             path.chmod(entry.mode & 0o777 | 0o400)
         elif entry.isreg() and (content := archive.extractfile(entry)):
             with path.open("xb") as file:
-                shutil.copyfileobj(content, file, _CHUNK_BYTES)
+                file.write(head := content.read(min(entry.size, certificates.FILE_BYTES_MAX)))
+                if len(head) < entry.size:
+                    shutil.copyfileobj(content, file, _CHUNK_BYTES)
+                elif times := certificates.valid_from(head, entry.name, time_s):
+                    self.notes["certificates"][self._name(path)] = times
             owners.record(path, (entry.uid, entry.gid), entry.mode)
         else:
             return
         os.utime(path, (time_s, time_s), follow_symlinks=False)
+
+    def _name(self, path: Path) -> str:
+        return str(path).removeprefix(str(self._root)).lstrip("/")
+
+    def _replace(self, path: Path) -> None:
+        """Removes a file to make room for a new entry."""
+        self.notes["certificates"].pop(self._name(path), None)
+        self._remove(path)
+
+    def _delete(self, directory: str, name: str) -> None:
+        """Handles a whiteout for the file `name`, or for the contents of `directory` if `name` is empty."""
+        self._hide([inside(self._root, directory) / name] if name else list(self._directory(directory).iterdir()))
 
     def _directory(self, name: str) -> Path:
         """Returns the directory to which `name` resolves. Creates the directory if it is missing, because a layer may

@@ -85,8 +85,9 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         raise document.error(NOTHING_TO_CHECK.format(service=list(services)[-1], file=project.document.file))
     if pool := references.pool(project.content):
         described["subnet"] = str(pool.subnet)
+    in_images = (time_s for image, _ in images.values() for time_s in image.certificates())
     if not chosen.start_date and (
-        date := start_dates.after_certificates(provenance.revealed(described), project.files[0].parent)
+        date := start_dates.after_certificates(provenance.revealed(described), project.files[0].parent, in_images)
     ):
         described["start_date"] = date
     described, origins = provenance.stored(described)

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-import base64
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from time import time
 from typing import Any
 
 from splitbrain.harness.clusters.supervised.configuration import EPOCH_S
+from splitbrain.harness.images import certificates
 from splitbrain.targets.program import templates
 
 YEARS = range(1971, 2200)
@@ -21,12 +22,8 @@ MARGIN = timedelta(hours=1)
 This margin keeps the certificate valid when a fault sets a clock back.
 """
 
-_SUFFIXES = (".crt", ".pem", ".cer", ".cert")
-_FILE_BYTES_MAX = 1 << 20
+_SUFFIXES = (".crt", ".pem", ".cer", ".cert", ".der")
 _PATH = re.compile(r"/[^\s\"',:;=]+")
-_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END CERTIFICATE-----")
-_VALIDITY = re.compile(rb"\x30[\x1e\x20]\x17\x0d(\d{12})Z[\x17\x18]")
-"""Matches the validity of a DER certificate (RFC 5280, section 4.1.2.5), and captures its `notBefore` time."""
 
 
 def normalized(text: str) -> str:
@@ -47,35 +44,31 @@ def seconds(date: str) -> int:
     return round(datetime.fromisoformat(date).timestamp())
 
 
-def after_certificates(fields: Any, folder: Path) -> str | None:
-    """Returns a start date at which all PEM certificates are valid.
+def after_certificates(fields: Any, folder: Path, in_images: Iterable[int] = ()) -> str | None:
+    """Returns a start date at which all certificates are valid.
 
-    The certificates may be in the fields themselves, or in files that are named in the fields. Returns None if the
-    certificates are already valid at the default start date.
+    The certificates may be in the fields themselves, or in files that are named in the fields. `in_images` holds the
+    Unix times from which the certificates in images are valid. Returns None if the default start date is late enough.
     """
     texts = [text.replace("{folder}", str(folder)) for _, text in templates.strings_in(fields)]
     paths = {Path(path) for text in texts for path in _PATH.findall(text)} - {folder}
-    texts += (text for path in paths for text in _certificate_files(path, folder))
-    latest = max((moment for text in texts for moment in _valid_from(text)), default=None)
-    return _text(latest + MARGIN) if latest and latest.timestamp() > EPOCH_S else None
+    times = [one for text in texts for one in certificates.valid_from(text.encode(errors="replace"))]
+    times += (one for path in paths for one in _in_files(path, folder))
+    # The test data of an image's libraries can include certificates that are not valid yet.
+    times += (one for one in in_images if one <= time() + MARGIN.total_seconds())
+    latest = max(times, default=0)
+    return _text(datetime.fromtimestamp(latest, UTC) + MARGIN) if latest > EPOCH_S else None
 
 
-def _certificate_files(path: Path, folder: Path) -> Iterator[str]:
-    """Yields the text of the certificate file at `path`.
+def _in_files(path: Path, folder: Path) -> Iterator[int]:
+    """Yields the times from which the certificates in the file at `path` are valid.
 
-    If `path` is a directory inside `folder`, yields the text of each certificate file in that directory.
+    If `path` is a directory inside `folder`, does so for each certificate file in that directory.
     """
     with suppress(OSError, ValueError):
         for file in path.iterdir() if path.is_relative_to(folder) and path.is_dir() else [path]:
-            if file.suffix in _SUFFIXES and file.is_file() and file.stat().st_size <= _FILE_BYTES_MAX:
-                yield file.read_text(encoding="latin-1")
-
-
-def _valid_from(text: str) -> Iterator[datetime]:
-    for encoded in _CERTIFICATE.findall(text):
-        with suppress(ValueError):
-            if validity := _VALIDITY.search(base64.b64decode(encoded)):
-                yield datetime.strptime(validity[1].decode(), "%y%m%d%H%M%S").replace(tzinfo=UTC)
+            if file.suffix in _SUFFIXES and file.is_file() and file.stat().st_size <= certificates.FILE_BYTES_MAX:
+                yield from certificates.valid_from(file.read_bytes(), file.name)
 
 
 def _text(moment: datetime) -> str:

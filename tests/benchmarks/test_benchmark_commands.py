@@ -39,8 +39,8 @@ SMOKE = [
         "queue of 4 values 600 s # s 4 MB # MB inconclusive",
     ),
     smoke("checkers", r"valid 10,000 # s # s # s # MB # MB \| # s # s # MB #x", marks=(needs("go"),)),
-    smoke("compose", "1 1 MB empty # s # s # s # s # MB", "1 1 MB filled # s # s # s # s # MB"),
     smoke("compose_files", r"(\d+) of \1 files load and agree with Compose", marks=(needs("docker-compose"),)),
+    smoke("compose", *(f"1 1 MB {cache} # s # s # s # s # MB" for cache in ("empty", "filled", "rebuilt"))),
     smoke(
         "conformance",
         "3 of 3 tests that pass natively pass simulated; 0 hang",

@@ -48,7 +48,7 @@ def add_sysroots(directory: Path, inputs: Inputs) -> None:
     for entry in _entries(directory):
         image = inputs.images.get(entry["node"])
         mounts = inputs.layout.mounts if inputs.layout else []
-        node = {"image": {"layers": [cache.root(image)]}} if image else {"mounts": mounts}
+        node = {"image": {"layers": cache.stack(image).layers}} if image else {"mounts": mounts}
         program = _file(node, entry["executable"])
         for path in (*entry["paths"], *(interpreters(program) if program else ())):
             if file := _file(node, path):

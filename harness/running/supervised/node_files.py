@@ -9,7 +9,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.images.paths import LINKS_MAX, inside
+from splitbrain.harness.images.paths import LINKS_MAX
+from splitbrain.harness.images.stack import Stack
 from splitbrain.harness.running.planning import file_records
 from splitbrain.harness.running.planning.file_records import is_below
 from splitbrain.harness.running.planning.inputs import File, Inputs, is_recordable
@@ -103,12 +104,15 @@ class NodeFiles:
 def on_host(node: Mapping[str, Any], path: str) -> tuple[str | None, bool]:
     """Translates a path inside a node. Returns the host path, and whether the file belongs to the node's image.
 
-    The host path is None for a file on an in-memory file system.
+    The host path is None for a file on an in-memory file system, or one that the image lacks.
     """
     for _ in range(LINKS_MAX):
         mount = next((mount for mount in reversed(node.get("mounts", ())) if is_below(path, [mount["at"]])), None)
         if mount is None:
-            return (str(inside(Path(node["image"]["layers"][-1]), path)), True) if "image" in node else (path, False)
+            if "image" not in node:
+                return path, False
+            found = Stack(node["image"]["layers"]).find(path)
+            return str(found) if found else None, True
         rest = path.removeprefix(mount["at"])
         if "link" not in mount:
             return (mount["from"] + rest if "from" in mount else None), False

@@ -10,7 +10,7 @@ import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -20,6 +20,7 @@ from waiting import until
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.images import archives, cache, sources
 from splitbrain.harness.images.image import Account, Image
+from splitbrain.harness.images.unpacking import Tree
 from tests import images
 from tests.images import configuration, entry, layer, oci_archive, oci_files, write_tar
 from tests.tiers import needs
@@ -46,7 +47,25 @@ def contents(image: str) -> dict[str, str]:
 
 
 def cached() -> list[str]:
-    return sorted(path.name for path in cache.directory().iterdir() if path.name != "names")
+    """Lists the images and layers in the cache, including unfinished ones."""
+    return sorted(path.name for kind in ("stacks", "layers") for path in cache.directory().glob(f"{kind}/*"))
+
+
+def names(*digests: str) -> list[str]:
+    return sorted(digest.removeprefix("sha256:") for digest in digests)
+
+
+@pytest.fixture
+def unpacked(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """Returns a list that collects the digest of each layer that is unpacked."""
+    apply, found = archives.Archive.apply, list[str]()
+
+    def recording(archive: archives.Archive, tree: Tree, places: Sequence[int], temporary: Path) -> None:
+        found.extend(archive.digests[place] for place in places)
+        apply(archive, tree, places, temporary)
+
+    monkeypatch.setattr(archives.Archive, "apply", recording)
+    return found
 
 
 @pytest.mark.parametrize("kind", ["plain", "gzip", "directory", "docker"])
@@ -97,7 +116,7 @@ def test_an_archive_with_several_images_needs_a_name(tmp_path: Path) -> None:
 def test_a_damaged_archive_is_refused_and_leaves_nothing(tmp_path: Path, files: dict[str, bytes], message: str) -> None:
     with pytest.raises(UsageError, match=f"a.tar cannot be read as an image: .*{message}"):
         sources.fetch(f"oci-archive:{write_tar(tmp_path / 'a.tar', files)}")
-    assert not cache.directory().exists() or cached() == []
+    assert cached() in ([], names(images.digest(LAYERS[0]))), "only an intact layer may remain"
 
 
 def test_a_cache_that_cannot_be_written_is_one_message(tmp_path: Path) -> None:
@@ -106,35 +125,76 @@ def test_a_cache_that_cannot_be_written_is_one_message(tmp_path: Path) -> None:
         sources.fetch(oci_archive(tmp_path / "a.tar", *LAYERS))
 
 
-def test_concurrent_runs_unpack_an_image_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    unpack, calls = archives.Archive.unpack, []
-    monkeypatch.setattr(archives.Archive, "unpack", lambda *given: calls.append(unpack(*given)))
+def test_concurrent_runs_unpack_each_layer_once(tmp_path: Path, unpacked: list[str]) -> None:
+    other = layer([entry("d", "4")])
+    references = [oci_archive(tmp_path / "a.tar", *LAYERS), oci_archive(tmp_path / "b.tar", LAYERS[0], other)]
     with ThreadPoolExecutor(8) as pool:
-        assert set(pool.map(sources.fetch, [oci_archive(tmp_path / "a.tar", *LAYERS)] * 8)) == {ID}
-    assert (len(calls), contents(ID)) == (1, {"b": "2", "c": "3"})
+        assert len(set(pool.map(sources.fetch, references * 4))) == 2
+    assert sorted(unpacked) == sorted(map(images.digest, (*LAYERS, other)))
+    assert contents(ID) == {"b": "2", "c": "3"}
+
+
+@pytest.mark.parametrize("count", [3, 127])
+def test_a_rebuilt_image_costs_only_its_changed_layer(tmp_path: Path, unpacked: list[str], count: int) -> None:
+    layers = [layer([entry(f"app/{number}", "old")]) for number in range(count)]
+    sources.fetch(oci_archive(tmp_path / "a.tar", *layers))
+    unpacked.clear()
+    layers[-2] = layer([entry("app/new", "new")])
+    files = Image(sources.fetch(oci_archive(tmp_path / "a.tar", *layers))).files
+    assert unpacked == [images.digest(layers[-2])]
+    assert set(files.names("/app")) == {*map(str, range(count)), "new"} - {str(count - 2)}
+    assert len(":".join(map(str, files.layers))) < 3600, "the options of a mount must fit in a page"
+
+
+@pytest.mark.parametrize("compressed", [False, True])
+def test_layers_may_be_empty_or_repeated(tmp_path: Path, compressed: bool) -> None:
+    layers = (b"", LAYERS[0], bytes(1024), LAYERS[1], b"", LAYERS[0])
+    assert contents(sources.fetch(oci_archive(tmp_path / "a.tar", *layers, compressed=compressed))) == {
+        "a": "1",
+        "b": "2",
+        "c": "3",
+    }
+    assert contents(sources.fetch(oci_archive(tmp_path / "b.tar"))) == {}
+
+
+def test_unpacking_a_large_layer_shows_progress_in_a_pipe(tmp_path: Path) -> None:
+    reference = oci_archive(tmp_path / "a.tar", LAYERS[0], layer([entry("large", bytes(9_000_000))]))
+    fetch = "import sys; from splitbrain.harness.images import sources; sources.fetch(sys.argv[1])"
+    done = subprocess.run([sys.executable, "-c", fetch, reference], capture_output=True, text=True, check=True)
+    assert (done.stdout, done.stderr) == ("", f"unpacking layer 2 of 2 of {tmp_path}/a.tar (9 MB)\n")
 
 
 def test_what_a_killed_run_unpacked_is_never_used_and_is_removed(tmp_path: Path) -> None:
     reference = oci_archive(tmp_path / "a.tar", *LAYERS)
     dying = (
         "import os, sys; from splitbrain.harness.images import sources, unpacking;"
-        "unpacking.Tree._hide = lambda *_: os.kill(os.getpid(), 9); sources.fetch(sys.argv[1])"
+        "unpacking.Tree.finish = lambda *_: os.kill(os.getpid(), 9); sources.fetch(sys.argv[1])"
     )
     assert subprocess.run([sys.executable, "-c", dying, reference], check=False).returncode == -signal.SIGKILL
     assert len(cached()) == 1
     assert not cache.has(ID)
-    other = sources.fetch(oci_archive(tmp_path / "b.tar", LAYERS[0]))
-    assert cached() == [other.removeprefix("sha256:")]
+    other = sources.fetch(oci_archive(tmp_path / "b.tar", LAYERS[1]))
+    assert not any(name.endswith(".partial") for name in cached()) and cache.has(other)
     assert contents(sources.fetch(reference)) == {"b": "2", "c": "3"}
 
 
-def test_only_images_that_were_long_unused_are_removed(tmp_path: Path) -> None:
-    old, used = (sources.fetch(oci_archive(tmp_path / "a.tar", one)) for one in LAYERS)
-    for image in (old, used):
-        os.utime(cache.root(image).parent, (0, 0))
+def test_only_images_and_layers_that_were_long_unused_are_removed(tmp_path: Path) -> None:
+    old, used = (sources.fetch(oci_archive(tmp_path / "a.tar", *layers)) for layers in (LAYERS, LAYERS[:1]))
+    earlier_release = cache.directory() / ("0" * 64)
+    earlier_release.mkdir()
+    for path in (earlier_release, *cache.directory().glob("*/*")):
+        os.utime(path, (0, 0))
     sources.ensure(used, "unused")
-    sources.fetch(oci_archive(tmp_path / "a.tar", *LAYERS))
-    assert (cache.has(old), cache.has(used)) == (False, True)
+    new = sources.fetch(oci_archive(tmp_path / "a.tar", LAYERS[0], Cmd=["new"]))
+    assert cached() == names(used, new, images.digest(LAYERS[0]))
+    assert not cache.has(old) and not earlier_release.exists()
+
+
+def test_a_layer_that_was_deleted_is_unpacked_again(tmp_path: Path) -> None:
+    reference = oci_archive(tmp_path / "a.tar", *LAYERS)
+    shutil.rmtree(cache.stack(sources.fetch(reference)).layers[0].parent)
+    assert not cache.has(ID)
+    assert contents(sources.fetch(reference)) == {"b": "2", "c": "3"}
 
 
 def test_a_plan_refuses_another_image_under_the_same_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
