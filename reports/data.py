@@ -255,8 +255,10 @@ class RunData:
     @property
     def file_system(self) -> str:
         """The file system on which faults lost unsynced data, such as `ext4`. Empty if no evidence names one."""
-        named = (one.measured.get("file_system") for fault in self.faults for one in fault.nodes.values())
-        return show(next(filter(None, named), ""), 40)
+        measured = [one.measured for fault in self.faults for one in fault.nodes.values()]
+        # The unordered disk of Python stores does not name itself, so that older runs replay identically.
+        unnamed = "unordered" if any("unsynced_writes" in one for one in measured) else ""
+        return show(next((one["file_system"] for one in measured if "file_system" in one), unnamed), 40)
 
     @property
     def anomalies(self) -> list[tuple[ClaimRecord, Anomaly]]:

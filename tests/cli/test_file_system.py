@@ -35,9 +35,13 @@ def test_an_unknown_file_system_is_refused(splitbrain: Splitbrain) -> None:
     assert done.returncode == 2 and "ext4, unordered" in done.stderr
 
 
-@pytest.mark.parametrize(
-    ("stored", "file_system"), [("earlier-simulator", "btrfs"), ("format1/runs/multi-leader/*", "unordered")]
-)
-def test_an_older_run_is_repeated_with_the_disk_that_it_had(stored: str, file_system: str) -> None:
+def test_a_finding_with_the_weaker_ordering_says_so(splitbrain: Splitbrain) -> None:
+    plan = _plan(splitbrain, {"name": "sim", "file_system": "unordered"})
+    run = splitbrain.folder / splitbrain.json("run", "--plan", plan)["run"]
+    assert "`unordered`. The failure may be impossible on ext4." in write_finding(run).read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize("stored", ["earlier-simulator", "format1/runs/multi-leader/*"])
+def test_an_older_run_is_repeated_with_the_disk_that_it_had(stored: str) -> None:
     [run] = (Path(__file__).parents[1] / "stored").glob(stored)
-    assert plan_file.to_repeat(RunFolder.find(run)).cluster.options["file_system"] == file_system
+    assert plan_file.to_repeat(RunFolder.find(run)).cluster.options["file_system"] == "unordered"

@@ -25,7 +25,7 @@
 //! | `limit_ms` | The maximum virtual time. Default: one hour. |
 //! | `control` | The address on which the supervisor accepts commands. Default: `"10.0.0.254:1"`. |
 //! | `latency_us`, `sync_us` | The ranges of the network latency and of the duration of a sync. Defaults: `[200, 2000]` and `[100, 1000]`. |
-//! | `file_system` | The file system whose rules a power loss follows: `"ext4"` (the default) or `"btrfs"`. |
+//! | `file_system` | The file system whose rules a power loss follows: `"ext4"` (the default) or `"unordered"`. |
 //! | `latency` | If `"exponential"`, latency is exponentially distributed, with the midpoint of `latency_us` as its mean. |
 //! | `stall` | `{"reads": 300, "ms": [10, 40]}`: the mean number of clock reads between stalls, and the range of their duration. Default: no stalls. Many bugs appear only when a thread stalls at the wrong moment. |
 //! | `slack_us`, `call_ns` | The timer slack that is added to sleeps, and the virtual duration of a system call. Default: 1000 each. |

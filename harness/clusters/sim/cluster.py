@@ -59,8 +59,7 @@ class SimCluster(Cluster):
         reorder: Probability that a message between nodes is delivered after later ones.
         sync_ms_min: Minimum duration of a disk sync.
         sync_ms_max: Maximum duration of a disk sync.
-        file_system: The ordering of changes after a kill or a power loss: `ext4`, or `unordered` for files that are
-            independent of each other. For real programs: `ext4`, or the weaker `btrfs`.
+        file_system: The ordering of changes after a kill or a power loss: `ext4`, or the weaker `unordered`.
         programs: Run the nodes as real processes even if the store is a Python class. Targets made of real programs
             always run as processes.
     """

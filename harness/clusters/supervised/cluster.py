@@ -75,7 +75,7 @@ class ProgramsCluster(Cluster):
         latency_ms_max: Maximum latency of a message between two nodes.
         sync_ms_min: Minimum duration of a disk sync.
         sync_ms_max: Maximum duration of a disk sync.
-        file_system: The file system whose rules a power loss follows: `ext4`, or the weaker `btrfs`.
+        file_system: The file system whose rules a power loss follows: `ext4`, or the weaker `unordered`.
         stall_reads: Mean number of clock reads between thread stalls, which let other threads run ahead as on a busy
             machine. 0 disables stalls.
         stall_ms_min: Minimum duration of a thread stall.
@@ -110,7 +110,7 @@ class ProgramsCluster(Cluster):
         self._settings = {
             "latency_us": _range_us("latency", latency_ms_min, latency_ms_max),
             "sync_us": _range_us("sync", sync_ms_min, sync_ms_max),
-            "file_system": choices(self.name, "file_system", [file_system], ("ext4", "btrfs"))[0],
+            "file_system": choices(self.name, "file_system", [file_system], ("ext4", "unordered"))[0],
             "split_input": flag(self.name, "split_input", split_input),
             "stall": {
                 "reads": integer(self.name, "stall_reads", stall_reads, min=0, max=READS_MAX),

@@ -46,6 +46,5 @@ def to_repeat(folder: RunFolder) -> Plan:
     plan, inputs = load(folder.plan), Inputs.read(folder)
     if plan.cluster.name != "sim" or (inputs and inputs.revision >= _EXT4_REVISION):
         return plan
-    has_programs = folder.simulation.exists() or (inputs is not None and inputs.layout is not None)
-    options = {"file_system": "btrfs" if has_programs else "unordered"} | plan.cluster.options
+    options = {"file_system": "unordered"} | plan.cluster.options
     return plan.model_copy(update={"cluster": PluginSpec(name="sim", options=options)})

@@ -25,7 +25,7 @@ fn check_worst_cases(file_system: &str, name: &str, cases: &[(&str, &str)]) {
 #[test]
 fn what_was_synced_survives() {
     check_worst_cases(
-        "btrfs",
+        "unordered",
         "synced",
         &[
             ("write f 0 3 a; fsync f", "f=a3"),
@@ -75,7 +75,7 @@ fn what_was_not_synced_can_be_lost() {
 }
 
 #[test]
-fn ext4_commits_the_changes_of_other_files_and_btrfs_does_not() {
+fn ext4_commits_the_changes_of_other_files_and_an_unordered_disk_does_not() {
     let cases = [
         ("hold s; write l 0 3 a; syncfs; rename s t; append l 0 3 b; fdatasync l", "l=a3,b3 t=", "l=a3,b3 s="),
         ("hold s; mkdir d; syncfs; remove s; fsync d", "d/", "d/ s="),
@@ -87,7 +87,7 @@ fn ext4_commits_the_changes_of_other_files_and_btrfs_does_not() {
         ("write f 0 3 a; hold g; syncfs; write f 0 3 b; sync-range f; fdatasync g", "f=b3 g=", "f=b3 g="),
     ];
     check_worst_cases("ext4", "others", &cases.map(|(script, ext4, _)| (script, ext4)));
-    check_worst_cases("btrfs", "others", &cases.map(|(script, _, btrfs)| (script, btrfs)));
+    check_worst_cases("unordered", "others", &cases.map(|(script, _, unordered)| (script, unordered)));
 }
 
 #[test]
@@ -159,11 +159,11 @@ print(do("power", node="n1", loses="all"))
 print(do("power", node="n1", loses="most"))
 "#;
     let expected =
-        "{'bytes': 5, 'file_system': 'btrfs', 'files': [{'file': 'f', 'kept_bytes': 0, 'lost_bytes': 5, 'size': 3, 'size_before': 8, \
+        "{'bytes': 5, 'file_system': 'unordered', 'files': [{'file': 'f', 'kept_bytes': 0, 'lost_bytes': 5, 'size': 3, 'size_before': 8, \
         'synced_size': 3, 'torn_pages': 0}], 'kept_bytes': 0, 'kept_names': 0, 'names': 2, 'reordered': True, \
         'reverted': ['rename old to new', 'create h'], 'torn_pages': 0}\n\
         {'error': 'loses: expected some or all, found \"most\"'}";
-    check_on("btrfs", "reply", script, expected);
+    check_on("unordered", "reply", script, expected);
 }
 
 #[test]

@@ -104,7 +104,7 @@ impl Drop for Scene {
 /// Runs `program` and cuts the power, once for each seed. Returns the distinct states in which these runs leave the
 /// files listed in `names`, on the weaker file system.
 fn outcomes(test: &str, names: &[&str], seeds: u64, program: impl Fn(&mut Scene)) -> BTreeSet<String> {
-    outcomes_on(FileSystem::Btrfs, test, names, seeds, program)
+    outcomes_on(FileSystem::Unordered, test, names, seeds, program)
 }
 
 fn outcomes_on(
@@ -132,7 +132,7 @@ fn synced_data_and_names_always_survive() {
     const NAMES: [&str; 8] = ["a", "b", "d/a", "d/b", "e/a", "e/b", "d", "e"];
     let seeds = if std::env::var_os("SPLITBRAIN_TEST_LONG").is_some() { 10_000 } else { 200 };
     for seed in 0..seeds {
-        let file_system = [FileSystem::Ext4, FileSystem::Btrfs][seed as usize % 2];
+        let file_system = [FileSystem::Ext4, FileSystem::Unordered][seed as usize % 2];
         let (mut scene, mut random) = (Scene::new("random", file_system), Random::stream(seed, 1));
         // After each step: the file that has each name, and the contents of each file. The files are kept open so that
         // their IDs stay distinct.
