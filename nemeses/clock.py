@@ -4,18 +4,21 @@
 - `strobe`: each clock alternates between the true time and an offset, so time goes backwards many times a second.
 - `drift`: each clock runs fast or slow at its own rate, starting from its current offset, until the fault is healed.
 - `reset`: each clock jumps and is corrected immediately, as a time daemon would do.
+- `step`: each clock jumps and stays there for the rest of the run. Later faults start from the stepped time.
 
 An offset is the option `max`, halved a random number of times (at most ten). A rate is derived from the option `drift`
 in the same way. Small errors, which pass plausibility checks, are therefore as common as large errors. Halving also
-gives exactly the same result on every machine. Healing restores the true time.
+gives exactly the same result on every machine. The option `offset` sets the size exactly instead. Healing undoes
+every kind but `step`.
 """
 
 from __future__ import annotations
 
 import asyncio
 import random as _random
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
@@ -26,6 +29,11 @@ from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import resolve
 
 KINDS = ("bump", "strobe", "reset", "drift")
+_STEP = "step"
+_DIRECTIONS = {"both": 0, "forward": 1, "backward": -1}
+_OFFSET_S_MAX = 10 * 365 * 86_400
+_STEPS_MS_MAX = 3 * _OFFSET_S_MAX * 1000
+"""The limit on the sum of a clock's steps, which keeps the clock after 1970."""
 TARGETS = ("one", "minority", "majority", "primaries", "all")
 HALVINGS_MAX = 10
 PERIODS_MS = (10, 20, 50, 100, 200, 500)
@@ -45,7 +53,11 @@ class Clock(Targeted):
         max: largest offset of a clock, forwards or backwards, such as `60s`; from 1 ms to 10 years.
         drift: largest error of a clock's rate, from 0.001 to 0.9; 0.1 is 10 % too fast or too slow.
         kinds: one or more of `bump` (an offset until healed), `strobe` (an offset that toggles many times a second),
-            `reset` (a jump that is corrected immediately) and `drift` (a wrong rate); all by default.
+            `reset` (a jump that is corrected immediately), `drift` (a wrong rate) and `step` (a jump that is never
+            undone); all but `step` by default.
+        offset: exact size of every jump, such as `90d`, in place of a random size up to `max`.
+        direction: `forward`, `backward` or `both`; a drifting clock runs fast if it is `forward`.
+        together: whether all affected clocks change by the same amount; `targets` is then `all` by default.
     """
 
     family: ClassVar[str] = "clock"
@@ -61,11 +73,22 @@ class Clock(Targeted):
         drift: float = 0.1,
         kinds: Any = None,
         targets: Any = None,
+        offset: float | str | None = None,
+        direction: str = "both",
+        together: bool = False,
     ) -> None:
-        super().__init__(interval=interval, targets=targets)
-        self.max_ms = options.duration(self.family, "max", max, min_s=0.001, max_s=10 * 365 * 86_400) * 1000
+        together = options.flag(self.family, "together", together)
+        super().__init__(interval=interval, targets="all" if together and targets is None else targets)
+        [direction] = options.choices(self.family, "direction", [direction], tuple(_DIRECTIONS))
+        self._chosen: dict[str, Any] = {"direction": direction} if direction != "both" else {}
+        self._chosen |= {"together": True} if together else {}
+        if offset is not None:
+            max = options.duration(self.family, "offset", offset, min_s=0.001, max_s=_OFFSET_S_MAX)
+            self._chosen["exact"] = True
+        self.max_ms = options.duration(self.family, "max", max, min_s=0.001, max_s=_OFFSET_S_MAX) * 1000
         self.max_ppm = round(options.number(self.family, "drift", drift, min=0.001, max=0.9) * 1_000_000)
-        self.kinds = options.choices(self.family, "kinds", list(KINDS) if kinds is None else kinds, KINDS)
+        self.kinds = options.choices(self.family, "kinds", list(KINDS) if kinds is None else kinds, (*KINDS, _STEP))
+        self._steps_ms: defaultdict[str, float] = defaultdict(float)
         self._hit: dict[str, list[str]] = {}
         self._strobes: dict[str, _Strobe] = {}
         self._drifts: set[str] = set()
@@ -77,7 +100,15 @@ class Clock(Targeted):
         """
         kind = self.kinds[random.randrange(len(self.kinds))]
         most = {"max_ppm": self.max_ppm} if kind == "drift" else {"max_ms": self.max_ms}
-        return {"kind": kind} | most | self.victims.draw(random)
+        return {"kind": kind} | most | self._chosen | self.victims.draw(random)
+
+    def describe(self, draw: Mapping[str, Any]) -> FaultDescription:
+        """Words the faults whose size, direction or permanence was chosen."""
+        if draw.get("kind") == _STEP:
+            return replace(self.description, action="Set the clock of {nodes} {change}, for good", undo="")
+        if draw.get("kind") != "drift" and _is_chosen(draw):
+            return replace(self.description, action="Set the clock of {nodes} {change}")
+        return self.description
 
     def toll(self, nodes: Sequence[str], draw: Mapping[str, Any]) -> FaultImpact:
         """Returns an empty impact, because a node with a wrong clock still serves requests."""
@@ -87,17 +118,20 @@ class Clock(Targeted):
         clocks, draw = _clocks(cluster), fault.draw
         nodes = resolve(draw, cluster.nodes)
         random = _random.Random(draw["seed"] + 1)
+        if draw["kind"] == _STEP:
+            return await self._step(clocks, _amounts(random, draw, nodes))
         self._hit[fault.id] = nodes
         if draw["kind"] == "drift":
-            rates = {node: round(_part(random, draw["max_ppm"])) for node in nodes}
+            rates = {node: round(ppm) for node, ppm in _amounts(random, draw, nodes).items()}
             drifting = {node: await clocks.drift(node, ppm) for node, ppm in rates.items()}
             self._drifts.add(fault.id)
             return Injection({"nodes": nodes, "ppm": rates}, drifting)
-        offsets = {node: _part(random, draw["max_ms"]) for node in nodes}
+        offsets = _amounts(random, draw, nodes)
         resolved: dict[str, Any] = {"nodes": nodes, "offsets_ms": offsets}
-        evidence = {node: await clocks.skew(node, offset) for node, offset in offsets.items()}
+        resolved |= {"change": _in_words(offsets)} if _is_chosen(draw) else {}
+        evidence = {node: await self._skew(clocks, node, offset) for node, offset in offsets.items()}
         if draw["kind"] == "reset":
-            back = {node: await clocks.skew(node, 0.0) for node in nodes}
+            back = {node: await self._skew(clocks, node, 0.0) for node in nodes}
             evidence = {node: _both(evidence[node], back[node]) for node in nodes}
         elif draw["kind"] == "strobe":
             resolved["period_ms"] = PERIODS_MS[random.randrange(len(PERIODS_MS))]
@@ -110,7 +144,9 @@ class Clock(Targeted):
         trouble = await _end(strobe) if strobe else ""
         read = await clocks.offsets() if fault.id in self._drifts else {}
         others = [node for id, nodes in self._hit.items() if id != fault.id for node in nodes]
-        evidence = {node: await clocks.skew(node, 0.0) for node in self._hit.get(fault.id, []) if node not in others}
+        evidence = {
+            node: await self._skew(clocks, node, 0.0) for node in self._hit.get(fault.id, []) if node not in others
+        }
         self._hit.pop(fault.id, None)
         self._strobes.pop(fault.id, None)
         self._drifts.discard(fault.id)
@@ -124,9 +160,22 @@ class Clock(Targeted):
             await _end(strobe)
         self._strobes.clear()
         self._hit.clear()
+        self._steps_ms.clear()
         for node, offset_ms in (await _clocks(cluster).offsets()).items():
             if offset_ms:
                 await _clocks(cluster).skew(node, 0.0)
+
+    async def _skew(self, clocks: Clocks, node: str, offset_ms: float) -> Evidence:
+        """Sets a clock's offset from the time to which it has been stepped."""
+        return await clocks.skew(node, self._steps_ms[node] + offset_ms)
+
+    async def _step(self, clocks: Clocks, steps_ms: Mapping[str, float]) -> Injection:
+        evidence = dict.fromkeys(steps_ms, Evidence(Status.SKIPPED, why="the clock would be wrong by over 30 years"))
+        for node, step_ms in steps_ms.items():
+            if abs(self._steps_ms[node] + step_ms) <= _STEPS_MS_MAX:
+                self._steps_ms[node] += step_ms
+                evidence[node] = await self._skew(clocks, node, 0.0)
+        return Injection({"nodes": list(steps_ms), "offsets_ms": steps_ms, "change": _in_words(steps_ms)}, evidence)
 
     def _strobe(self, id: str, clocks: Clocks, offsets: Mapping[str, float], period_s: float) -> None:
         flips = dict.fromkeys(offsets, 1)
@@ -137,7 +186,7 @@ class Clock(Targeted):
                 await asyncio.sleep(period_s)
                 off = not off
                 for node, offset in offsets.items():
-                    await clocks.skew(node, offset if off else 0.0)
+                    await self._skew(clocks, node, offset if off else 0.0)
                     flips[node] += 1
 
         self._strobes[id] = _Strobe(asyncio.create_task(flip(), name=id), flips)
@@ -153,8 +202,32 @@ async def _end(strobe: _Strobe) -> str:
     return "" if isinstance(outcome, asyncio.CancelledError) else f"strobing had ended: {outcome}"
 
 
-def _part(random: _random.Random, most: float) -> float:
-    return (most if random.getrandbits(1) else -most) / (1 << random.randrange(HALVINGS_MAX + 1))
+def _is_chosen(draw: Mapping[str, Any]) -> bool:
+    return not draw.keys().isdisjoint(("exact", "direction", "together"))
+
+
+def _amounts(random: _random.Random, draw: Mapping[str, Any], nodes: Sequence[str]) -> dict[str, float]:
+    """Returns each node's offset in milliseconds, or its drift in parts per million."""
+
+    def amount() -> float:
+        sign, halvings = 1 if random.getrandbits(1) else -1, random.randrange(HALVINGS_MAX + 1)
+        most: float = draw["max_ppm" if draw["kind"] == "drift" else "max_ms"]
+        is_exact = draw.get("exact") and draw["kind"] != "drift"
+        return (_DIRECTIONS[draw.get("direction", "both")] or sign) * most / (1 if is_exact else 1 << halvings)
+
+    return dict.fromkeys(nodes, amount()) if draw.get("together") else {node: amount() for node in nodes}
+
+
+def _in_words(offsets_ms: Mapping[str, float]) -> str:
+    """Describes jumps, as in `forward by 90 days`. Different jumps are listed in the order of their nodes."""
+
+    def one(offset_ms: float) -> str:
+        units = (("days", 86_400_000), ("hours", 3_600_000), ("minutes", 60_000), ("s", 1000))
+        unit, ms = next((pair for pair in units if abs(offset_ms) >= 2 * pair[1]), ("ms", 1))
+        return f"{'forward' if offset_ms > 0 else 'back'} by {abs(offset_ms) / ms:.4g} {unit}"
+
+    words = [one(offset_ms) for offset_ms in offsets_ms.values()]
+    return words[0] if len(set(words)) == 1 else ", ".join(words)
 
 
 def _both(off: Evidence, back: Evidence) -> Evidence:

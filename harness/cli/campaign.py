@@ -6,6 +6,7 @@ import json
 import re
 import time
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from zlib import crc32
@@ -26,9 +27,9 @@ from splitbrain.harness.cli.plan_from_options import quotas_from
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.execution.installing import download
-from splitbrain.harness.running.planning import target_files
-from splitbrain.harness.running.planning.experiment import admit, resolve
-from splitbrain.harness.running.planning.plan import PluginSpec
+from splitbrain.harness.running.planning import large_values, target_files
+from splitbrain.harness.running.planning.experiment import admit, make, resolve
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._+-]{0,99}")
 
@@ -51,6 +52,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         keeping=Keep(given["keep"]),
         pool=pool,
         quotas=quotas_from(given),
+        value_size=_value_size(given),
     )
     began, ending = time.monotonic(), None
     with Recorder(runs_root, name) as recorder:
@@ -123,12 +125,26 @@ def _menus(targets: Sequence[str], given: dict[str, Any]) -> list[SearchSpace]:
     )
     options = {} if given["bug"] is None else {"bug": given["bug"]}
     named = [target_files.expanded({"name": target, **options}, Path.cwd()) for target in dict.fromkeys(targets)]
-    menus = [menu(PluginSpec.of(target), bounds) for target in named]
+    menus = [menu(spec, _storing(spec, bounds) if _value_size(given) else bounds) for spec in map(PluginSpec.of, named)]
     for one in menus:
         experiment = resolve(draw(one, 0))
         admit(experiment)
         download(experiment)
     return menus
+
+
+def _value_size(given: dict[str, Any]) -> int:
+    """Returns the size of `--value-size`, or 0. Raises `UsageError` if a plan would not accept it."""
+    return Plan.build({"target": "none", "value_size": given.get("value_size") or 0}).value_size
+
+
+def _storing(spec: PluginSpec, bounds: Bounds) -> Bounds:
+    """Limits the workloads to those for which the target can store large values. Raises `Unsupported`."""
+    target = make("targets", spec)
+    workloads = bounds.workloads or tuple(large_values.workloads_of(target) or target.workloads)
+    for workload in workloads:
+        large_values.require(target, workload)
+    return replace(bounds, workloads=workloads)
 
 
 def _words(text: str) -> tuple[str, ...]:

@@ -8,7 +8,15 @@ from typing import Any
 import click
 
 from splitbrain.harness.cli.completion import names, names_with_commas
-from splitbrain.harness.cli.options import CAMPAIGN_RUNS, bug_option, json_option, quota_option, ray_option, runs_option
+from splitbrain.harness.cli.options import (
+    CAMPAIGN_RUNS,
+    bug_option,
+    json_option,
+    quota_option,
+    ray_option,
+    runs_option,
+    value_size_option,
+)
 from splitbrain.harness.cli.repeated_options import CommaList
 
 
@@ -70,6 +78,7 @@ from splitbrain.harness.cli.repeated_options import CommaList
 @click.option("--jobs", type=click.IntRange(1), help="Number of parallel runs.  [default: number of cores]")
 @ray_option
 @quota_option
+@value_size_option
 @click.option(
     "--keep", type=click.Choice(["failures", "all"]), default="failures", show_default=True, help="Which runs to save."
 )

@@ -36,6 +36,11 @@ ray_option = click.option(
     metavar="ADDRESS",
     help="Spread the runs over the machines of this Ray cluster: HOST:PORT, or auto.  [default: this machine only]",
 )
+value_size_option = click.option(
+    "--value-size",
+    metavar="SIZE",
+    help="Pad each value that the workload writes to this size, such as 64KB.  [default: plain integers]",
+)
 quota_option = click.option(
     "--quota",
     multiple=True,
@@ -91,6 +96,7 @@ _PLAN_OPTIONS = (
         "--rate", type=float, help="Operations per second of all clients together.  [default: the workload's]"
     ),
     click.option("--keys", type=int, help="Number of keys that the workload uses.  [default: the workload's]"),
+    value_size_option,
     click.option(
         "--nemesis",
         "nemesis",

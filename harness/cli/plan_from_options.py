@@ -71,6 +71,8 @@ def plan_from(target: str | None, plan_file: Path | None, given: dict[str, Any],
         raise UsageError(
             "--bug needs a TARGET on the command line; in a plan file, write `target: {name: ..., bug: ...}`"
         )
+    if given.get("value_size") is not None:
+        overrides["value_size"] = given["value_size"]
     if given.get("stop_on_violation") is not None:
         overrides["stop_on_violation"] = given["stop_on_violation"]
     if given["expect"]:

@@ -47,8 +47,8 @@ class Quotas(BaseModel):
 
     log: _Size = 200 << 20
     disk: _Size = 4 << 30
-    files: int = Field(500_000, gt=0)
-    processes: int = Field(4000, gt=0)
+    files: int = Field(default=500_000, gt=0)
+    processes: int = Field(default=4000, gt=0)
     spin: _Duration = 45.0
     cpu: _Duration | None = None
 

@@ -34,7 +34,7 @@ class FamilyCoverage:
     lists the distinct reasons why faults were not applied.
 
     If a fault restarts nodes, the window is extended to the next fault of the family, because lost data shows only
-    after the restart.
+    after the restart. The same applies if no operation succeeded while a system's only server was paused.
 
     A test command may last as long as the whole load, so it counts if it overlaps the window.
     """
@@ -121,12 +121,27 @@ def _never_served(answers: Answers) -> dict[str, int]:
 
 
 def _family(answers: Answers, spans: Sequence[FaultSpan]) -> FamilyCoverage:
+    found = _counted(answers, spans, [span.has(Effect.RESTARTS) for span in spans])
+    if found.ops and not found.ok_ops and any(sole := [_pauses_sole_server(answers, span) for span in spans]):
+        return _counted(answers, spans, sole)
+    return found
+
+
+def _pauses_sole_server(answers: Answers, span: FaultSpan) -> bool:
+    """Returns whether a fault pauses the only node that clients use, or the only node of a role."""
+    paused = list(span.nodes)
+    is_sole = len(paused) == 1 and (paused == answers.nodes or paused in span.resolved.get("roles", ()))
+    return span.has(Effect.PAUSES) and is_sole
+
+
+def _counted(answers: Answers, spans: Sequence[FaultSpan], extended: Sequence[bool]) -> FamilyCoverage:
+    """Counts the operations during faults. The windows of the `extended` faults last until the next fault."""
     seen = bytearray(len(answers))
     is_commands = answers.fs == [COMMAND]
-    for span in spans:
+    for span, is_extended in zip(spans, extended, strict=True):
         if not span.applied:
             continue
-        end_ns = _next_start(span, spans) if span.has(Effect.RESTARTS) else span.end_ns
+        end_ns = _next_start(span, spans) if is_extended else span.end_ns
         for row in (_overlapping if is_commands else Answers.between)(answers, span.start_ns, end_ns):
             if seen[row] < _ANSWERED:
                 inside = answers.outcome[row] == Type.OK and (is_commands or answers.completed_ns[row] <= end_ns)

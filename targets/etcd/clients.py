@@ -15,6 +15,7 @@ from contextlib import suppress
 from socket import socket
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets.etcd import keys
@@ -81,7 +82,7 @@ class RegisterClient(EtcdClient):
     If a compare-and-set fails, the same transaction reads the current value, and the error reports that value.
     """
 
-    async def read(self, op: Operation) -> int | None:
+    async def read(self, op: Operation) -> Any:
         return _value(await self.keys.range(keys.get(f"register/{op.key}", serializable=self.serializable)))
 
     async def write(self, op: Operation) -> Any:
@@ -286,11 +287,13 @@ CLIENTS: dict[str, type[EtcdClient]] = {
 }
 
 
-def _value(found: list[Entry]) -> int | None:
+def _value(found: list[Entry]) -> Any:
+    if found and payloads.in_use():
+        return payloads.from_json(found[0].value)
     return keys.integer(found[0]) if found else None
 
 
-def _found(ranges: list[list[Entry]]) -> int | None:
+def _found(ranges: list[list[Entry]]) -> Any:
     """Returns the value that a failed compare-and-set found in the key.
 
     Raises `Malformed` unless `ranges` holds exactly one range result.

@@ -39,6 +39,7 @@ class Etcd:
     fencing: bool = True
     name: str = "etcd"
     workloads: Sequence[str] = tuple(CLIENTS)
+    large_values = ("register",)
     membership: Membership = field(default_factory=EtcdMembership)
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

@@ -6,6 +6,8 @@ import struct
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from splitbrain.harness.contracts import payloads
+
 CASTAGNOLI = 0x82F63B78
 
 _BATCH = ">hiqqqhii"
@@ -68,7 +70,7 @@ def string(text: str) -> bytes:
 
 def batch(key: int, value: int) -> bytes:
     """Encodes a batch of one record, without a timestamp, from a non-idempotent producer."""
-    record = b"\0\0\0" + _sized(b"%d" % key) + _sized(b"%d" % value) + b"\0"
+    record = b"\0\0\0" + _sized(b"%d" % key) + _sized(str(value).encode()) + b"\0"
     checked = struct.pack(_BATCH, 0, 0, -1, -1, -1, -1, -1, 1) + _sized(record)
     return struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, crc32c(checked)) + checked
 
@@ -88,18 +90,29 @@ def records(batches: bytes) -> Iterator[Record]:
         for _ in range(one.fields(_BATCH)[-1]):
             record = Reader(one.take(one.varint())[1:])
             _, delta = record.varint(), record.varint()
-            yield Record(base + delta, int(record.take(record.varint())), int(record.take(record.varint())))
+            yield Record(base + delta, int(record.take(record.varint())), payloads.value(record.take(record.varint())))
+
+
+def _crc_of_byte(crc: int) -> int:
+    for _ in range(8):
+        crc = (crc >> 1) ^ (CASTAGNOLI if crc & 1 else 0)
+    return crc
+
+
+_CRC_TABLE = tuple(map(_crc_of_byte, range(256)))
 
 
 def crc32c(data: bytes) -> int:
     crc = 0xFFFFFFFF
     for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = (crc >> 1) ^ (CASTAGNOLI if crc & 1 else 0)
+        crc = _CRC_TABLE[(crc ^ byte) & 0xFF] ^ (crc >> 8)
     return crc ^ 0xFFFFFFFF
 
 
 def _sized(data: bytes) -> bytes:
-    assert len(data) < 64, "keys and values are 64-bit numbers, so a varint of one byte holds their size"
-    return bytes([2 * len(data)]) + data
+    """Prefixes data with its length, as a zigzag varint."""
+    rest, length = 2 * len(data), bytearray()
+    while rest > 0x7F:
+        length.append(rest & 0x7F | 0x80)
+        rest >>= 7
+    return bytes([*length, rest]) + data

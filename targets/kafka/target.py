@@ -36,6 +36,7 @@ class Kafka:
     synced: bool
     name: str = NAME
     workloads: Sequence[str] = ("log",)
+    large_values = ("log",)
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

@@ -23,6 +23,7 @@ DIALECT = Dialect(
     isolate="SET SESSION TRANSACTION ISOLATION LEVEL {level}",
     upsert="ON DUPLICATE KEY UPDATE",
     definite=definite,
+    long_text="LONGTEXT",
     maintenance=(("flush-tables", "FLUSH TABLES"), ("optimize", "OPTIMIZE TABLE {tables}")),
 )
 

@@ -14,6 +14,7 @@ from functools import partial
 from typing import Any, ClassVar
 from uuid import uuid4
 
+from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.operation import Operation
@@ -149,8 +150,10 @@ class RegisterClient(MongoClient):
     A compare-and-set is an update whose filter contains the expected value.
     """
 
-    async def read(self, op: Operation) -> int | None:
+    async def read(self, op: Operation) -> Any:
         documents = await self.find("register", {"_id": op.key})
+        if documents and payloads.in_use():
+            return documents[0].get("value", "")
         return _whole(documents[0], "value") if documents else None
 
     async def write_value(self, op: Operation) -> Any:

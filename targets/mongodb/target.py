@@ -37,6 +37,7 @@ class MongoDB:
     election_ms: int
     name: str = "mongodb"
     workloads: Sequence[str] = tuple(CLIENTS)
+    large_values = ("register",)
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from splitbrain.harness.contracts import payloads
 from splitbrain.targets.nats.errors import NO_RESPONDERS, NO_STREAM
 from splitbrain.targets.nats.protocol import Connection, Message
 from splitbrain.targets.request_errors import Broken, Malformed, Refusal, plain
@@ -175,6 +176,9 @@ def _delivery(message: Message) -> tuple[int, Stored]:
     `PLACE` is the delivery number. The subject has more fields if the servers belong to a JetStream domain.
     """
     words = message.reply.split(b".")
-    if len(words) < 9 or not all(number.isdigit() for number in (words[-4], words[-3], message.body)):
+    is_value = payloads.in_use() or message.body.isdigit()
+    if len(words) < 9 or not (words[-4].isdigit() and words[-3].isdigit() and is_value):
         raise Malformed(plain(f"a delivered message has an invalid reply subject or payload: {message!r}"))
-    return int(words[-3]), Stored(int(words[-4]), message.subject.decode(errors="replace"), int(message.body))
+    return int(words[-3]), Stored(
+        int(words[-4]), message.subject.decode(errors="replace"), payloads.value(message.body)
+    )

@@ -40,6 +40,7 @@ class Nats:
     synced: bool
     name: str = "nats"
     workloads: Sequence[str] = tuple(CLIENTS)
+    large_values = ("set", "log")
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

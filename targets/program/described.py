@@ -80,6 +80,7 @@ class Described:
         self._programs: Programs | None = None
         self._results = {name: HttpResults(name) for name in fields.client.served}
         self._workload = self.workloads[0]
+        self.large_values = self.workloads
 
     def port_of(self, node: str) -> int | None:
         """Returns the port on which a node serves clients, if any."""

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.scalars import Numeral, json_text
 from splitbrain.targets.http import BODY_BYTES_MAX, HttpConnection, Response
 from splitbrain.targets.program import encodings
@@ -49,6 +50,8 @@ class Requests(HttpConnection):
         try:
             content = _decompressed(response)
             complete = response.delimited or content.endswith(_TERMINATORS)
+            if payloads.in_use():  # a damaged payload need not be UTF-8, and must still reach the checkers
+                content = content.decode(errors="replace").encode()
             return Answer(response.status, encodings.parse(content), complete)
         except (ValueError, zlib.error) as problem:
             return Answer(response.status, response.body[:60], response.delimited, plain(str(problem)))

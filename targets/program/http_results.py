@@ -15,6 +15,7 @@ from collections import Counter
 from contextlib import suppress
 from typing import Any
 
+from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets.program import encodings
@@ -77,6 +78,13 @@ class HttpResults:
             raise _truncated(answer)
         found = self._checked(op, answer, path)
         if type(found) is int and not answer.complete and (op.key, found) in self._prefixes:
+            raise _truncated(answer)
+        if (
+            payloads.in_use()
+            and not answer.complete
+            and isinstance(found, str)
+            and isinstance(payloads.identify(found), str)
+        ):
             raise _truncated(answer)
         self._note(op.key, found)
         if found is not None and found != []:

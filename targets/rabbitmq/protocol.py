@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from socket import socket
 from typing import Self
 
+from splitbrain.harness.contracts import payloads
 from splitbrain.targets.request_errors import Refusal, plain
 from splitbrain.targets.wire import Wire
 
@@ -23,6 +24,7 @@ CONFIRM, CONFIRM_OK = (85, 10), (85, 11)
 METHOD, HEADER, BODY = 1, 2, 3
 FRAME_END = b"\xce"
 FRAME_BYTES_MAX = 131_072
+_FRAME_OVERHEAD = 8
 
 PERSISTENT = b"\x10\x00\x02"
 """The encoded properties of a published message. The only property is delivery mode 2 (persistent)."""
@@ -55,8 +57,9 @@ class Channel(Wire):
 
     async def publish(self, queue: str, element: int) -> None:
         """Publishes a message with the persistent and mandatory flags, and waits for the broker's confirmation."""
-        body = b"%d" % element
-        content = _frame(HEADER, 1, struct.pack(">HHQ", PUBLISH[0], 0, len(body)) + PERSISTENT) + _frame(BODY, 1, body)
+        body, step = str(element).encode(), FRAME_BYTES_MAX - _FRAME_OVERHEAD
+        content = _frame(HEADER, 1, struct.pack(">HHQ", PUBLISH[0], 0, len(body)) + PERSISTENT)
+        content += b"".join(_frame(BODY, 1, body[at : at + step]) for at in range(0, len(body), step))
         self._send(PUBLISH, b"\0\0" + _short("") + _short(queue) + b"\1", content)
         await self.whole(lambda: self._answer(ACK))
 
@@ -68,8 +71,12 @@ class Channel(Wire):
             method, arguments = await self._answer(GET_OK, GET_EMPTY)
             if method == GET_EMPTY:
                 return None
-            await self._read(HEADER)
-            element = int(await self._read(BODY))
+            size, body = int.from_bytes((await self._read(HEADER))[4:12], "big"), b""
+            if size > payloads.SIZE_MAX:
+                raise ValueError(f"the broker sent a message of {size:,} bytes")
+            while len(body) < size:
+                body += await self._read(BODY)
+            element: int = payloads.value(body)
             self._send(ACK, arguments[:8] + b"\0")
             return element
 

@@ -35,6 +35,7 @@ class RabbitMQ:
     queues: int = 1
     name: str = NAME
     workloads: Sequence[str] = ("queue",)
+    large_values = ("queue",)
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

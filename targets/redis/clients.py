@@ -13,6 +13,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.operation import Operation
@@ -147,7 +148,7 @@ class RedisClient:
 class RegisterClient(RedisClient):
     """A client that stores each register in a string, and runs compare-and-set as a script."""
 
-    async def read(self, op: Operation) -> int | None:
+    async def read(self, op: Operation) -> Any:
         return _integer(await self.call("GET", f"register/{op.key}"))
 
     async def write(self, op: Operation) -> Any:
@@ -243,9 +244,12 @@ def _swapped(reply: Reply, value: Any) -> Any:
     raise Malformed("the reply of the compare-and-set script is invalid")
 
 
-def _integer(reply: Reply) -> int | None:
+def _integer(reply: Reply) -> Any:
+    """Parses a stored integer. If the run's values are payloads, returns the text instead."""
     if reply is None:
         return None
+    if isinstance(reply, bytes) and payloads.in_use():
+        return payloads.text(reply)
     if not isinstance(reply, bytes) or not reply.isdigit() or len(reply) > DIGITS_MAX:
         raise Malformed("the reply is not an integer")
     return int(reply)

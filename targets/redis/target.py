@@ -53,6 +53,7 @@ class Redis:
     copies: int = 0
     name: str = "redis"
     workloads: Sequence[str] = tuple(CLIENTS)
+    large_values = ("register", "set")
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from itertools import groupby
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets import request_errors
@@ -111,20 +112,25 @@ class SqlClient:
 class RegisterClient(SqlClient):
     """A client that stores each register in a row."""
 
-    async def read(self, op: Operation) -> int | None:
-        return await self.number(_key(op), writes=False)
+    @property
+    def _kind(self) -> str:
+        return "payloads" if payloads.in_use() else "numbers"
+
+    async def read(self, op: Operation) -> Any:
+        row = only(await self.run(self.tables.read(self._kind, _key(op))))
+        return None if row is None else row[0] if payloads.in_use() else integer(row[0])
 
     async def put(self, op: Operation) -> Any:
         if op.value is None:
-            await self.run(self.tables.delete("numbers", _key(op)))
+            await self.run(self.tables.delete(self._kind, _key(op)))
             return None
-        await self.write("numbers", _key(op), str(op.value), str(op.value))
+        await self.write(self._kind, _key(op), repr(op.value), repr(op.value))
         return op.value
 
     async def cas(self, op: Operation) -> Any:
-        old, new = op.value
-        if not (await self.run(f"{self.tables.update('numbers', _key(op), new)} AND val = {old}")).changed:
-            raise Failed({"current": await self.number(_key(op), writes=False)})
+        old, new = map(repr, op.value)  # a payload needs only quotes
+        if not (await self.run(f"{self.tables.update(self._kind, _key(op), new)} AND val = {old}")).changed:
+            raise Failed({"current": await self.read(op)})
         return op.value
 
     does: ClassVar = {"read": read, "write": put, "cas": cas}

@@ -23,3 +23,5 @@ class Dialect:
     definite: Callable[[Refusal], bool]
     maintenance: tuple[tuple[str, str], ...] = ()
     """The operator commands, each as its name and its statement. `{tables}` stands for the result of `SHOW TABLES`."""
+    long_text: str = "TEXT"
+    """The column type for large values."""

@@ -34,12 +34,18 @@ class Tables:
     for_update: bool
     scan: bool
 
-    def create(self) -> Sequence[str]:
+    def create(self, payload_type: str = "") -> Sequence[str]:
+        """Returns the statements that create the tables. The `payloads` tables are included if they have a type."""
         key = f"id INT PRIMARY KEY, sk INT NOT NULL{' UNIQUE' if self.index else ''}"
         return [
             *(f"CREATE TABLE IF NOT EXISTS {name} (sk INT, id INT, PRIMARY KEY (sk, id))" for name in RANGES),
             *(f"CREATE TABLE IF NOT EXISTS lists{n} ({key}, val TEXT NOT NULL)" for n in range(self.count)),
             *(f"CREATE TABLE IF NOT EXISTS numbers{n} ({key}, val INT NOT NULL)" for n in range(self.count)),
+            *(
+                f"CREATE TABLE IF NOT EXISTS payloads{n} ({key}, val {payload_type})"
+                for n in range(self.count)
+                if payload_type
+            ),
         ]
 
     def read(self, kind: str, key: int, *, writes: bool = False) -> str:

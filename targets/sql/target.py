@@ -9,6 +9,7 @@ from functools import partial
 from socket import socket
 from typing import Any
 
+from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
@@ -47,6 +48,7 @@ class Database:
     connect: Callable[[Callable[[], Awaitable[socket]]], Awaitable[Session]]
     port: int
     workloads: Sequence[str] = tuple(CLIENTS)
+    large_values = ("register",)
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()
@@ -123,7 +125,7 @@ class Database:
     async def _create_tables(self, cluster: Cluster) -> None:
         session = await self.primary(cluster, cluster.nodes[0])
         try:
-            for statement in self.tables.create():
+            for statement in self.tables.create(self.dialect.long_text if payloads.in_use() else ""):
                 await session.run(statement)
         finally:
             session.close()

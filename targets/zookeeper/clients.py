@@ -16,6 +16,7 @@ from collections.abc import Awaitable, Callable
 from socket import socket
 from typing import Any, ClassVar
 
+from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets.request_errors import Malformed, Refusal, Unanswered, plain
@@ -237,6 +238,8 @@ def _data(value: Any) -> bytes:
 
 
 def _value(data: bytes) -> Any:
+    if data and payloads.in_use():
+        return payloads.from_json(data)
     try:
         return json.loads(data) if data else None
     except (ValueError, RecursionError) as problem:

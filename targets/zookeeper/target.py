@@ -41,6 +41,7 @@ class ZooKeeper:
     reads: str
     name: str = "zookeeper"
     workloads: Sequence[str] = tuple(CLIENTS)
+    large_values = ("register",)
     membership: Membership | None = None
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()

@@ -32,7 +32,7 @@ SCRIPTS = {
     "deleted": ("disk=1MB", "exec 3> spill; rm spill; yes | head -c 3000000 >&3", "spill (deleted)"),
     "files": ("files=50", "mkdir spool; for i in $(seq 99); do : > spool/$i; done", "most of all in spool/"),
     "processes": ("processes=5", "for i in $(seq 9); do sleep 1000 & done", "more than 5 processes"),
-    "cpu": ("cpu=3s", "", "and n1 used the most"),
+    "cpu": ("cpu=20s", "", "and n1 used the most"),
     "spin": ("spin=2s", "echo counting", "node.sh`, which had been computing since"),
 }
 SPIN = "i=0; while :; do i=$((i+1)); done"
@@ -61,11 +61,16 @@ def test_a_simulated_program_exceeds_a_quota(splitbrain: Splitbrain, case: str) 
     assert all(log.stat().st_size <= 1 << 20 for log in (splitbrain.folder / found["run"]).glob("logs/n1/*"))
 
 
-@pytest.mark.process
-@pytest.mark.parametrize("case", ["log", "disk", "processes"])
-def test_a_real_node_exceeds_a_quota(splitbrain: Splitbrain, case: str) -> None:
+@pytest.mark.parametrize(
+    ("cluster", "case"),
+    [
+        *(pytest.param("process", case, marks=pytest.mark.process) for case in ("log", "disk", "processes")),
+        *(pytest.param("docker", case, marks=[pytest.mark.docker, pytest.mark.slow]) for case in ("log", "tmpfs")),
+    ],
+)
+def test_a_real_node_exceeds_a_quota(splitbrain: Splitbrain, cluster: str, case: str) -> None:
     write_target(splitbrain.folder, SCRIPTS[case][1], then="sleep 1000")
-    found = splitbrain.json("run", "db.yaml", "--cluster", "process", "--time", "5m", "--quota", SCRIPTS[case][0])
+    found = splitbrain.json("run", "db.yaml", "--cluster", cluster, "--time", "2m", "--quota", SCRIPTS[case][0])
     assert_exceeded(found, case)
 
 

@@ -51,6 +51,7 @@ class Settings:
     keeping: Keep = Keep.FAILURES
     pool: Callable[[int], Pool] = WorkerPool
     quotas: Mapping[str, str] = field(default_factory=dict)
+    value_size: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +104,7 @@ def run_campaign(
                 started = StartedRun(seed, unplanned.plan(seed), None, is_searched=False)
             else:
                 started = StartedRun(seed, *search.plan(seed))
-            plan = started.plan.with_quotas(settings.quotas)
+            plan = started.plan.with_quotas(settings.quotas).model_copy(update={"value_size": settings.value_size})
             started = replace(started, plan=plan)
             if time.monotonic() + _takes_s(plan) >= deadline:
                 return False

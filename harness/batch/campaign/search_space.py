@@ -102,9 +102,9 @@ def _exposed(system: System, family: str, role: str | None = None) -> int:
 
 
 def nodes_min(family: str) -> int:
-    """Returns the size of the smallest cluster on which a run with the fault family can be conclusive.
+    """Returns the size of the smallest cluster that a campaign chooses for the fault family.
 
-    A pause needs a second node that responds.
+    A pause tests more if a second node responds meanwhile.
     """
     description = installed_description(family)
     return max(description.nodes_min, 2 if description.has(Effect.PAUSES) else 1)
@@ -252,7 +252,7 @@ def _claimed(target: Target) -> set[str]:
 def _too_few_nodes(target: Target, system: System) -> dict[str, str]:
     found = {}
     for family in sorted(_claimed(target)):
-        least, exposed = nodes_min(family), _exposed(system, family)
+        least, exposed = installed_description(family).nodes_min, _exposed(system, family)
         if len(system.nodes) < least:
             found[family] = f"it needs at least {least} nodes"
         elif exposed < installed_description(family).nodes_min:  # a spared node can respond during a pause

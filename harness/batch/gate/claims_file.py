@@ -32,7 +32,7 @@ from splitbrain.harness.contracts.scalars import json_text
 from splitbrain.harness.running.planning import documents, target_files
 from splitbrain.harness.running.planning.documents import Document, Location
 from splitbrain.harness.running.planning.experiment import resolve
-from splitbrain.harness.running.planning.plan import CheckBudget, Duration, NamedPart, Plan, PluginSpec
+from splitbrain.harness.running.planning.plan import CheckBudget, Duration, NamedPart, Plan, PluginSpec, Size
 from splitbrain.harness.running.planning.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
 from splitbrain.harness.running.planning.variations import variation
 
@@ -66,6 +66,7 @@ class Settings(_Strict):
     workload: Annotated[NamedPart, WORKLOAD] = PluginSpec(name="register")
     cluster: Annotated[NamedPart, CLUSTER] = PluginSpec(name="sim")
     nodes: int = 5
+    value_size: Size = 0
     concurrency: int = 10
     time: Duration = 60.0
     timeout: Duration = 2.0

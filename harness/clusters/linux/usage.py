@@ -151,13 +151,12 @@ def _deleted_files(pid: int) -> Iterator[tuple[str, os.stat_result]]:
 
 def _own_file_systems(pid: int) -> Iterator[Path]:
     """Yields the writable layer and the in-memory file systems that a process has and the caller does not."""
-    shared, mounts = {device for device, *_ in _mounts("self")}, list(_mounts(str(pid)))
+    shared, mounts = {(device, at == "/") for device, at, *_ in _mounts("self")}, list(_mounts(str(pid)))
     for device, at, kind, options in mounts:
-        if device in shared:
-            continue
-        if kind == "overlay" and (upper := _UPPER.search(options)):
+        # The Docker engine also mounts a container's root on the host, but not as the host's root.
+        if at == "/" and (device, True) not in shared and (upper := _UPPER.search(options)):
             yield Path(_unescaped(upper[1]))
-        elif kind == "tmpfs" and at != "/" and not at.startswith(("/proc/", "/sys")):
+        elif kind == "tmpfs" and (device, False) not in shared and at != "/" and not at.startswith(("/proc/", "/sys")):
             inner = {other for _, other, *_ in mounts if other.startswith(f"{at}/")}
             yield from _without_mounts(Path(f"/proc/{pid}/root"), at, inner)
 

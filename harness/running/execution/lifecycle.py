@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from splitbrain.harness._core import Recorder
+from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, phases, sleep
@@ -30,6 +31,7 @@ from splitbrain.harness.running.execution.background import background
 from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
 from splitbrain.harness.running.execution.interpreter import interpret
 from splitbrain.harness.running.execution.journal import Journal
+from splitbrain.harness.running.execution.large_values import PayloadClient
 from splitbrain.harness.running.execution.live_checks import Standings, Stop, Watch, until_violation
 from splitbrain.harness.running.execution.load_phase import injectors_of, load_of
 from splitbrain.harness.running.execution.quotas import within
@@ -99,7 +101,8 @@ def run_on_cluster(
         progress.watch(watch)
     life = _Life(experiment, folder, cluster, recorder, progress, watch)
     try:
-        cluster.run(life.live)
+        with payloads.sized(experiment.plan.value_size):
+            cluster.run(life.live)
         recorder.close()
     except OSError as problem:
         raise RecordingError(f"the history could not be written completely: {problem.strerror}") from problem
@@ -212,7 +215,8 @@ class _Life:
         )
 
     def _client(self, node: str) -> Any:
-        return self.experiment.target.client(self.experiment.plan.workload.name, self.cluster, node)
+        client = self.experiment.target.client(self.experiment.plan.workload.name, self.cluster, node)
+        return PayloadClient(client, node) if self.experiment.plan.value_size else client
 
     async def _mark(self, op: Operation) -> Any:
         if op.f == REPLICAS:

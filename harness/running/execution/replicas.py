@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from itertools import count, takewhile
 from typing import Any
 
+from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.target import Membership, Replicated
@@ -48,7 +49,7 @@ async def compare_replicas(target: Replicated, cluster: Cluster, *, may_extend: 
     until_s = clock.time() + LAG_S_MAX
     for tries in count(1):
         held = await asyncio.gather(*(target.replica(cluster, node) for node in cluster.nodes))
-        copies = dict(zip(cluster.nodes, held, strict=True))
+        copies = dict(zip(cluster.nodes, map(_without_payloads, held), strict=True))
         compared = comparison(copies)
         is_pending = compared["different"] or (compared["unanswered"] and tries < TRIES)
         if not is_pending or (clock.time() >= until_s if may_extend else tries == TRIES):
@@ -58,6 +59,10 @@ async def compare_replicas(target: Replicated, cluster: Cluster, *, may_extend: 
         members = await _members(target, cluster)
         compared = comparison({node: copy if node in members else None for node, copy in copies.items()})
     return {**compared, "tries": tries}
+
+
+def _without_payloads(copy: Mapping[str, str] | None) -> Mapping[str, str] | None:
+    return {key: payloads.shortened(text) for key, text in copy.items()} if copy and payloads.in_use() else copy
 
 
 async def _members(target: Replicated, cluster: Cluster) -> Sequence[str]:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from splitbrain.harness.contracts.errors import SplitbrainError
-from splitbrain.harness.contracts.units import format_duration
+from splitbrain.harness.contracts.units import format_duration, format_size
 from splitbrain.harness.running.planning.experiment import first_workload
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
@@ -43,6 +43,8 @@ def _words(plan: Plan) -> Iterator[str]:
     for name in _DURATIONS:
         if name == "time" or getattr(plan, name) != Plan.model_fields[name].default:
             yield from (f"--{name}", format_duration(getattr(plan, name)))
+    if plan.value_size:
+        yield from ("--value-size", format_size(plan.value_size))
     for name, value in plan.quotas.unusual().items():
         yield from ("--quota", f"{name}={value}")
     if plan.keep_quorum:

@@ -31,7 +31,7 @@ from splitbrain.harness.contracts.target import LineService, MeetsWorkload, Targ
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
-from splitbrain.harness.running.planning import aiming, nemesis_packages, target_files, unmasked
+from splitbrain.harness.running.planning import aiming, large_values, nemesis_packages, target_files, unmasked
 from splitbrain.harness.running.planning.confidential import Confidential
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.planning.withholding import SECRETS
@@ -134,6 +134,9 @@ def resolve(plan: Plan) -> Experiment:
                 f"target {plan.target.name!r} has no client for workload {plan.workload.name!r}: "
                 f"{did_you_mean(plan.workload.name, target.workloads)}it has {listed(target.workloads)}"
             )
+    if plan.value_size:
+        with _about("value_size", "workload"):
+            large_values.require(target, plan.workload.name)
     if isinstance(target, MeetsWorkload):
         with _about("workload", "target"):
             target.meet(workload)

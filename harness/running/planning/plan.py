@@ -25,10 +25,11 @@ from pydantic import (
     model_validator,
 )
 
+from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.quotas import Quotas
-from splitbrain.harness.contracts.units import duration_s, format_duration, size_bytes
+from splitbrain.harness.contracts.units import duration_s, format_duration, format_size, size_bytes
 from splitbrain.harness.downloads.package import Package
 from splitbrain.harness.running.planning import documents, secret_references, target_files, target_paths
 from splitbrain.harness.running.planning.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
@@ -135,6 +136,7 @@ class Plan(_Strict):
     - `expect`: the claims to check. If empty, the target's own claims for the workload are checked.
     - `first_node`: the number in the first node's name. Programs written for Maelstrom may expect n0.
     - `names`: the node names of a target that names its own nodes. Set when the plan is resolved.
+    - `value_size`: the number of bytes to which each value of the workload is padded. 0 sends plain integers.
     - `quotas`: what the nodes may use of the host.
     - `stop_on_violation`: ends the load when a claim that can be checked during the run is violated. Faults are still
       healed, and the final reads still run.
@@ -160,6 +162,7 @@ class Plan(_Strict):
     first_node: int = Field(1, ge=0, le=1)
     names: list[str] = []
     workload: Annotated[NamedPart, WORKLOAD] = PluginSpec(name="register")
+    value_size: Size = 0
     concurrency: int = Field(10, ge=1, le=CONCURRENCY_MAX)
     nemeses: list[Annotated[NamedPart, NEMESIS]] = []
     faults: list[FaultId] = []
@@ -199,6 +202,15 @@ class Plan(_Strict):
         if doubled := sorted({name for name in names if names.count(name) > 1}):
             raise ValueError(f"{doubled[0]} is named twice; put all of its options in one entry")
         return nemeses
+
+    @field_validator("value_size")
+    @classmethod
+    def _payload_size(cls, size: int) -> int:
+        if size and not payloads.SIZE_MIN <= size <= payloads.SIZE_MAX:
+            raise ValueError(
+                f"expected a size from {format_size(payloads.SIZE_MIN)} to {format_size(payloads.SIZE_MAX)}"
+            )
+        return size
 
     @field_validator("expect")
     @classmethod

@@ -126,9 +126,10 @@ class Reader:
 
     def show_time(self, monotonic_ns: int, virtual_ns: int, remark: str) -> None:
         """Passes the simulation's clock and its elapsed time to the progress observer."""
-        if isinstance(self._progress, ShowsTime):
+        observer: object = self._progress
+        if isinstance(observer, ShowsTime):
             began_ns = self._load_began_ns
-            self._progress.simulating(monotonic_ns - began_ns if began_ns else virtual_ns, bool(began_ns), remark)
+            observer.simulating(monotonic_ns - began_ns if began_ns else virtual_ns, bool(began_ns), remark)
 
     def check(self) -> None:
         """Re-raises the error that the run raised inside the simulation, if any."""

@@ -101,4 +101,10 @@ def test_operations_after_a_fault_that_stops_nodes_count_until_the_next_one() ->
     assert covered(script.op(30), ["power"]).missing() == ""
     late = Script().op(15, type=FAIL).fault("power-1", 10, 20, ["n1"]).fault("power-2", 30, 40, ["n1"]).op(29.9, took=1)
     assert covered(late, ["power"]).missing()
-    assert covered(Script().op(15, type=FAIL).fault("pause-1", 10, 20, ["n1"]).op(30), ["pause"]).missing()
+    assert covered(Script().op(15, type=FAIL).fault("pause-1", 10, 20, ["n2"]).op(30), ["pause"]).missing()
+
+
+def test_operations_after_a_pause_of_the_only_server_count() -> None:
+    script = Script().op(1).op(15, type=FAIL).fault("pause-1", 10, 20, ["n1"])
+    assert covered(script, ["pause"]).missing()
+    assert covered(script.op(30), ["pause"]).missing() == ""
