@@ -57,10 +57,13 @@ async def stop(
     return evidence
 
 
-async def start(cluster: Cluster, target: Target, fault: str, patience_s: float) -> Mapping[str, Evidence]:
+async def start(
+    cluster: Cluster, target: Target, fault: str, patience_s: float, version: Target | None = None
+) -> Mapping[str, Evidence]:
     """Starts the nodes that `fault` stopped, and waits up to `patience_s` seconds until they are ready.
 
     A node that is not ready in time still counts as started, because another fault may keep it from its peers.
+    `version` is the target whose health checks apply, if not `target`.
     """
 
     async def one(node: str, started: Evidence) -> Evidence:
@@ -69,7 +72,7 @@ async def start(cluster: Cluster, target: Target, fault: str, patience_s: float)
         began_ns = cluster.now()
         with suppress(TimeoutError, NodeError):
             async with asyncio.timeout(patience_s):
-                await _ready(cluster, target, _node(cluster, target, node))
+                await _ready(cluster, target, _node(cluster, version or target, node))
                 return replace(started, measured={**started.measured, "ready_ms": (cluster.now() - began_ns) // 10**6})
         return replace(started, why=f"the node was not ready within {patience_s:g} s")
 

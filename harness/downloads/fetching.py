@@ -50,6 +50,8 @@ def fetch(package: Package, root: Path) -> Path:
     place = f"{package.package}-{package.version}".replace("/", "_").replace(":", "_")
     place += f"-{package.sha256[:12]}" if package.sha256 else "-all" if package.dependencies else ""
     folder = root / package.registry / place
+    if (folder / COMPLETE).exists():
+        return folder
     folder.parent.mkdir(parents=True, exist_ok=True)
     lock = folder.with_name(f"{place}.lock")
     # The lock file is created first and never removed, so an interrupted download has one.

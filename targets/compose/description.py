@@ -75,10 +75,12 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         "files": list(dict.fromkeys(str(one.resolve()) for one in (project.files[0], file))),
         **chosen.model_dump(mode="json", exclude_unset=True, include=set(TestFields.model_fields)),
         **client.model_dump(mode="json", exclude_unset=True),
-        "services": {
-            name: escaped(one.model_dump(mode="json", exclude_defaults=True)) for name, one in services.items()
-        },
+        "services": _stored(services),
     }
+    if chosen.upgrade:
+        images |= service_images.replaced(project, chosen.upgrade, folder)
+        upgraded = planning.planned(project, images, chosen.one_shot)
+        described["upgraded"] = _stored({name: one for name, one in upgraded.items() if one != services[name]})
     if on_host or {"port", "clients"} & chosen.model_fields_set:
         described["clients"] = chosen.clients or _serving(chosen, services, document)
     elif "test" not in chosen.model_fields_set and not any(service.tests for service in services.values()):
@@ -105,6 +107,10 @@ def outline(file: Path, options: Mapping[str, Any] | None = None) -> dict[str, l
     return roles
 
 
+def _stored(services: Mapping[str, PlannedService]) -> dict[str, Any]:
+    return {name: escaped(one.model_dump(mode="json", exclude_defaults=True)) for name, one in services.items()}
+
+
 def _name(chosen: Settings, project: Project, file: Path, document: Document) -> str:
     is_separate = Path(project.document.file) != file
     name = chosen.name or (file.stem if is_separate else project.content.name or project.files[0].parent.name)
@@ -126,6 +132,7 @@ def _check_names(chosen: Settings, project: Project, document: Document) -> None
         ("one_shot", chosen.one_shot, "service", services),
         ("leader", leader, "service", nodes),
         ("images", chosen.images, "service or image", known),
+        ("upgrade", chosen.upgrade, "service or image", known),
     ):
         if unknown := [name for name in names if name not in among]:
             raise references.error(document, (field,), no_such(kind, unknown[0], among))

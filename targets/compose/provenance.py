@@ -32,7 +32,10 @@ _PLAIN = re.compile(r"""[^\s'"\\;&|<>()`=]+""")
 """Matches a part of a value that has no effect on how a command or a `NAME=VALUE` entry is split."""
 
 _COMMAND = re.compile(r"services/[^/]+/(command|entrypoint)")
-_TEST_COMMAND = re.compile(r"x-splitbrain/((test|setup)(/\d+)?(/command)?|(ready|client)/command)")
+_TEST_COMMAND = re.compile(
+    r"x-splitbrain/((test|setup)(/\d+)?(/command)?|(ready|client)/command"
+    r"|operator/[^/]+(/command)?|membership/(members|leave|join))"
+)
 _SPLIT: Sequence[tuple[re.Pattern[str], Callable[[str], list[str]]]] = (
     (_COMMAND, words.split),
     (_TEST_COMMAND, shlex.split),
@@ -40,7 +43,7 @@ _SPLIT: Sequence[tuple[re.Pattern[str], Callable[[str], list[str]]]] = (
 )
 """The paths of the free-text fields that are split later, each with the function that splits it."""
 
-_ADDRESS = re.compile(r"x-splitbrain/(ready(/path)?|(leader|client/http/.+)/request)")
+_ADDRESS = re.compile(r"x-splitbrain/(ready(/path)?|(leader|operator/[^/]+|client/http/.+)/request)")
 """The fields that are free text after their first slash."""
 
 _TEXT = re.compile(

@@ -47,6 +47,17 @@ def of(project: Project, replacements: Mapping[str, str], base: Path) -> dict[st
     return found
 
 
+def replaced(project: Project, replacements: Mapping[str, str], base: Path) -> dict[str, tuple[Image, str]]:
+    """Returns the images of only those active services that `replacements` names. See `of`."""
+    found = {}
+    for name, service in project.content.services.items():
+        if service.replicas and (given := replacements.get(name) or replacements.get(str(service.image))):
+            with _about(project, name, "image"):
+                reference = sources.anchored(given, base)
+                found[name] = Image(sources.fetch(reference, pull="missing")), reference
+    return found
+
+
 def _builds(service: Service) -> bool:
     if not service.image or service.pull_policy == "build":
         return True

@@ -38,6 +38,7 @@ class Reading(Strict):
     - `join_networks`: whether to put all services on one network.
     - `images`: replacements for images, by the name of the image or of a service.
     - `interpolate`: whether to replace the variables in a separate file as in the compose file.
+    - `upgrade`: the images of the next version, in the same form.
     """
 
     profiles: Names = Field([])
@@ -46,6 +47,7 @@ class Reading(Strict):
     join_networks: bool = False
     images: dict[str, str] = Field({})
     interpolate: bool = False
+    upgrade: dict[str, str] = Field({})
 
 
 class Settings(Reading, TestFields):

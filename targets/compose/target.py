@@ -32,12 +32,13 @@ class Planned(TestFields):
     """A compose file, in the form in which a plan stores it under `target.compose`.
 
     `subnet` is set if a service has a static address. `files` lists the source files of the plan. A run does not read
-    those files again.
+    those files again. `upgraded` holds the services that differ in the next version.
     """
 
     files: tuple[str, ...] = ()
     services: dict[ServiceName, PlannedService] = Field(min_length=1)
     subnet: str | None = None
+    upgraded: dict[ServiceName, PlannedService] = Field({})
 
 
 class Compose(Described):
@@ -45,15 +46,17 @@ class Compose(Described):
 
     def __init__(self, name: str, described: Mapping[str, Any]) -> None:
         try:
-            planned = Planned.model_validate({**described, "services": unescaped(described.get("services"))})
+            stored = {key: unescaped(described[key]) for key in ("services", "upgraded") if key in described}
+            planned = Planned.model_validate({**described, **stored})
         except ValidationError as problem:
             raise documents.explain(problem, None, Planned) from None
         templates = {node: service.tests for node, service in planned.services.items()}
-        super().__init__(name, planned, templates, has_api=bool(planned.clients))
+        super().__init__(name, planned, templates, has_api=bool(planned.clients), has_upgrade=bool(planned.upgraded))
         self._services = services = _as_run(planned)
         self._test_services = {
             node: planned.services[node].argv for node in suite_services.nodes(planned, planned.services)
         }
+        self._described, self._upgraded = described, planned.upgraded
         self.node_names = list(services)
         self.nodes_needed = len(services)
         nodes = tuple(_node(node, services[node], planned) for node in services)
@@ -96,9 +99,17 @@ class Compose(Described):
         with provenance.readable_errors():
             return starter.of(file, folder, finds_tests=finds_tests)
 
+    def upgraded(self) -> Compose | None:
+        """See `harness.contracts.versions.HasUpgrade`."""
+        if not self._upgraded:
+            return None
+        services = {**self._described["services"], **self._described["upgraded"]}
+        return Compose(self.name, {**self._described, "services": services, "upgraded": {}})
+
     def build(self) -> None:
         """Fetches the images that are not cached, as when a run is replayed on another machine."""
-        for image, source in {service.image: service.source for service in self._services.values()}.items():
+        services = [*self._services.values(), *self._upgraded.values()]
+        for image, source in {service.image: service.source for service in services}.items():
             sources.ensure(image, source)
 
     def port_of(self, node: str) -> int | None:

@@ -16,11 +16,15 @@ from splitbrain.targets.request_errors import Malformed, Refusal, plain
 
 ANSWER_BYTES_MAX = BODY_BYTES_MAX
 
+_WITHOUT_HEADER = ("/v3/maintenance/defragment", "/v3/maintenance/transfer-leadership")
+"""The requests to which etcd responds with an empty object."""
+
 
 class Gateway(HttpConnection):
     async def call(self, path: str, body: Mapping[str, Any]) -> dict[str, Any]:
         """Posts one request and returns the JSON object in the response. Raises `Unanswered`."""
-        return _parsed(*await self.exchange(posted(path, body)))
+        status, answer = await self.exchange(posted(path, body))
+        return {} if (status, answer.strip()) == (200, b"{}") and path in _WITHOUT_HEADER else _parsed(status, answer)
 
 
 def posted(path: str, body: Mapping[str, Any]) -> bytes:

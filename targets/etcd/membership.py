@@ -22,6 +22,7 @@ from splitbrain.targets.etcd.errors import failure
 from splitbrain.targets.request_errors import Malformed, Unanswered
 
 CHANGE_S_MAX = 10.0
+_PROMOTIONS, _PROMOTION_PAUSE_S = 10, 0.5
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,18 +32,25 @@ class Member:
     id: str
     name: str
     peer_urls: tuple[str, ...]
+    is_learner: bool = False
 
 
 class EtcdMembership:
-    """Membership changes for etcd. See `harness.contracts.target.Membership`."""
+    """Membership changes for etcd. See `harness.contracts.target.Membership`.
+
+    With `learners`, a node joins without a vote, and is promoted once it has caught up.
+    """
+
+    def __init__(self, *, learners: bool = False) -> None:
+        self._learners = learners
 
     async def members(self, cluster: Cluster) -> Sequence[str]:
-        """Returns the members that the leader lists, except those that have not started yet."""
+        """Returns the members that the leader lists, except those that have not started or cannot vote yet."""
         try:
             listed = await _listed(cluster, await _leader(cluster))
         except (Failed, Indeterminate) as problem:
             raise NodeError(f"etcd did not report its members: {problem.error['text']}") from problem
-        return [member.name for member in listed if member.name in cluster.nodes]
+        return [member.name for member in listed if member.name in cluster.nodes and not member.is_learner]
 
     async def leave(self, cluster: Cluster, node: str) -> None:
         """Removes `node` from the cluster, and then kills the node's etcd process if it is still running."""
@@ -67,7 +75,8 @@ class EtcdMembership:
         url = str(config["initial-advertise-peer-urls"])
         listed = await _listed(cluster, leader)
         if not any(url in member.peer_urls for member in listed):
-            await _changed(cluster, leader, "/v3/cluster/member/add", {"peerURLs": [url]})
+            added = {"peerURLs": [url], **({"isLearner": True} if self._learners else {})}
+            await _changed(cluster, leader, "/v3/cluster/member/add", added)
             listed = await _listed(cluster, leader)
         mine = next((member for member in listed if url in member.peer_urls), None)
         if mine is None:
@@ -76,6 +85,20 @@ class EtcdMembership:
         await cluster.processes.kill([node])
         await cluster.files.put(node, CONFIG, written(rejoining(config, {**members, node: url}, mine.id)))
         await cluster.processes.start([node])
+        if mine.is_learner:
+            await _promote(cluster, mine)
+
+
+async def _promote(cluster: Cluster, learner: Member) -> None:
+    """Gives a learner its vote. etcd refuses that until the learner has caught up."""
+    for left in reversed(range(_PROMOTIONS)):
+        await asyncio.sleep(_PROMOTION_PAUSE_S)
+        try:
+            await _changed(cluster, await _leader(cluster), "/v3/cluster/member/promote", {"ID": learner.id})
+            break
+        except (Failed, Indeterminate):
+            if not left:
+                raise
 
 
 async def _leader(cluster: Cluster) -> str:
@@ -125,7 +148,7 @@ def _member(raw: Mapping[str, Any]) -> Member:
         raise Malformed("the ID of a member is not a number")
     if not isinstance(name, str) or not urls or not all(isinstance(url, str) for url in urls):
         raise Malformed("a member lacks a name or a peer URL")
-    return Member(number, name, urls)
+    return Member(number, name, urls, raw.get("isLearner") is True)
 
 
 def _config(node: str, text: str) -> dict[str, Any]:

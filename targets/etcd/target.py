@@ -12,7 +12,7 @@ from typing import Any, ClassVar
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageError
-from splitbrain.harness.contracts.options import duration, integer
+from splitbrain.harness.contracts.options import duration, flag, integer
 from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, OperatorCommand, Trial
 from splitbrain.targets.etcd.asking import ask, leaders, statuses
 from splitbrain.targets.etcd.clients import CLIENTS, EtcdClient
@@ -116,6 +116,7 @@ def etcd(
     heartbeat_ms: int = 100,
     snapshot_count: int = SNAPSHOT_COUNT,
     catch_up_entries: int | None = None,
+    learners: bool = False,
     version: str | None = None,
 ) -> Etcd:
     """etcd: a consistent key-value store on Raft, version 3.4 or later.
@@ -130,6 +131,7 @@ def etcd(
         snapshot_count: number of log entries after which etcd writes a snapshot.
         catch_up_entries: number of log entries retained after a snapshot for lagging nodes. A node that lags further is
             sent the snapshot. By default 5,000, as in etcd.
+        learners: whether a member that rejoins is added as a learner and then promoted.
         version: a release to download from the Go module proxy (before 3.5: conda-forge); by default the installed one.
     """
     if not isinstance(serializable, bool):
@@ -168,6 +170,7 @@ def etcd(
         serializable,
         lease_s,
         fencing,
+        membership=EtcdMembership(learners=flag("etcd", "learners", learners)),
     )
 
 

@@ -61,9 +61,16 @@ class Described:
     """The commands of the nodes that the `test` list names as a `service`."""
 
     def __init__(
-        self, name: str, fields: TestFields, templates: suite.Listings | None = None, *, has_api: bool = True
+        self,
+        name: str,
+        fields: TestFields,
+        templates: suite.Listings | None = None,
+        *,
+        has_api: bool = True,
+        has_upgrade: bool = False,
     ) -> None:
         self._fields = fields
+        self._has_upgrade = has_upgrade
         self._templates = templates or {}
         self.name = name
         self.folder = None if fields.folder is None else Path(fields.folder)
@@ -244,7 +251,7 @@ class Described:
         ]
         described = {name: installed_description(name) for name in plugins.names("nemeses")}
         faults = [name for name, one in described.items() if one.claimed_by_default and not one.on_request]
-        faults += ["operator"] * bool(self._fields.operator)
+        faults += ["operator"] * bool(self._fields.operator) + ["upgrade"] * self._has_upgrade
         return [
             Claim.of(name, promise.expect, workload=workload, nemeses=promise.nemeses or faults)
             for workload in ([promise.workload] if promise.workload else able or self.workloads[:1])

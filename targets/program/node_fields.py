@@ -97,6 +97,16 @@ class ProgramFields(Strict):
     unprivileged: bool | None = None
 
 
+class NewVersion(Strict):
+    """The field `upgrade`: the fields in which a node's next version differs."""
+
+    command: NodeWords | None = None
+    programs: dict[RoleName, Annotated[ProgramFields, BeforeValidator(_program)]] = {}
+    environment: dict[str, Template] = {}
+    directory: Template | None = None
+    health: NodeWords | None = None
+
+
 class NodeFields(Strict):
     """The fields that describe one node.
 
@@ -117,6 +127,7 @@ class NodeFields(Strict):
     after: Annotated[dict[str, Condition | None], BeforeValidator(_conditions)] = {}
     restart: Literal["no", "on-failure", "always"] = "no"
     one_shot: bool = False
+    upgrade: NewVersion | None = None
 
 
 class Override(NodeFields):
@@ -151,6 +162,10 @@ class Member:
         ports = (self.fields.port, *(program.port for program in self.fields.programs.values()))
         return next(filter(None, ports), None)
 
+    def upgraded(self) -> Member:
+        """Returns the node at its next version."""
+        return Member(self.name, self.role, _merged({}, self.fields, self.fields.upgrade), self.location)
+
 
 def nodes_of(fields: Fields, names: Sequence[str] | None = None) -> list[Member]:
     """Returns the nodes of a target file. For a file without roles, `names` gives the node names; the default is `n1`
@@ -170,7 +185,7 @@ def _names(role: str, described: Role) -> list[str]:
     return [f"{role}{number}" for number in range(1, described.count + 1)] if described.count else [role]
 
 
-def _merged(values: Mapping[str, Any], *layers: NodeFields | None) -> Override:
+def _merged(values: Mapping[str, Any], *layers: NodeFields | NewVersion | None) -> Override:
     merged = dict(values)
     for layer in filter(None, layers):
         for name in layer.model_fields_set & Override.model_fields.keys():

@@ -36,13 +36,14 @@ class Program(Described):
 
     fields: type[BaseModel] = Fields
 
-    def __init__(self, name: str, described: Mapping[str, Any]) -> None:
+    def __init__(self, name: str, described: Mapping[str, Any], *, is_upgraded: bool = False) -> None:
+        self._described, self._is_upgraded = described, is_upgraded
         try:
             self._file = file = Fields.model_validate(described)
         except ValidationError as problem:
             raise documents.explain(problem, None, Fields) from None
-        super().__init__(name, file)
-        self._members = {node.name: node for node in nodes_of(file)}
+        super().__init__(name, file, has_upgrade=any(node.fields.upgrade for node in nodes_of(file)))
+        self._members = {node.name: node.upgraded() if is_upgraded else node for node in nodes_of(file)}
         self._systems: dict[tuple[str, ...], System] = {}
         self.node_names = list(self._members) if file.roles or file.count else []
         self.nodes_needed = len(self.node_names)
@@ -59,6 +60,10 @@ class Program(Described):
             system=self._system,
         )
 
+    def upgraded(self) -> Program | None:
+        """See `harness.contracts.versions.HasUpgrade`."""
+        return Program(self.name, self._described, is_upgraded=True) if self._has_upgrade else None
+
     def port_of(self, node: str) -> int | None:
         return self._member(node).port
 
@@ -71,7 +76,8 @@ class Program(Described):
         return self._member(node).fields.peers
 
     def _member(self, name: str) -> Member:
-        return self._members.get(name) or nodes_of(self._file, [name])[0]
+        member = self._members.get(name) or nodes_of(self._file, [name])[0]
+        return member.upgraded() if self._is_upgraded else member
 
     def _commands(self) -> Iterator[tuple[str, ...]]:
         """Yields every command that runs on a node."""

@@ -24,6 +24,8 @@ from splitbrain.harness.contracts.cluster import (
 )
 from splitbrain.harness.contracts.errors import HarnessError, NodeError
 from splitbrain.harness.contracts.faults import Evidence, Status
+from splitbrain.harness.contracts.service import Daemon
+from splitbrain.harness.contracts.versions import ReplacesPrograms
 
 T = TypeVar("T")
 
@@ -54,6 +56,10 @@ class SpreadProcesses:
     async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
         check(self._at, [node])
         return await cast(Signals, self._at[node]).signal(node, number, wait_s, main_only=main_only)
+
+    async def replace(self, node: str, daemons: Sequence[Daemon]) -> Sequence[Daemon]:
+        check(self._at, [node])
+        return await cast(ReplacesPrograms, self._at[node]).replace(node, daemons)
 
     async def start(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         check(self._at, nodes)

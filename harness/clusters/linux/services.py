@@ -20,6 +20,7 @@ from splitbrain.harness.clusters.linux.work import to_its_end
 from splitbrain.harness.contracts.errors import ClusterError, NodeError, check_nodes
 from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.renamed import renamed_attributes
+from splitbrain.harness.contracts.service import Daemon
 
 SIGNAL_TIMEOUT_S = 5.0
 START_TIMEOUT_S = 60.0
@@ -99,6 +100,16 @@ class Services:
             statuses = await to_its_end(lambda: [one for one in map(service.status, first) if one is not None])
             measured |= {"exit_status": max(statuses)} if statuses else {}
         return Evidence(Status.APPLIED, measured)
+
+    async def replace(self, node: str, daemons: Sequence[Daemon]) -> Sequence[Daemon]:
+        """See `harness.contracts.versions.ReplacesPrograms`."""
+        check_nodes(self._nodes, [node])
+        service = self._nodes[node]
+        assert isinstance(service, TrackedNode), "every node that runs installed programs tracks them"
+        async with self._locks[node]:
+            previous, service.daemons = service.daemons, daemons
+            service.port = next((daemon.port for daemon in daemons if daemon.port), 0)
+        return previous
 
     async def start(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         """Starts each service that is not running, and waits until it responds. A node's clock offset is applied as

@@ -7,6 +7,7 @@ import asyncio
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from splitbrain.harness.clusters.linux import logs, sdk_output
@@ -88,6 +89,13 @@ class Processes:
         self._started = {name: one for name, one in self._started.items() if name not in programs}
         self.killed(node)
         return await signalled(self._control, node, programs, number, wait_s, main_only=main_only)
+
+    async def replace(self, node: str, daemons: Sequence[Daemon]) -> Sequence[Daemon]:
+        """See `harness.contracts.versions.ReplacesPrograms`."""
+        [named] = self._named([node])
+        self._collect_exits()
+        self.nodes = {**self.nodes, node: replace(named, daemons=daemons)}
+        return named.daemons
 
     async def pause(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         """Suspends running nodes, preserving their state."""

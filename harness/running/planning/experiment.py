@@ -11,9 +11,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
+from splitbrain.harness.clusters.two_versions import TwoVersions
 from splitbrain.harness.contracts import options, plugins
 from splitbrain.harness.contracts.checker import Budget, ReadsLogs
 from splitbrain.harness.contracts.claims import Claim
@@ -29,11 +31,13 @@ from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import LineService, MeetsWorkload, Target, optional
 from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.contracts.versions import Upgrades
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
 from splitbrain.harness.running.planning import aiming, large_values, nemesis_packages, target_files, unmasked
 from splitbrain.harness.running.planning.confidential import Confidential
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from splitbrain.harness.running.planning.successor import successor_of
 from splitbrain.harness.running.planning.withholding import SECRETS
 
 LOCAL = "local"
@@ -141,18 +145,25 @@ def resolve(plan: Plan) -> Experiment:
         with _about("workload", "target"):
             target.meet(workload)
     with _about("nemeses", "target"):
-        nemeses: list[Nemesis] = [aiming.aimed(make("nemeses", part), system, part.options) for part in plan.nemeses]
+        made = [make("nemeses", part) for part in plan.nemeses]
+        nemeses = [aiming.aimed(one, system, part.options) for one, part in zip(made, plan.nemeses, strict=True)]
         for nemesis in nemeses:
             if isinstance(nemesis, MeetsTarget):
                 nemesis.meet(target)
+        successor = None
+        if upgrades := next((one for one in made if isinstance(one, Upgrades)), None):
+            upgrades.meet_successor(successor := successor_of(plan, target, upgrades, partial(make, "targets")))
     with _about("expect"):
         claims = claims_of(plan, target)
         judge.validate(claims, workload, checker_factory)
     load = (BranchingStreams if plan.branch else Streams)(plan.seed if plan.load_seed is None else plan.load_seed)
 
     def cluster(run_id: str) -> Cluster:
-        made: Cluster = call(found, plan.cluster, nodes=plan.node_names, streams=load, run_id=run_id)
-        return made
+        def with_nodes(nodes: Sequence[str]) -> Any:
+            return call(found, plan.cluster, nodes=nodes, streams=load, run_id=run_id)
+
+        nodes = plan.node_names
+        return cast(Cluster, TwoVersions(with_nodes, nodes, successor) if successor else with_nodes(nodes))
 
     return Experiment(plan, target, workload, nemeses, claims, Streams(plan.seed), load, cluster, found)
 

@@ -28,11 +28,12 @@ from splitbrain.harness.contracts.cluster import Corruption, Impairment, Shape
 from splitbrain.harness.contracts.dependencies import Disruption
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.faults import Evidence, Status
+from splitbrain.harness.contracts.service import Daemon
 from splitbrain.harness.contracts.system import Command, Exit, Finished
 
 METHODS: Mapping[str, tuple[str, ...]] = {
     "network": ("cut", "reject", "shape", "dependencies", "disrupt", "mend"),
-    "processes": ("kill", "signal", "start", "pause", "resume", "alive"),
+    "processes": ("kill", "signal", "replace", "start", "pause", "resume", "alive"),
     "clocks": ("skew", "drift", "offsets"),
     "limits": ("limit", "lift"),
     "disks": ("impair", "repair", "lose_power", "corrupt", "wipe"),
@@ -46,7 +47,7 @@ _FDS_MAX = 16
 _CHUNK = 65536
 
 _CLASSES: Mapping[str, Any] = {
-    cls.__name__: cls for cls in (Evidence, Shape, Disruption, Impairment, Corruption, Command, Finished, Exit)
+    cls.__name__: cls for cls in (Evidence, Shape, Disruption, Impairment, Corruption, Command, Finished, Exit, Daemon)
 }
 
 _BUILTIN_ERRORS = (

@@ -8,6 +8,7 @@ from splitbrain.harness.clusters.linux.agent.remote import Agent
 from splitbrain.harness.contracts.cluster import Corruption, Drops, Impairment, Shape
 from splitbrain.harness.contracts.dependencies import Dependency, Disruption
 from splitbrain.harness.contracts.faults import Evidence
+from splitbrain.harness.contracts.service import Daemon
 
 
 class RemoteNetwork:
@@ -47,6 +48,10 @@ class RemoteProcesses:
     async def signal(self, node: str, number: int, wait_s: float, *, main_only: bool = False) -> Evidence:
         evidence: Evidence = await self._agent.call("processes.signal", node, number, wait_s, main_only=main_only)
         return evidence
+
+    async def replace(self, node: str, daemons: Sequence[Daemon]) -> Sequence[Daemon]:
+        previous: Sequence[Daemon] = await self._agent.call("processes.replace", node, daemons)
+        return previous
 
     async def start(self, nodes: Sequence[str]) -> Mapping[str, Evidence]:
         return await self._agent.evidence("processes.start", nodes)

@@ -1,8 +1,8 @@
-"""A fault schedule that visits every node in turn, as a rolling restart does. Each visit is one fault."""
+"""The fault schedules that visit one node after another, as in a rolling restart. Each visit is one fault."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from splitbrain.harness.contracts.generators.protocol import Generator
 from splitbrain.harness.contracts.nemesis import Nemesis
@@ -35,5 +35,29 @@ def rolling(
             steps.append(Step(random.uniform(0, _DOWN_SHARE * interval_s), number))
         return steps
 
-    rounds = series(nemesis.family, steps_of, only, nemesis)
-    return paced(rounds, nemesis, max(patience_s, nemesis.interval_s), lambda op: op.f.startswith("stop"))
+    return _after_recovery(nemesis, steps_of, only, patience_s)
+
+
+def in_order(nemesis: Nemesis, streams: Streams, only: Collection[str] = (), patience_s: float = 0) -> Generator:
+    """Returns a generator of short faults, about one interval apart. The arguments are those of `rolling`.
+
+    The generator ends after the number of faults in the nemesis's optional attribute `faults_max`.
+    """
+
+    def steps_of(count: int) -> Sequence[Step]:
+        if count == getattr(nemesis, "faults_max", None):
+            return ()
+        number, interval_s = count + 1, nemesis.interval_s
+        random = streams.stream(f"in-order/{nemesis.family}/{number}")
+        pause_s = interval_s * random.uniform(0.5, 1.5) if count else first_start_s(nemesis, streams)
+        down_s = random.uniform(0, _DOWN_SHARE * interval_s)
+        return [Step(pause_s, number, draw_of(nemesis, streams, number)), Step(down_s, number)]
+
+    return _after_recovery(nemesis, steps_of, only, patience_s)
+
+
+def _after_recovery(
+    nemesis: Nemesis, steps_of: Callable[[int], Sequence[Step]], only: Collection[str], patience_s: float
+) -> Generator:
+    faults = series(nemesis.family, steps_of, only, nemesis)
+    return paced(faults, nemesis, max(patience_s, nemesis.interval_s), lambda op: op.f.startswith("stop"))

@@ -50,6 +50,9 @@ ROTATION = "rotation"
 ROLLING = "rolling"
 """The value of `when` that visits every node in turn (see `rolling`)."""
 
+IN_ORDER = "in-order"
+"""The value of `when` for short faults whose order matters (see `rolling`). Each gets the parameter `number`."""
+
 COMMAND = "command"
 """The value of `when` that delays a fault until an operator command is running (see `interrupting`)."""
 
@@ -106,9 +109,8 @@ def _fault(nemesis: Nemesis, streams: Streams, number: int) -> tuple[float, floa
     interval_ns = max(round(nemesis.interval_s * 1e9), 10)
     pause_ns = interval_ns // 2 + random.randrange(interval_ns)
     hold_ns = interval_ns // 2 + random.randrange(interval_ns)
-    if number == 1:
-        return pause_ns * 2 // 5 / 1e9, hold_ns / 1e9, opening(nemesis, random)
-    return pause_ns / 1e9, hold_ns / 1e9, nemesis.draw(random)
+    pause_ns, draw = (pause_ns * 2 // 5, opening(nemesis, random)) if number == 1 else (pause_ns, nemesis.draw(random))
+    return pause_ns / 1e9, hold_ns / 1e9, {**draw, "number": number} if draw.get("when") == IN_ORDER else draw
 
 
 def opening(nemesis: Nemesis, random: _random.Random) -> Mapping[str, Any]:

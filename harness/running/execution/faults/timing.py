@@ -16,7 +16,7 @@ from splitbrain.harness.running.execution.faults.failover import failovers
 from splitbrain.harness.running.execution.faults.handover import handovers, quiet_in_handovers
 from splitbrain.harness.running.execution.faults.interrupting import CommandBoard
 from splitbrain.harness.running.execution.faults.pacing import paced
-from splitbrain.harness.running.execution.faults.rolling import rolling
+from splitbrain.harness.running.execution.faults.rolling import in_order, rolling
 from splitbrain.harness.running.execution.faults.rotation import rotation
 from splitbrain.harness.running.execution.faults.schedule import (
     COMMAND,
@@ -24,6 +24,7 @@ from splitbrain.harness.running.execution.faults.schedule import (
     FAILOVER,
     FOLLOWERS,
     HANDOVER,
+    IN_ORDER,
     OPERATED,
     PRIMARIES,
     ROLLING,
@@ -146,6 +147,13 @@ class _Rolling(Timing):
         return rolling(nemesis, streams, nodes, only, patience_s)
 
 
+class _InOrder(Timing):
+    def faults(
+        self, nemesis: Nemesis, streams: Streams, nodes: Sequence[str], only: Collection[str], patience_s: float
+    ) -> Generator:
+        return in_order(nemesis, streams, only, patience_s)
+
+
 class _Command(Timing):
     async def wait(self, scene: Scene, draw: dict[str, Any]) -> dict[str, Any]:
         await scene.name_leaders(draw)  # beforehand, because asking may take longer than the command
@@ -162,6 +170,7 @@ class _Command(Timing):
 
 _TIMINGS = {
     COMMAND: _Command,
+    IN_ORDER: _InOrder,
     ROLLING: _Rolling,
     ELECTION: _Election,
     FAILOVER: _Failover,
