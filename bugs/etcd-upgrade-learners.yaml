@@ -1,0 +1,30 @@
+system: etcd
+title: The upgrade to 3.6 fails if learners were promoted before
+found_by: the Kubernetes developers, 2025
+links:
+  - https://github.com/etcd-io/etcd/issues/19557
+story: >-
+  etcd 3.5 records the promotion of a learner in only one of its two stores, and etcd 3.6 reads the other. After two
+  promotions, an upgraded server finds more learners than it allows, and exits.
+plan:
+  target: {name: etcd, learners: true}
+  workload: {name: register, rate: 10}
+  concurrency: 5
+  nemeses: [{name: membership, targets: [n3, n4]}, {name: upgrade, to: 3.6.0}]
+  fault_times:
+    membership-1: {at: 6s, lasts: 6s}
+    membership-2: {at: 20s, lasts: 6s}
+    upgrade-1: {at: 34s, lasts: 100ms}
+    upgrade-2: {at: 37s, lasts: 100ms}
+  nodes: 4
+  time: 41s
+shows_as: [no-crash]
+broken:
+  version: 3.5.19
+  package: {go: go.etcd.io/etcd/server/v3, version: 3.5.19, name: etcd}
+repaired:
+  version: 3.5.21
+  package: {go: go.etcd.io/etcd/server/v3, version: 3.5.21, name: etcd}
+seeds: 1
+seconds: 27
+control: {passed: 2}
