@@ -50,7 +50,7 @@ class _Files:
     """The files of a container before it starts. A new volume holds the image's files."""
 
     def __init__(self, image: Image, mounts: Sequence[Mount]) -> None:
-        self._image = image
+        self._image = image.files
         hiding = (one for one in mounts if one.source or one.temporary or one.no_copy or one.contents is not None)
         self._mounts = {PurePosixPath(mount.at): mount for mount in hiding}
 
@@ -59,7 +59,10 @@ class _Files:
         path = self._resolved(path)
         host = self._on_host(path)
         try:
-            own = os.listdir(host) if host and host.is_dir() else []  # noqa: PTH208 - only names
+            if self._mounts.keys().isdisjoint((path, *path.parents)):
+                own = self._image.names(str(path))
+            else:
+                own = os.listdir(host) if host and host.is_dir() else []  # noqa: PTH208 - only names
         except OSError as problem:
             raise _invalid(f"cannot list the test templates in {host}: {problem.strerror}") from None
         return sorted({*own, *(at.relative_to(path).parts[0] for at in self._mounts if path in at.parents)})
@@ -79,8 +82,7 @@ class _Files:
         for at in (path, *path.parents):
             if mount := self._mounts.get(at):
                 return Path(os.path.realpath(mount.source), path.relative_to(at)) if mount.source else None
-        parent = self._image.find(str(path.parent))
-        return parent and parent / path.name
+        return self._image.find(str(path), follow=False)
 
     def _resolved(self, path: PurePosixPath) -> PurePosixPath:
         """Follows symbolic links as the container would. Raises `UsageError` for a loop."""
