@@ -62,13 +62,14 @@ def lay_out(directory: Path, containers: Mapping[str, Container]) -> dict[str, d
             stored = {mount.at: str(path) for mount, path in places.items() if not mount.read_only and path.is_dir()}
             disk = {"/": str(layer["upper"]), **stored}
             (directory / "layers" / name / _DISK).write_text(json.dumps(disk), encoding="utf-8")
+            image = {
+                "layers": list(map(str, cache.stack(container.image).layers)),
+                **{key: str(one) for key, one in layer.items()},
+                "owners": owners.are_kept(cache.directory()) and owners.are_kept(directory),
+                **options_of(container),
+            }
             nodes[name] = {
-                "image": {
-                    "layers": list(map(str, cache.stack(container.image).layers)),
-                    **{key: str(one) for key, one in layer.items()},
-                    "owners": owners.are_kept(cache.directory()) and owners.are_kept(directory),
-                    **options_of(container),
-                },
+                "image": image,
                 "mounts": [
                     _in_memory(mount, Image(container.image))
                     if mount.temporary

@@ -14,8 +14,8 @@ from pathlib import Path
 from splitbrain.harness.clusters.linux import processes, sdk_output
 from splitbrain.harness.clusters.linux.node import ServiceNode
 from splitbrain.harness.clusters.linux.programs import user_of
-from splitbrain.harness.contracts.system import Container
 from splitbrain.harness.contracts.errors import ClusterError
+from splitbrain.harness.contracts.system import Container
 from splitbrain.harness.contracts.target import NOBODY, Daemon
 
 DATA = "/var/lib/splitbrain"

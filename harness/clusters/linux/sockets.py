@@ -82,7 +82,8 @@ def destroying_problem() -> str | None:
     """Returns why connections cannot be aborted, or None. Tries it on a loopback connection of this process."""
     try:
         with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as own:
-            trial = Connection(own.getsockname()[1], *own.getpeername(), is_accepted=False, is_open=True)
+            peer, peer_port = own.getpeername()
+            trial = Connection(own.getsockname()[1], peer, peer_port, is_accepted=False, is_open=True)
             destroy(commands.run, [trial])
             if own.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
                 return None
