@@ -18,7 +18,7 @@ def make():
 BUG = "bug='forgets-queue'"
 PLAN = """\
 target: mine:make
-workload: {name: orders, rate: 40, keys: 2}
+workload: {name: orders, rate: 40, keys: 2, mix: {order: 20, read: 1}}
 nodes: 2
 concurrency: 2
 nemeses: [{name: kill, targets: [n2]}, {name: pause, targets: [n1]}]
