@@ -14,7 +14,7 @@ from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
     from splitbrain.harness.batch.verify.verification import Verification
-    from splitbrain.harness.running.planning.plan import Plan
+    from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 
 @click.command("verify")
@@ -62,6 +62,7 @@ def command(
     Examples:
       splitbrain verify runs/shop/20261126T120000-7
       splitbrain verify runs/etcd/20261126T120000-7 etcd@3.5.6 --add-to claims.yaml
+      splitbrain verify runs/redis/20261126T120000-7 '{name: redis, sync: always}'
     """
     from splitbrain.harness.batch.attempts import attempts, jobs_for
     from splitbrain.harness.batch.known_failure import KnownFailure
@@ -79,8 +80,10 @@ def command(
     failure, plan, budget_s = KnownFailure.of(folder, claim, "verify"), plan_file.to_repeat(folder), duration_s(budget)
     named = _new_target(plan, target, is_portable=claims is not None)
     new = PluginSpec.of(target_files.expanded(named, Path.cwd()))
-    admit(resolve(failure.checked_by(plan).model_copy(update={"target": new})))
-    verification = Verification(folder, failure, new, confidence)
+    packages = plan.packages if _release(new) == _release(plan.target) else []
+    build = plan.model_copy(update={"target": new, "packages": packages})
+    admit(resolve(failure.checked_by(build)))
+    verification = Verification(folder, failure, build, confidence)
     with (
         AttemptsProgress("verifying", lambda: verification.stage, budget_s) as progress,
         attempts(jobs_for(plan), failure, progress.tell) as pool,
@@ -98,26 +101,45 @@ def command(
 
 
 def _new_target(plan: Plan, given: str | None, *, is_portable: bool) -> Any:
-    """Returns the target to test, as written in a plan. A compose file is read again, as a plan pins its images."""
+    """Returns the target to test, as written in a plan.
+
+    A compose file is read again, because a plan pins its images. Another version or setting of the run's target keeps
+    the run's other options, because the failure may depend on them.
+    """
     from splitbrain.harness.contracts.errors import UsageError
+    from splitbrain.harness.running.planning import documents
+    from splitbrain.harness.running.planning.plan import PluginSpec
     from splitbrain.harness.running.planning.target_files import COMPOSE, definition
 
     options = plan.target.options
-    if given and given == plan.target.name and not definition(options):
-        return {"name": given} | {name: value for name, value in options.items() if name != "bug"}
-    if given or COMPOSE in options:
-        return given or options[COMPOSE]["files"][0]
-    if is_portable and definition(options):
-        raise UsageError("--add-to needs the target file: splitbrain verify RUN TARGET --add-to CLAIMS.yaml")
-    return plan.target.plain()
+    if not given:
+        if COMPOSE in options:
+            return options[COMPOSE]["files"][-1]
+        if is_portable and definition(options):
+            raise UsageError("--add-to needs the target file: splitbrain verify RUN TARGET --add-to CLAIMS.yaml")
+        return plan.target.plain()
+    try:
+        new = PluginSpec.of(documents.parse(given, "TARGET").value if given.startswith("{") else given)
+    except ValueError as problem:
+        raise UsageError(f"invalid TARGET {given!r}: {problem}") from None
+    if definition(options) or _release(new)[0] != _release(plan.target)[0]:
+        return new.plain()
+    name, version = _release(new if _release(new)[1] else plan.target)
+    kept = {key: value for key, value in options.items() if key != "bug"} | new.options
+    return PluginSpec(name=name, options=kept | ({"version": version} if version else {})).plain()
+
+
+def _release(target: PluginSpec) -> tuple[str, Any]:
+    """Returns the name of a target, and the version that it asks for, if any."""
+    name, _, version = target.name.partition("@")
+    return name, version or target.options.get("version")
 
 
 def _add(claims: Path, verification: Verification, target: Any) -> str:
     from splitbrain.harness.batch.verify import regression
-    from splitbrain.harness.running.planning.plan import Plan
 
     assert verification.old is not None, "the old rate is known"
-    plan = Plan.model_validate(verification.old.plan)
+    plan = verification.old.plan_of(verification.build)
     id = regression.add(
         claims, verification.failure, plan, target, verification.old.runs_to_recur(verification.confidence)
     )

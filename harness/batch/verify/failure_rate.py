@@ -12,6 +12,7 @@ from splitbrain.harness.batch.attempts import Attempt, Attempts
 from splitbrain.harness.batch.gate.confidence import runs_for
 from splitbrain.harness.batch.known_failure import KnownFailure
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import variation
 from splitbrain.harness.running.run_directory import RunFolder
@@ -26,9 +27,14 @@ _FIRST = 1000
 
 _TRIED_MAX = 1000
 
+_BUILD = {"target", "packages"}
+
 
 class FailureRate(BaseModel):
-    """The results of the first `tried` variations of `plan`. Undecided runs count neither as failed nor as passed."""
+    """The results of the first `tried` variations of `plan`. Undecided runs count neither as failed nor as passed.
+
+    `plan` lacks the fields that select the build.
+    """
 
     format: Literal[1] = 1
     claim: str
@@ -40,7 +46,7 @@ class FailureRate(BaseModel):
 
     @classmethod
     def of(cls, failure: KnownFailure, plan: Plan) -> FailureRate:
-        return cls(claim=failure.claim, subject=failure.subject, plan=plan.model_dump(mode="json"))
+        return cls(claim=failure.claim, subject=failure.subject, plan=plan.model_dump(mode="json", exclude=_BUILD))
 
     @classmethod
     def read(cls, folder: RunFolder, failure: KnownFailure) -> FailureRate | None:
@@ -48,7 +54,7 @@ class FailureRate(BaseModel):
         file = folder.path / FILE
         try:
             rate = cls.model_validate_json(file.read_bytes())
-            Plan.model_validate(rate.plan)
+            rate.plan_of(plan_file.to_repeat(folder))
         except FileNotFoundError:
             return None
         except (OSError, ValidationError) as problem:
@@ -64,14 +70,19 @@ class FailureRate(BaseModel):
         """Returns how many variations show the failure, with about the given probability, if its cause returns."""
         return runs_for(confidence, (self.failed + 1) / (self.runs + 2))
 
-    def variations(self, target: Any = None) -> Iterator[Plan]:
-        """Yields the variations that were not tried yet, optionally with another target."""
-        plan = Plan.model_validate(self.plan | ({"target": target} if target else {}))
+    def plan_of(self, build: Plan) -> Plan:
+        """Returns the plan with the target of `build`."""
+        return Plan.model_validate(self.plan | build.model_dump(include=_BUILD))
+
+    def variations(self, build: Plan) -> Iterator[Plan]:
+        """Yields the variations that were not tried yet, with the target of `build`."""
+        plan = self.plan_of(build)
         return (variation(plan, number) for number in count(_FIRST + self.tried))
 
     def measure(self, folder: RunFolder, pool: Attempts, goes_on: Callable[[], bool]) -> Iterator[Attempt]:
         """Tries more variations while `goes_on` returns true, and yields their results. Stores the rate after each."""
-        untried = zip(range(_TRIED_MAX - self.tried), iter(goes_on, False), self.variations(), strict=False)
+        plans = self.variations(plan_file.to_repeat(folder))
+        untried = zip(range(_TRIED_MAX - self.tried), iter(goes_on, False), plans, strict=False)
         for one in pool.of(plan for _, _, plan in untried) if self.failed < FAILURES_ENOUGH else ():
             self.tried += 1
             self.failed += one.failed

@@ -14,7 +14,7 @@ from splitbrain.harness.batch.gate import claims_file
 from splitbrain.harness.batch.known_failure import KnownFailure
 from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts.errors import SplitbrainError, UsageError
-from splitbrain.harness.running.planning import documents, target_files
+from splitbrain.harness.running.planning import documents, secret_references, target_files
 from splitbrain.harness.running.planning.plan import Plan
 
 _FOLDER = "regressions"
@@ -37,6 +37,7 @@ def add(file: Path, failure: KnownFailure, plan: Plan, target: Any, seeds: int) 
     stored = Path(_FOLDER, f"{id}.yaml")
     claim = {"id": id, "target": target, "plan": str(stored), "expect": failure.expect, "seeds": seeds}
     fields = plan.model_dump(include={"workload", "nodes"}) | plan.model_dump(exclude_defaults=True)
+    fields = secret_references.pinned(fields, {})
     (file.parent / _FOLDER).mkdir(parents=True, exist_ok=True)
     draft = file.with_name(f".{file.name}.part")
     try:

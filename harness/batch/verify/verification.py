@@ -20,7 +20,8 @@ from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from splitbrain.harness.running.planning.experiment import secrets_of
+from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import timed, variation
 from splitbrain.harness.running.run_directory import RunFolder
 
@@ -34,11 +35,11 @@ _CONCLUSIONS = {Verdict.PASS: "fixed", Verdict.FAIL: "still failing", Verdict.IN
 
 @dataclass(slots=True)
 class Verification:
-    """The state of a verification. `target` is the new build. `failing` is a plan with which it fails."""
+    """The state of a verification. `build` has the new target. `failing` is a plan with which it fails."""
 
     folder: RunFolder
     failure: KnownFailure
-    target: PluginSpec
+    build: Plan
     confidence: float
     stage: str = "starting"
     old: FailureRate | None = None
@@ -54,14 +55,15 @@ class Verification:
         def within(share: float) -> bool:
             return time.monotonic() - began < share * budget_s
 
+        is_unchanged = _identity(self.build) == _identity(plan_file.to_repeat(self.folder))
         for one in self._old_runs(pool, budget_s, partial(within, _OLD_BUILD_SHARE)):
-            if one.failed and one.plan.target == self.target:  # the two builds are the same
+            if one.failed and is_unchanged:
                 self.failing = self.failing or one.plan
         if self.failing or self.old is None or self.needed is None:
             return
         self.stage = "new build"
         self.why_undecided = ""
-        for one in pool.of(takewhile(lambda _: within(1), self.old.variations(self.target))):
+        for one in pool.of(takewhile(lambda _: within(1), self.old.variations(self.build))):
             self._note_undecided(one)
             self.tried += 1
             self.passed += one.passed
@@ -98,7 +100,7 @@ class Verification:
 
     def _shrunk(self, pool: Attempts, budget_s: float) -> Plan:
         if plan := kept_shrunk(self.folder, self.failure):
-            return plan
+            return plan.model_copy(update={"target": plan_file.to_repeat(self.folder).target})
         plan, limits = shrink.aim(self.folder, self.failure.claim), shrink.Limits(_TRIES, budget_s)
         return shrink.shrink(plan, partial(first_failing, pool), limits, keep=partial(keep_shrunk, self.folder))
 
@@ -157,3 +159,8 @@ class Verification:
             "new": {"tried": self.tried, "passed": self.passed, "needed": self.needed},
             "lines": list(self.lines()),
         }
+
+
+def _identity(plan: Plan) -> Any:
+    """Returns what selects the build of a plan, with the values of its variables."""
+    return secrets_of(plan).reveal(plan.target.plain()), plan.packages
