@@ -33,6 +33,7 @@ class Cart:
     `unexpected` if it was never added or its add failed.
     """
 
+    judges_final_reads = True
     figures: ClassVar[Mapping[str, str]] = {
         "items lost": "lost",
         "items that came back": "came_back",

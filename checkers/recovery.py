@@ -80,7 +80,7 @@ class Recovery:
             "worst_node": worst.node if worst else None,
             "worst_faults": list(worst.stretch.faults) if worst else [],
         }
-        dead = _down_at_the_end(history, faults, answers)
+        dead = down_at_the_end(history, faults, answers)
         anomalies = [_dead(one) for one in dead.values()]
         anomalies += [self._anomaly(one) for one in recoveries if one.broken and one.node not in dead]
         if anomalies:
@@ -100,7 +100,7 @@ class Recovery:
         return Anomaly(NO_RECOVERY, message, one.ops, details=one.to_json())
 
 
-def _down_at_the_end(history: History, faults: Sequence[FaultSpan], answers: Answers) -> dict[str, Failure]:
+def down_at_the_end(history: History, faults: Sequence[FaultSpan], answers: Answers) -> dict[str, Failure]:
     """Returns the last failure of each node that failed after a fault had begun, and showed no sign of life since."""
     began_ns = min((span.injected_at_ns for span in faults), default=None)
     last = {one.node: one for one in failures(history, faults) if began_ns is not None and one.at_ns >= began_ns}

@@ -53,6 +53,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         pool=pool,
         quotas=quotas_from(given),
         value_size=_value_size(given),
+        recovery_s=None if given.get("recovery") is None else duration_s(given["recovery"]),
     )
     began, ending = time.monotonic(), None
     with Recorder(runs_root, name) as recorder:

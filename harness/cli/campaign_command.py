@@ -69,6 +69,12 @@ from splitbrain.harness.cli.repeated_options import CommaList
     metavar="DURATION",
     help="Mean duration of a fault, and of the pause before the next one.  [default: adapts to the recovery time]",
 )
+@click.option(
+    "--recovery",
+    metavar="DURATION",
+    help="Time after the faults within which the system must settle, and every kind of operation must work again; 0 "
+    "turns both off.  [default: 60s, or more for a slow target]",
+)
 @bug_option
 @click.option("--from-seed", type=click.IntRange(0), help="First seed.  [default: the last seed used plus 1, or 1]")
 @click.option("--name", help="Name of the campaign, to continue it later.  [default: the names of its targets]")

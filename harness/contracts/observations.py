@@ -11,6 +11,8 @@ concerned, and its value is one of these JSON objects:
     commands    {"all": ["a", "b"], "load": ["a"], "final": ["b"]}: the target's test commands, and those of this run
     health      {"state": "unhealthy", "text": "it keeps exiting", "log": [...], "waited_s": 60.5}: a node after the
                 faults; the other states are `healthy` and `stopped`
+    probe       {"f": "add", "at_ns": 9000000000, "served": false, "type": "info", "error": {...}}: an operation that
+                was tried again after the faults; a served probe has no `type` and no `error`
 
 `expected` is true if the node's restart policy covers the exit. `start` is `confirmed` if the node had been seen to be
 ready, `assumed` if nothing checks its readiness, and `incomplete` if the system was not ready yet. An assertion with
@@ -33,14 +35,24 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 EXIT, ASSERTION, SDK, COMMANDS, COMMAND = "exit", "assertion", "sdk", "commands", "command"
-HEALTH = "health"
+HEALTH, PROBE = "health", "probe"
 
 NO_CRASH, ASSERTIONS, EXIT_CODES, HEALTHY = "no-crash", "assertions", "exit-codes", "healthy"
-DEFAULT_CLAIMS = (NO_CRASH, ASSERTIONS, EXIT_CODES, HEALTHY)
+WORKS_AGAIN = "works-again"
+DEFAULT_CLAIMS = (NO_CRASH, ASSERTIONS, EXIT_CODES, HEALTHY, WORKS_AGAIN)
 """The claims that are checked by default for every target.
 
 A target may disable them. Each claim has the name of its checker.
 """
+
+RECOVERY_S = 60.0
+"""The default time after the last heal within which a system must work again."""
+
+PROBE_TIMEOUT_S = 5.0
+"""The shortest timeout of a probe. A plan's timeout may be short on purpose."""
+
+PROBES_MIN = 8
+"""The number of failed attempts without which a kind of operation does not count as broken."""
 
 CRASH, FAILED_RESTART = "crash", "failed-restart"
 """The anomaly types that the `no-crash` checker reports."""
@@ -55,6 +67,14 @@ MUST_BE_HIT = ("always", "sometimes", "reachable", COMMAND)
 def markers(history: History, f: str) -> Iterator[Operation]:
     """Returns the history's `info` events that the harness recorded under the function name `f`, in order."""
     return (op for op in nemesis_ops(history) if op.f == f and op.type is Type.INFO and isinstance(op.value, Mapping))
+
+
+def is_silence(type: Type, error: Any) -> bool:
+    """Returns whether an operation with this outcome timed out, or found no node to connect to."""
+    fields = error if isinstance(error, Mapping) else {}
+    if type is Type.INFO:
+        return "timeout" in f"{fields.get('type')} {fields.get('class')}".lower()
+    return type is Type.FAIL and fields.get("type") == "no-client"
 
 
 def commands(history: History) -> Iterator[tuple[Operation, Operation | None]]:

@@ -18,6 +18,7 @@ from splitbrain.harness.batch.gate.answer import fingerprint
 from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Keep, Violation
 from splitbrain.harness.batch.worker_processes import Done, Pool, WorkerPool
 from splitbrain.harness.contracts.errors import HarnessError, SplitbrainError
+from splitbrain.harness.contracts.observations import RECOVERY_S
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning import command_line
 from splitbrain.harness.running.planning.plan import Plan
@@ -31,6 +32,9 @@ MESSAGE_CHARS_MAX = 1_000
 
 _CLOSING_SHARE = 0.2
 """The last part of a campaign's runs or time. It is spent on the claims that no plan has covered, if there are any."""
+
+_RECOVERIES = 10
+"""A target gets at least this many times its usual recovery time to recover from all faults."""
 
 Watch = Callable[[Sequence[Run], Sequence[Plan]], object]
 """A callback that reports a campaign's progress. It receives the runs finished so far and the plans now running."""
@@ -52,6 +56,8 @@ class Settings:
     pool: Callable[[int], Pool] = WorkerPool
     quotas: Mapping[str, str] = field(default_factory=dict)
     value_size: int = 0
+    recovery_s: float | None = None
+    """The `recovery` of every plan. By default, it depends on the target."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,7 +110,11 @@ def run_campaign(
                 started = StartedRun(seed, unplanned.plan(seed), None, is_searched=False)
             else:
                 started = StartedRun(seed, *search.plan(seed))
-            plan = started.plan.with_quotas(settings.quotas).model_copy(update={"value_size": settings.value_size})
+            fields = {
+                "value_size": settings.value_size or started.plan.value_size,
+                "recovery": _recovery_s(started.plan, menus, settings),
+            }
+            plan = started.plan.with_quotas(settings.quotas).model_copy(update=fields)
             started = replace(started, plan=plan)
             if time.monotonic() + _takes_s(plan) >= deadline:
                 return False
@@ -133,6 +143,14 @@ def run_campaign(
             errors = errors + 1 if run.verdict is Verdict.ERROR and not is_nodes_doing else 0
             if errors >= ERRORS_MAX:
                 raise HarnessError(f"the harness failed in {errors} runs in a row; last error: {run.problem}")
+
+
+def _recovery_s(plan: Plan, menus: Sequence[SearchSpace], settings: Settings) -> float:
+    """Returns the time within which the target of a plan must recover from all faults."""
+    if settings.recovery_s is not None:
+        return settings.recovery_s
+    declared_s = max((menu.recovery_s or 0 for menu in menus if menu.target.name == plan.target.name), default=0)
+    return plan.recovery or max(RECOVERY_S, _RECOVERIES * declared_s, 2 * plan.settle)
 
 
 def _is_closing(settings: Settings, runs_left: float, left_s: float, claims: int) -> bool:

@@ -55,7 +55,8 @@ class Unplanned:
     def started(self, plan: Plan) -> None:
         """Removes the claims that a run of `plan` checks."""
         for key, (claim, _) in list(self._left.items()):
-            if key[0] == plan.target.name and claim.speaks_for(plan.workload.name, plan.families):
+            is_covered = claim.speaks_for(plan.workload.name, plan.families)
+            if key[0] == plan.target.name and is_covered and claim.id not in plan.skip:
                 del self._left[key]
 
 

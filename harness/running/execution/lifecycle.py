@@ -34,10 +34,12 @@ from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.execution.large_values import PayloadClient
 from splitbrain.harness.running.execution.live_checks import Standings, Stop, Watch, until_violation
 from splitbrain.harness.running.execution.load_phase import injectors_of, load_of
+from splitbrain.harness.running.execution.probes import Probes
 from splitbrain.harness.running.execution.quotas import within
 from splitbrain.harness.running.execution.replicas import compare_replicas
 from splitbrain.harness.running.execution.restarts import Restarts
 from splitbrain.harness.running.execution.self_checks import SelfChecks
+from splitbrain.harness.running.execution.settling import settling
 from splitbrain.harness.running.execution.startup import Startup
 from splitbrain.harness.running.execution.streaming import Watched
 from splitbrain.harness.running.execution.watchdog import WATCHDOG, Watchdog
@@ -166,11 +168,13 @@ class _Life:
             if op.value == "end":
                 watchdog.end()
             await checks.follow(op)
+            probes.follow(op)
             return await self._mark(op)
 
         async with background() as spawn:
             journal = Journal(self.recorder, now, hide, -3 - len(injectors), on_event)  # after the nemeses below
             checks = SelfChecks(self.experiment, self.cluster, journal, spawn, epoch)
+            probes = Probes(self.experiment, journal, spawn, self._client)
             watchdog = Watchdog(self.cluster, in_force, now, restart=plan.watchdog, is_crash=checks.exits.is_crash)
             faults = {injector.nemesis.family: injector.perform for injector in injectors}
             spawn(self._flush_for_ever())
@@ -181,7 +185,7 @@ class _Life:
             question = interventions.question_in(self.folder)
             asking = spawn(interventions.ask(question, self.cluster, self.folder, now)) if question else None
             await interpret(
-                any(self._schedule(injectors, checks), watchdog.operations()),
+                any(self._schedule(injectors, checks, probes), watchdog.operations()),
                 recorder=RedactingRecorder(self.recorder, hidden) if hidden.masks else self.recorder,
                 nodes=self.experiment.system.serving,
                 concurrency=plan.concurrency,
@@ -195,10 +199,12 @@ class _Life:
             if asking:
                 await asking
 
-    def _schedule(self, injectors: Sequence[FaultInjector], checks: SelfChecks) -> Generator:
+    def _schedule(self, injectors: Sequence[FaultInjector], checks: SelfChecks, probes: Probes) -> Generator:
         plan, workload = self.experiment.plan, self.experiment.workload
         compared = [nemesis(HARNESS, Operation(REPLICAS))] if isinstance(self.experiment.target, Replicated) else []
-        load = checks.load(load_of(self.experiment, injectors, self.recorder), injectors)
+        operations = probes.remembering(workload.generator())
+        load = checks.load(load_of(self.experiment, injectors, self.recorder, operations), injectors)
+        last_checks = [*compared, *checks.final(HARNESS), *probes.final(HARNESS)]
         healed = concat(
             until_violation(self.watch, load) if plan.stop_on_violation else load,
             AfterLoad(injectors, [WATCHDOG], _mark_of("heal")),
@@ -209,8 +215,9 @@ class _Life:
             healed,
             _mark_of("settle"),
             sleep(plan.settle),
+            *([IfConnected(injectors, settling(self.experiment, self.recorder))] if plan.recovery else []),
             _mark_of("final"),
-            IfConnected(injectors, phases(clients(workload.final()), *compared, *checks.final(HARNESS))),
+            IfConnected(injectors, phases(clients(workload.final()), *last_checks)),
             _mark_of("end"),
         )
 

@@ -1,4 +1,4 @@
-"""Judges the claims that every target has by default: `no-crash`, `assertions`, `exit-codes` and `healthy`.
+"""Judges the claims that every target has by default, such as `no-crash`, `exit-codes` and `works-again`.
 
 A default claim gets a verdict only if the run recorded a relevant event, such as a process exit. A passing run of an
 earlier release has no such record, so it still passes. A target drops a default claim by naming it in `dropped_claims`,
@@ -35,15 +35,25 @@ from splitbrain.harness.contracts.observations import (
     HEALTHY,
     NO_CRASH,
     NO_RECOVERY,
+    PROBE,
     SDK,
+    WORKS_AGAIN,
 )
 from splitbrain.harness.contracts.target import Target, optional
+from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.start_errors import failed_starts
 from splitbrain.harness.running.planning.experiment import Experiment
 
-_SUBJECTS = {EXIT: NO_CRASH, ASSERTION: ASSERTIONS, SDK: ASSERTIONS, COMMANDS: EXIT_CODES, HEALTH: HEALTHY}
+_SUBJECTS = {
+    EXIT: NO_CRASH,
+    ASSERTION: ASSERTIONS,
+    SDK: ASSERTIONS,
+    COMMANDS: EXIT_CODES,
+    HEALTH: HEALTHY,
+    PROBE: WORKS_AGAIN,
+}
 """Maps each kind of marker event in a history to the default claim that checks such events."""
 
 
@@ -95,7 +105,9 @@ def _defaults(experiment: Experiment, history: History) -> list[Claim]:
 
 def _expectation(name: str, experiment: Experiment) -> Any:
     options: dict[str, Any] = {"allow_stopped": True} if name == HEALTHY else {}
-    if name in (NO_CRASH, HEALTHY):
+    if name == WORKS_AGAIN:
+        options["within"] = format_duration(experiment.plan.recovery)
+    if name in (NO_CRASH, HEALTHY, WORKS_AGAIN):
         tolerated = _tolerated(experiment.target)
         tolerated |= {family for family in experiment.plan.families if covers(tolerated, family)}
         if not tolerated.issuperset(experiment.plan.families):

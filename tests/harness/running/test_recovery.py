@@ -1,0 +1,160 @@
+"""The plan setting `recovery`: final reads wait until the system has settled, and every operation must work again."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.contracts.observations import PROBE, markers
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.target import NodeService
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.node import Node, RpcError
+from splitbrain.harness.node.host import Host
+from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run import Outcome, attempt
+from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.targets.toy import Toy
+
+KILL = {"nemeses": [{"name": "kill", "targets": ["n2"]}], "fault_times": {"kill-1": {"at": 1, "lasts": 0.3}}}
+SHARED: list[int] = []
+
+
+class Ailing(Node):
+    """A node of one shared set. For `for_s` seconds after a restart, it has the ailment `ails`."""
+
+    def __init__(self, host: Host, ails: str, for_s: float) -> None:
+        super().__init__(host)
+        self.ails, self.for_s = ails, for_s
+
+    async def start(self) -> None:
+        self.until_ns = self.clock.monotonic() + self.for_s * 1e9 if self.disk.read("started") else 0
+        self.disk.write("started", b"yes")
+        await self.disk.sync("started")
+
+    def on_read(self, source: str, body: dict[str, Any]) -> dict[str, Any]:
+        return {"type": "read_ok", "value": None}
+
+    def on_txn(self, source: str, body: dict[str, Any]) -> dict[str, Any] | None:
+        [[f, _, value]] = body["steps"]
+        ailment = self.ails if self.clock.monotonic() < self.until_ns else None
+        if f == "r":
+            return {"type": "txn_ok", "results": [[] if ailment == "lags" else list(SHARED)]}
+        if ailment == "hangs":
+            return None
+        if ailment == "refuses":
+            raise RpcError(11, "read-only")
+        SHARED.append(value)
+        return {"type": "txn_ok", "results": [None]}
+
+
+def plan(**fields: Any) -> Plan:
+    usual = {"target": "crdt", "workload": {"name": "set", "rate": 20, "keys": 1}, "nodes": 2, "concurrency": 2}
+    return Plan.build(usual | {"time": 2, "settle": 1, "recovery": "60s", "seed": 1} | KILL | fields)
+
+
+def run(folder: Path, ails: str, for_s: float, covered: str = "kill", **fields: Any) -> Outcome:
+    SHARED.clear()
+    claims = [Claim.of("kept", "set-final", workload="set", nemeses=[covered])]
+    service = NodeService(f"{__name__}:Ailing", packages=(), options={"ails": ails, "for_s": for_s})
+    experiment = resolve(plan(**fields))
+    own = experiment.claims if "expect" in fields else claims
+    experiment = replace(experiment, target=Toy("crdt", service, claims, ("set",)), claims=own)
+    return attempt(experiment, RunFolder.create(folder, "ailing", 1))
+
+
+def claim(outcome: Outcome, id: str) -> ClaimVerdict:
+    [found] = [one for one in outcome.claims if one.id == id]
+    return found
+
+
+def settling_s(outcome: Outcome) -> float:
+    assert outcome.history
+    marks = phases(outcome.history)
+    return (marks["final"].time - marks["settle"].time) / 1e9
+
+
+def test_a_slow_replica_is_not_a_lost_write(tmp_path: Path) -> None:
+    assert claim(run(tmp_path, "lags", 20, recovery=0), "kept").verdict is Verdict.FAIL
+    patient = run(tmp_path, "lags", 20)
+    assert patient.verdict is Verdict.PASS
+    assert 19 < settling_s(patient) < 40
+
+
+def test_a_replica_that_never_catches_up_fails_when_the_bound_has_passed(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "lags", 1000)
+    assert {one.type for one in claim(outcome, "kept").anomalies} == {"lost"}
+    assert settling_s(outcome) == pytest.approx(60, abs=0.1)
+
+
+def test_a_healthy_system_is_asked_little(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "nothing", 0)
+    assert claim(outcome, "works-again").why == "add, read worked again after the faults"
+    assert outcome.history and settling_s(outcome) < 1.1
+    assert sorted((op.node, op.value["f"]) for op in markers(outcome.history, PROBE)) == [
+        (node, f) for node in ("n1", "n2") for f in ("add", "read")
+    ]
+
+
+def test_writes_that_hang_on_one_node_fail_although_reads_and_the_other_node_work(tmp_path: Path) -> None:
+    [anomaly] = claim(run(tmp_path, "hangs", 3600), "works-again").anomalies
+    assert (anomaly.type, anomaly.details) == ("no-answer", {"node": "n2", "operation": "add"})
+    assert "n2 did not answer add from 1 s to " in anomaly.message
+
+
+def test_writes_that_every_node_refuses_fail(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "refuses", 3600, nemeses=[{"name": "kill", "targets": "all"}])
+    [anomaly] = claim(outcome, "works-again").anomalies
+    assert anomaly.type == "no-service" and "read-only" in anomaly.message
+
+
+@pytest.mark.parametrize(
+    ("ails", "for_s", "covered"),
+    [("hangs", 45, "kill"), ("refuses", 3600, "kill"), ("hangs", 3600, "pause")],
+    ids=["within the bound", "a node with a new role", "a fault that no claim covers"],
+)
+def test_what_is_no_violation(tmp_path: Path, ails: str, for_s: float, covered: str) -> None:
+    assert claim(run(tmp_path, ails, for_s, covered), "works-again").verdict is Verdict.PASS
+
+
+def test_a_claim_sets_its_own_bound(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "hangs", 90, recovery=0, expect=[{"works-again": {"within": "10s"}}])
+    assert claim(outcome, "works-again").verdict is Verdict.FAIL
+
+
+def test_a_plan_without_the_setting_has_neither_probes_nor_the_claim(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "hangs", 3600, recovery=0)
+    assert [one.id for one in outcome.claims] == ["kept"]
+    assert outcome.history and not any(markers(outcome.history, PROBE))
+
+
+def test_the_setting_does_not_change_the_load(tmp_path: Path) -> None:
+    def load(outcome: Outcome) -> list[Operation]:
+        assert outcome.history
+        return list(outcome.history)[: phases(outcome.history)["settle"].index]
+
+    assert load(run(tmp_path, "hangs", 5)) == load(run(tmp_path, "hangs", 5, recovery=0))
+
+
+@pytest.mark.parametrize("workload", ["register", "lock", "log", "append"])
+def test_a_workload_with_state_can_be_continued(tmp_path: Path, workload: str) -> None:
+    fields = {"target": "raft", "nodes": 3, "concurrency": 6, "workload": {"name": workload, "rate": 20}}
+    outcome = attempt(resolve(plan(**fields)), RunFolder.create(tmp_path, "raft", 1))
+    assert claim(outcome, "works-again").verdict is Verdict.PASS
+    assert all(one.verdict in (Verdict.PASS, Verdict.INCONCLUSIVE) for one in outcome.claims)
+    assert outcome.history and phases(outcome.history)["end"].time < 30e9
+
+
+def test_a_plan_skips_claims_by_their_ids() -> None:
+    first, *others = (one.id for one in resolve(plan()).claims)
+    assert [one.id for one in resolve(plan(skip=[first])).claims] == others
+    with pytest.raises(UsageError, match="skip: crdt has no claim 'nothing'"):
+        resolve(plan(skip=["nothing"]))
