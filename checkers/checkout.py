@@ -88,6 +88,7 @@ class NoLostOrder:
     had not yet been placed.
     """
 
+    judges_final_reads = True
     figures: ClassVar[Mapping[str, str]] = {
         "acknowledged orders lost": "lost_order",
         "orders doubled": "doubled_order",

@@ -46,6 +46,8 @@ class Convergence:
         read: name of the workload's read operation.
     """
 
+    judges_final_reads = True
+
     @declared("converges")
     def __init__(
         self,

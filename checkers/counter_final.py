@@ -41,6 +41,8 @@ class CounterFinal:
         exact: whether a read within the bounds must also be a sum that the indeterminate additions can produce.
     """
 
+    judges_final_reads = True
+
     @declared("counter-final")
     def __init__(
         self, *, initial: Annotated[int, Takes(WHOLE)] = 0, exact: Annotated[bool, Takes(FLAG)] = False

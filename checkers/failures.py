@@ -99,6 +99,15 @@ def stopping_fault(node: str | None, at_ns: int, faults: Sequence[FaultSpan]) ->
     return None
 
 
+def excusing_fault(faults: Sequence[FaultSpan], covered: Sequence[str] | None) -> FaultSpan | None:
+    """Returns a fault from which no system has to recover: one that damages files, or whose family is not `covered`."""
+    for fault in faults:
+        is_excuse = fault.has(Effect.DAMAGES) or (covered is not None and fault.family not in covered)
+        if is_excuse and fault.status is not Status.SKIPPED:
+            return fault
+    return None
+
+
 def never_started(one: Failure, history: History, faults: Sequence[FaultSpan]) -> bool:
     """Returns whether a node exited during startup, when the system had not yet shown any sign of working."""
     if one.start != "assumed" or one.at_ns > STARTUP_NS or any(fault.injected_at_ns <= one.at_ns for fault in faults):

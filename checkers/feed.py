@@ -62,6 +62,7 @@ class NothingLost:
     Subclasses define the checker's `name`, the `noun` for an entry, and the name of the `add` operation.
     """
 
+    judges_final_reads = True
     name: ClassVar[str]
     noun: ClassVar[str]
     add: ClassVar[str]

@@ -10,9 +10,10 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated
 
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
+from splitbrain.checkers.failures import excusing_fault
 from splitbrain.checkers.no_crash import FAMILIES
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
-from splitbrain.harness.contracts.faults import Effect, Status, spans
+from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.observations import HEALTH, HEALTHY, markers
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.option_signatures import FLAG, Takes, declared
@@ -52,10 +53,8 @@ class Healthy:
         healthy = f"{list(states.values()).count('healthy')} of {count(len(states), 'service')} healthy at the end"
         if not (sick := [op for op in checked if op.value.get("state") not in self._allowed]):
             return Result(Verdict.PASS, HEALTHY, (), stats, healthy)
-        for fault in spans(history):
-            is_excuse = fault.has(Effect.DAMAGES) or (self._faults is not None and fault.family not in self._faults)
-            if is_excuse and fault.status is not Status.SKIPPED:
-                return Result(Verdict.PASS, HEALTHY, (), stats, f"{healthy}, which is allowed after {fault.id}")
+        if fault := excusing_fault(spans(history), self._faults):
+            return Result(Verdict.PASS, HEALTHY, (), stats, f"{healthy}, which is allowed after {fault.id}")
         return Result(Verdict.FAIL, HEALTHY, list(map(_anomaly, sick[:ANOMALIES_MAX])), stats, healthy)
 
 

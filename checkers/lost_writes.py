@@ -30,6 +30,7 @@ class LostWrites:
         initial: value of every register before the first write.
     """
 
+    judges_final_reads = True
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost",)}
 
     @declared("lost_writes")

@@ -31,6 +31,7 @@ class SetFinal(CollectionChecker):
     although it was never added or its add failed, and a `duplicate` if a read contains it more than once.
     """
 
+    judges_final_reads = True
     name: ClassVar[str] = "set-final"
     kinds: ClassVar[tuple[str, ...]] = KINDS
 

@@ -37,6 +37,7 @@ class SetFull(CollectionChecker):
         linearizable: whether a read that misses an element known before the read began is also a violation.
     """
 
+    judges_final_reads = True
     name: ClassVar[str] = "set-full"
     kinds: ClassVar[tuple[str, ...]] = KINDS
     measures: ClassVar[Mapping[str, Sequence[str]]] = {

@@ -65,6 +65,7 @@ class _Key:
 class Siblings:
     """Siblings: once a write is acknowledged, its value stays until a client reads the value and replaces it."""
 
+    judges_final_reads = True
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost",)}
 
     def check(self, history: History, *, budget: Budget) -> Result:

@@ -33,6 +33,7 @@ class TotalQueue(CollectionChecker):
         redelivery: whether an element may be dequeued more than once, as with at-least-once delivery.
     """
 
+    judges_final_reads = True
     name: ClassVar[str] = "total-queue"
     kinds: ClassVar[tuple[str, ...]] = KINDS
     figures: ClassVar[Mapping[str, str]] = {"elements lost": "lost", "elements that came out twice": "duplicate"}

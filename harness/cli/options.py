@@ -128,6 +128,12 @@ _PLAN_OPTIONS = (
     click.option(
         "--settle", metavar="DURATION", help="Time between the end of all faults and the final reads.  [default: 5s]"
     ),
+    click.option(
+        "--recovery",
+        metavar="DURATION",
+        help="Time after the faults within which the system must settle, and every kind of operation must work again.  "
+        "[default: not checked]",
+    ),
     quota_option,
     click.option("--seed", type=int, help="Seed for all random choices, to replay a run.  [default: random]"),
     click.option(

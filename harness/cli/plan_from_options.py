@@ -62,7 +62,18 @@ def plan_from(target: str | None, plan_file: Path | None, given: dict[str, Any],
         given = {**given, "workload": first_workload(PluginSpec.of(described))}
     overrides = {
         name: given[name]
-        for name in ("cluster", "nodes", "concurrency", "time", "timeout", "settle", "seed", "keep_quorum", "watchdog")
+        for name in (
+            "cluster",
+            "nodes",
+            "concurrency",
+            "time",
+            "timeout",
+            "settle",
+            "recovery",
+            "seed",
+            "keep_quorum",
+            "watchdog",
+        )
         if given[name] is not None
     }
     if target is not None:

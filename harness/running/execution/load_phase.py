@@ -29,11 +29,16 @@ def injectors_of(experiment: Experiment, cluster: Cluster, in_force: InForce) ->
     return [FaultInjector(each, cluster, target, in_force, leaders, plan.await_recovery) for each in experiment.nemeses]
 
 
-def load_of(experiment: Experiment, injectors: Sequence[FaultInjector], recorded: Recorded) -> Generator:
-    """Returns the generator of the load phase, which ends after the plan's `time` and any extension."""
+def load_of(
+    experiment: Experiment, injectors: Sequence[FaultInjector], recorded: Recorded, workload: Generator | None = None
+) -> Generator:
+    """Returns the generator of the load phase, which ends after the plan's `time` and any extension.
+
+    `workload` replaces the generator of the experiment's workload.
+    """
     plan, streams = experiment.plan, experiment.streams
     faults = [_faults(experiment, injector) for injector in injectors]
-    operations = clients(experiment.workload.generator())
+    operations = clients(workload or experiment.workload.generator())
     for injector in injectors:
         operations = timing_of(when_of(injector.nemesis, streams)).load(operations)
     load = any(operations, *faults)

@@ -132,6 +132,8 @@ class SelfChecks:
 
     async def _finish(self) -> None:
         health = self._spawn(self._health.check()) if self._health.nodes else None
+        if health is not None and self._plan.recovery:  # the final commands wait until the services have settled
+            await asyncio.wait([health], timeout=max(self._plan.recovery - self._plan.settle, 0))
         if self._runner is not None:
             await self._runner.finish()
         if health is not None:

@@ -13,7 +13,7 @@ from splitbrain.harness.running.planning.experiment import first_workload
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 _SIMPLE = ("nodes", "concurrency")
-_DURATIONS = ("time", "timeout", "settle")
+_DURATIONS = ("time", "timeout", "settle", "recovery")
 
 
 def command(plan: Plan) -> str:
@@ -73,6 +73,6 @@ def _fits_in_flags(plan: Plan) -> bool:
     intervals = {json.dumps(part.options.get("interval")) for part in plan.nemeses}
     without_flag = [only(plan.target, "bug"), only(plan.cluster), only(plan.workload, "rate", "keys")]
     without_flag += [only(part, "interval") for part in plan.nemeses]
-    picked = plan.faults or plan.fault_times or plan.packages or plan.branch or plan.load_seed is not None
+    picked = plan.skip or plan.faults or plan.fault_times or plan.packages or plan.branch or plan.load_seed is not None
     adapts = plan.await_recovery or plan.extend or plan.infer_leader
     return not any(without_flag) and not picked and not adapts and len(intervals) <= 1

@@ -297,6 +297,10 @@ def claims_of(plan: Plan, target: Target) -> list[Claim]:
         named = zip(_claim_ids(plan.expect), plan.expect, strict=True)
         return [_spelled(Claim.of(id, raw, workload=plan.workload.name, nemeses=plan.families)) for id, raw in named]
     claims = [claim for claim in target.claims if claim.speaks_for(plan.workload.name, plan.families)]
+    ids = [claim.id for claim in target.claims]
+    if strange := [id for id in plan.skip if id not in ids]:
+        raise UsageError(f"skip: {plan.target.name} has no claim {strange[0]!r}; its claims are {listed(ids)}")
+    claims = [claim for claim in claims if claim.id not in plan.skip]
     if plan.nodes == 1:  # there are no replicas to compare
         claims = [claim for claim in claims if claim.expect.name != "replicas-agree"] or claims
     if not claims:

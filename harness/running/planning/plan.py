@@ -134,12 +134,15 @@ class Plan(_Strict):
     """The settings of a run. Durations are in seconds.
 
     - `expect`: the claims to check. If empty, the target's own claims for the workload are checked.
+    - `skip`: the IDs of the target's claims that this run does not check.
     - `first_node`: the number in the first node's name. Programs written for Maelstrom may expect n0.
     - `names`: the node names of a target that names its own nodes. Set when the plan is resolved.
     - `value_size`: the number of bytes to which each value of the workload is padded. 0 sends plain integers.
     - `quotas`: what the nodes may use of the host.
     - `stop_on_violation`: ends the load when a claim that can be checked during the run is violated. Faults are still
       healed, and the final reads still run.
+    - `recovery`: the time after the last heal within which the system must recover. The final reads wait until it has
+      settled or that time has passed, and the claim `works-again` is checked. 0 disables both.
     - `keep_quorum`: skips any fault that would leave no quorum, taking the active faults into account. A quorum exists
       while more than half of the nodes are up and can reach a majority.
     - `watchdog`: restarts services that crash on their own.
@@ -170,10 +173,12 @@ class Plan(_Strict):
     time: Duration = 60.0
     timeout: Duration = Field(2.0, gt=0)
     settle: Duration = 5.0
+    recovery: Duration = 0.0
     seed: int = Field(ge=0, lt=1 << 63)
     load_seed: int | None = Field(None, ge=0, lt=1 << 63)
     branch: Branch | None = None
     expect: list[EXPECTATION] = []
+    skip: list[str] = []
     budget: CheckBudget = CheckBudget()
     quotas: Quotas = Quotas()
     stop_on_violation: bool = False
