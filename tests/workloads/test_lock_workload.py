@@ -56,7 +56,7 @@ def test_whoever_acquired_a_lock_releases_it_next() -> None:
 
 def test_no_token_is_used_by_two_acquires() -> None:
     tokens = [op.value for op in asked(played(Locks().complete)) if op.f == "acquire"]
-    assert len(tokens) == len(set(tokens))
+    assert len(tokens) == len(set(tokens)) > 500
 
 
 def test_in_doubt_the_successor_releases_what_may_be_held() -> None:

@@ -1,0 +1,112 @@
+"""The attributes that a plugin may define in addition to its protocol, with their types and defaults.
+
+Read them through these classes, as in `OfTarget(target).recovery_s`. The result is the plugin's value, or else the
+default. A name that is not declared here is an error. docs/api.md lists the same attributes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from splitbrain.harness.contracts.target import Bug, Membership, OperatorCommand, Trial
+
+_EMPTY: Mapping[str, Any] = MappingProxyType({})
+
+
+class _View:
+    """Reads an attribute only when it is asked for, because a plugin's property may be costly or change in a run."""
+
+    def __init__(self, plugin: object) -> None:
+        self._plugin = plugin
+
+    if not TYPE_CHECKING:  # a type checker would accept any name
+
+        def __getattribute__(self, name):
+            default = super().__getattribute__(name)
+            return default if name.startswith("_") else getattr(self._plugin, name, default)
+
+
+class OfTarget(_View):
+    """The optional attributes of a target."""
+
+    trials: Sequence[Trial] = ()
+    bugs: Sequence[Bug] = ()
+    membership: Membership | None = None
+    operator_commands: Mapping[str, OperatorCommand] = _EMPTY
+
+    nodes_needed: int | None = None
+    """The number of nodes, if it is fixed."""
+
+    node_names: Sequence[str] | None = None
+    """Fixed names, one for each of `nodes_needed`."""
+
+    standalone: bool = False
+    """Whether the target also works as a single node."""
+
+    recovery_s: float | None = None
+    """The approximate time that the system needs to recover from a fault."""
+
+    variants: Sequence[Mapping[str, Any]] = ()
+    """Sets of target options under which the claims are the same. Campaigns test each."""
+
+    large_values: Sequence[str] = ()
+    """The workloads whose clients accept the payloads of `harness.contracts.payloads`."""
+
+    dropped_claims: Sequence[str] = ()
+    """The default claims that the target does not make."""
+
+    expected_exits: Sequence[str] = ()
+    """Regular expressions for the end of a log. An exit with such a log is not a crash."""
+
+    folder: Path | None = None
+    """A directory of this machine that simulated nodes must be able to read."""
+
+
+class OfWorkload(_View):
+    """The optional attributes of a workload."""
+
+    rate: float = 1.0
+    """The operations per second over all workers."""
+
+    keys: int | None = None
+    """The value of the option `keys`. Campaigns and `shrink` try smaller ones."""
+
+    mix: Mapping[str, float] | None = None
+    """The value of the option `mix`, the share of each kind of operation. Campaigns vary it."""
+
+    keys_to_write: int = 0
+    """The number of keys that need a successful write. The plan's `extend` prolongs the load until they have one."""
+
+    detects: Sequence[str] = ()
+    """The symptoms that the workload detects well: `STALE_READS` or `LOST_WRITES` of `harness.contracts.workload`."""
+
+    revealing: Sequence[Mapping[str, Any]] = ()
+    """Sets of workload options that expose defects which the defaults can hide. Campaigns test each."""
+
+
+class OfNemesis(_View):
+    """The optional attributes of a nemesis, apart from its description (see `harness.contracts.faults.description`)."""
+
+    faults_max: int | None = None
+    """The number of faults after which a rolling schedule ends."""
+
+
+class OfChecker(_View):
+    """The optional class attributes of a checker."""
+
+    covered_by_invocations: bool = False
+    """Whether a pass needs only requests that were sent during the faults, not requests that succeeded."""
+
+    figures: Mapping[str, str] = _EMPTY
+    """Maps the label of a count in `compare`, such as "units oversold", to a statistic of the checker's result."""
+
+    measures: Mapping[str, Sequence[str]] = _EMPTY
+    """Maps a standard measure of `compare`, such as `lost_writes`, to statistics of the checker's result."""
+
+    data_types: Mapping[str, Callable[..., Any]] = _EMPTY
+    """The factories of the checker's data types, which the reference lists with their options."""
