@@ -5,6 +5,7 @@
 set -eu
 python=$1
 what=$2
+checkout=$(cd "$(dirname "$0")/.." && pwd)
 if [ -e "$what" ]; then what=$(cd "$(dirname "$what")" && pwd)/$(basename "$what"); fi
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
@@ -27,3 +28,15 @@ CLAIMS
 splitbrain gate store.claims.yaml
 pytest -q store.claims.yaml
 python -c 'from splitbrain import Node; import harness.node; assert harness.node.Node is Node'
+
+# The example of docs/guide.md. Its images are assembled from this machine's Redis and Python.
+if [ "$(uname -sm)" = "Linux x86_64" ] && { command -v redis-server >/dev/null || [ -n "${SPLITBRAIN_TEST_STRICT:-}" ]; }; then
+    (cd "$checkout" && python -B -m tests.docs.guide_example "$place/orders")
+    cd orders
+    export XDG_CACHE_HOME="$place/cache"
+    splitbrain run fault-test.yaml --time 5s --seed 1
+    splitbrain run fault-test.yaml --nemesis kill@db --interval 1s --time 5s --seed 1 >failed.txt && exit 1 || [ $? -eq 1 ]
+    grep "accepted but never shipped" failed.txt
+else
+    echo "skipping the guide's example, which needs redis-server on x86-64 Linux"
+fi

@@ -1,0 +1,51 @@
+"""Runs the commands of a page as its reader would."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pages
+
+_ROOT = Path(__file__).parents[2]
+_TIMEOUT_S = 1800
+
+
+def holds(command: pages.Command, folder: Path, **variables: str) -> str:
+    """Checks that a command has the exit code and the output that its page shows. Returns the output."""
+    done = run(command.script, folder, **variables)
+    printed = done.stdout + done.stderr
+    assert done.returncode == command.exits, (
+        f"exit {done.returncode}: mark the block if it should, or is not run\n{printed}"
+    )
+    lines = list(map(pages.spaced, printed.splitlines()))
+    missing = [told for told in command.told if not any(map(pages.pattern(told).search, lines))]
+    assert not missing, f"{command.file.name}:{command.line} quotes {missing}, which is not in\n{printed}"
+    return printed
+
+
+def run(script: str, folder: Path, **variables: str) -> subprocess.CompletedProcess[str]:
+    """Runs commands in an environment of their own: what `pip` installs stays in the folder."""
+    tools, site = folder / "bin", folder / "site"
+    tools.mkdir(exist_ok=True)
+    install = f"--quiet --upgrade --no-deps --no-build-isolation --no-index --target {site}"
+    for name, command in {
+        "splitbrain": f'exec {sys.executable} -m splitbrain "$@"',
+        "pip": f'[ "$1" = install ] && shift && exec {sys.executable} -m pip install {install} "$@"',
+    }.items():
+        (tools / name).write_text(f"#!/bin/sh\n{command}\n")
+        (tools / name).chmod(0o755)
+    path = {"PATH": f"{tools}:{os.environ['PATH']}", "PYTHONPATH": f"{site}:{_ROOT / 'src'}"}
+    environment = {**os.environ, **path, "COLUMNS": "120", **variables}
+    environment.pop("GITHUB_ACTIONS", None)  # where `gate` would write annotations, too
+    return subprocess.run(
+        ["sh", "-e", "-c", script],
+        cwd=folder,
+        env=environment,
+        capture_output=True,
+        text=True,
+        timeout=_TIMEOUT_S,
+        check=False,
+    )
