@@ -10,7 +10,7 @@ CARGO_TEST := cargo test --quiet --manifest-path core/Cargo.toml --workspace --e
 # Tests start Python hundreds of times; without cached bytecode, each process would compile its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo setup test test-python test-rust test-system test-long provide coverage selftest lint wheel bench clean
+.PHONY: demo setup test test-python test-rust test-system test-long provide coverage selftest expected lint wheel bench clean
 .DEFAULT_GOAL := demo
 
 $(VENV)/.built: pyproject.toml $(CORE)
@@ -53,6 +53,7 @@ test-long: provide $(SYSTEM)
 	tools/test-tier.sh $(BIN)/python long -q $(ARGS)
 	SPLITBRAIN_TEST_LONG=1 CARGO_PROFILE_DEV_OPT_LEVEL=1 $(MAKE) test
 	$(BIN)/splitbrain selftest
+	tools/try-install.sh $(PYTHON) git+file://$(CURDIR)
 
 # The deselected test limits file sizes, which also breaks the data file of coverage.
 coverage: $(TEST)
@@ -64,6 +65,16 @@ coverage: $(TEST)
 
 selftest: $(VENV)/.built
 	$(BIN)/splitbrain selftest $(ARGS)
+
+# Records what the supervisor's test programs print on the real kernel. NAMES selects programs.
+PROGRAMS := core/supervisor/tests/programs
+NAMES ?= $(basename $(notdir $(wildcard $(PROGRAMS)/*.expected)))
+expected:
+	@work=$$(mktemp -d) && trap 'rm -rf "$$work"' EXIT && for name in $(NAMES); do \
+		cc -O0 -pthread -w -o "$$work/$$name.program" $(PROGRAMS)/$$name.c && mkdir "$$work/$$name" && \
+		(cd "$$work/$$name" && timeout 60 ../$$name.program </dev/null >../output 2>&1) && \
+		cp "$$work/output" $(PROGRAMS)/$$name.expected || { echo "$$name failed" >&2; exit 1; }; \
+	done
 
 lint: $(LINT)
 	$(BIN)/ruff check $(SOURCES)

@@ -81,7 +81,7 @@ def command(
     Examples:
       splitbrain selftest
       splitbrain selftest raft --repeat 0 --clean-seeds 200
-      splitbrain selftest --repeat 20 --report docs/selftest.md --report selftest.html
+      splitbrain selftest --repeat 20 --report results.md --report selftest.html
     """
     from splitbrain.harness.batch import selftest
     from splitbrain.harness.batch.parallel import perform, processors

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import os
 import re
-import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pages
 import pytest
+import shell
 import yaml
 
 from splitbrain.harness import reference
@@ -19,18 +17,24 @@ from splitbrain.harness.contracts import plugins
 from splitbrain.harness.reference import pages as reference_pages
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.targets.toy import Toy
+from tests.supervised import needs_supervisor
 
 ROOT = Path(__file__).parents[2]
 CHAPTERS = sorted((ROOT / "docs" / "tutorial").glob("*.md"))
-DOCUMENTS = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/*.md")]
+DOCUMENTS = [
+    *ROOT.glob("*.md"),
+    *ROOT.glob("docs/**/*.md"),
+    *ROOT.glob("examples/**/*.md"),
+    *ROOT.glob("benchmarks/*/*.md"),
+]
 README = ROOT / "README.md"
-TIMEOUT_S = 600
 
 
 def commands_of(file: Path) -> Iterator[Any]:
     """Returns the commands of a page as test parameters. Only those of the README are quick."""
     for command in (command for command in pages.read(file).commands if command.run):
-        marks = [getattr(pytest.mark, command.needs)] if command.needs else [] if file == README else [pytest.mark.slow]
+        usual = needs_supervisor if file == README else pytest.mark.slow
+        marks = [getattr(pytest.mark, command.needs) if command.needs else usual]
         yield pytest.param(command, id=f"{file.name}:{command.line}", marks=marks)
 
 
@@ -41,7 +45,7 @@ RUN = [README, ROOT / "docs" / "plan.md", ROOT / "docs" / "gossip-glomers.md", *
 def test_a_command_ends_and_prints_as_told(command: pages.Command, tmp_path: Path) -> None:
     for name, text in pages.read(command.file).files.items():
         (tmp_path / name).write_text(text)
-    _holds(command, tmp_path)
+    shell.holds(command, tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -58,19 +62,8 @@ def test_a_page_about_stores_works_from_its_first_step_to_its_last(page: str, ki
             file.write_text(step[1])
         elif step.run and step.needs == kind:
             if kind and (tmp_path / "pyproject.toml").exists():
-                assert _sh("pip install .", tmp_path).returncode == 0
-            _holds(step, tmp_path)
-
-
-def _holds(command: pages.Command, folder: Path) -> None:
-    done = _sh(command.script, folder)
-    printed = done.stdout + done.stderr
-    assert done.returncode == command.exits, (
-        f"exit {done.returncode}: mark the block if it should, or is not run\n{printed}"
-    )
-    lines = list(map(pages.spaced, printed.splitlines()))
-    missing = [told for told in command.told if not any(map(pages.pattern(told).search, lines))]
-    assert not missing, f"{command.file.name}:{command.line} quotes what is not in\n{printed}"
+                assert shell.run("pip install .", tmp_path).returncode == 0
+            shell.holds(step, tmp_path)
 
 
 @pytest.mark.slow
@@ -82,34 +75,9 @@ def test_the_table_of_what_stores_give_up_is_what_the_command_above_it_writes(tm
     copy.parent.mkdir()
     blank = re.sub(r"(<!-- compare: table -->).*(<!-- compare: end -->)", r"\1\n\2", page.read_text(), flags=re.DOTALL)
     copy.write_text(blank)
-    done = _sh(command.script, tmp_path)
+    done = shell.run(command.script, tmp_path)
     assert done.returncode == 0, done.stderr
     assert copy.read_text() == page.read_text(), f"write the table again:\n{command.script}"
-
-
-def _sh(script: str, folder: Path) -> subprocess.CompletedProcess[str]:
-    """Runs commands as in an environment of the reader's own: what `pip` installs there stays in the folder."""
-    tools, site = folder / "bin", folder / "site"
-    tools.mkdir(exist_ok=True)
-    install = f"--quiet --upgrade --no-deps --no-build-isolation --no-index --target {site}"
-    for name, command in {
-        "splitbrain": f'exec {sys.executable} -m splitbrain "$@"',
-        "pip": f'[ "$1" = install ] && shift && exec {sys.executable} -m pip install {install} "$@"',
-    }.items():
-        (tools / name).write_text(f"#!/bin/sh\n{command}\n")
-        (tools / name).chmod(0o755)
-    path = {"PATH": f"{tools}:{os.environ['PATH']}", "PYTHONPATH": f"{site}:{ROOT / 'src'}"}
-    environment = {**os.environ, **path, "COLUMNS": "120"}
-    environment.pop("GITHUB_ACTIONS", None)  # where `gate` would write annotations, too
-    return subprocess.run(
-        ["sh", "-e", "-c", script],
-        cwd=folder,
-        env=environment,
-        capture_output=True,
-        text=True,
-        timeout=TIMEOUT_S,
-        check=False,
-    )
 
 
 def test_the_reference_is_what_the_code_says() -> None:

@@ -1,0 +1,64 @@
+"""Every page can be found: from the index, and under the paths that splitbrain prints or has printed."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pages
+import pytest
+import shell
+import yaml
+
+ROOT = Path(__file__).parents[2]
+DOCS = ROOT / "docs"
+
+RELEASED = [
+    "api.md",
+    "benchmarks.md",
+    "cap-table.md",
+    "checkers.md#coverage",
+    "compose.md",
+    "disk-model.md",
+    "formats.md",
+    "gate.md",
+    "install.md#other-versions",
+    "install.md#what-each-cluster-needs",
+    "isolation.md",
+    "plan.md",
+    "selftest.md",
+    "simulator.md",
+    "target-file.md",
+    "test-commands.md",
+    "your-store.md",
+]
+"""The pages that the messages, help texts and generated files of released versions name."""
+
+
+def exists(link: str) -> bool:
+    page, _, fragment = link.partition("#")
+    return (DOCS / page).is_file() and (not fragment or fragment in pages.anchors(DOCS / page))
+
+
+@pytest.mark.parametrize("link", RELEASED)
+def test_a_link_that_a_release_printed_still_works(link: str) -> None:
+    assert exists(link)
+
+
+def test_the_pages_that_the_source_names_exist() -> None:
+    packages = ("checkers", "harness", "nemeses", "reports", "targets", "workloads")
+    texts = (file.read_text(encoding="utf-8") for package in packages for file in (ROOT / package).rglob("*.py"))
+    links = {link for text in texts for link in re.findall(r"(?<![\w/])docs/([\w/-]+\.md(?:#[\w-]+)?)", text)}
+    assert links
+    assert [link for link in links if not exists(link)] == []
+
+
+def test_the_index_lists_every_page() -> None:
+    listed = {(DOCS / link).resolve() for link in pages.links(DOCS / "README.md")}
+    assert {*DOCS.glob("*.md"), *DOCS.glob("reference/*.md")} - listed == {DOCS / "README.md"}
+
+
+def test_the_readme_shows_the_target_file_that_its_command_writes(tmp_path: Path) -> None:
+    [shown] = re.findall(r"```yaml\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
+    assert shell.run("splitbrain new target kv", tmp_path).returncode == 0
+    assert yaml.safe_load((tmp_path / "kv" / "kv.yaml").read_text()) == yaml.safe_load(shown)
