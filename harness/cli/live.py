@@ -67,6 +67,8 @@ class Live(Ticker):
     def phase(self, name: str) -> None:
         """Records the run's current phase, such as "creating", "load", "heal" or "checking"."""
         self._phase = name
+        if name == "load":  # the time that the nodes took to start says nothing about the pace of the load
+            self._began = time.monotonic()
 
     def watch(self, watch: Standings) -> None:
         """Stores `watch`, so that the progress line can show the current status of each claim."""

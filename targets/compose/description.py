@@ -79,7 +79,7 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     }
     if chosen.upgrade:
         images |= service_images.replaced(project, chosen.upgrade, folder)
-        upgraded = planning.planned(project, images, chosen.one_shot)
+        upgraded = suite_planning.with_templates(project, planning.planned(project, images, chosen.one_shot))
         described["upgraded"] = _stored({name: one for name, one in upgraded.items() if one != services[name]})
     if on_host or {"port", "clients"} & chosen.model_fields_set:
         described["clients"] = chosen.clients or _serving(chosen, services, document)

@@ -60,9 +60,10 @@ def _moved(fields: dict[str, Any], old: Path, new: Path) -> dict[str, Any]:
         is_file = not word.startswith("/") and os.path.isfile(old / word)  # noqa: PTH113 - `Path` raises for long text
         return f"{base}/{word.removeprefix('./')}" if is_file else word.replace("{folder}", f"{{folder}}/{base}")
 
-    if isinstance(images := fields.get("images"), Mapping):
-        anchored = (_ARCHIVE.sub(lambda kind: f"{kind[0]}{base}/", str(one), count=1) for one in images.values())
-        fields["images"] = dict(zip(images, anchored, strict=True))
+    for field in ("images", "upgrade"):
+        if isinstance(images := fields.get(field), Mapping):
+            anchored = (_ARCHIVE.sub(lambda kind: f"{kind[0]}{base}/", str(one), count=1) for one in images.values())
+            fields[field] = dict(zip(images, anchored, strict=True))
     if isinstance(fields.get("client"), Mapping):
         client = fields["client"] = dict(fields["client"])
         if isinstance(named := client.get("python"), str):

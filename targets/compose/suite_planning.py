@@ -54,5 +54,5 @@ def check_services(chosen: Settings, project: Project, document: Document) -> No
                 message = f"{name} is a test service, which runs only after all services have started"
                 location = ("services", other, "depends_on", name)
                 raise references.error(
-                    project.document, location, f"{message}: add `ignore: [{other}]` to the settings"
+                    project.document, location, f"{message}: add `ignore: [services.{other}]` to the settings"
                 )

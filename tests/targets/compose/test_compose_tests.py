@@ -98,6 +98,21 @@ def test_tests_that_could_not_run_are_refused(services: dict[str, Any], settings
         suite(planned())
 
 
+def test_the_advice_for_a_service_that_waits_for_the_tests_works() -> None:
+    services = {"a": {}, "t": {}, "report": {"depends_on": {"t": {"condition": "service_completed_successfully"}}}}
+    write(services, test=[{"service": "t"}])
+    with pytest.raises(UsageError, match="runs only after all services have started") as refused:
+        planned()
+    write(services, test=[{"service": "t"}], **yaml.safe_load(str(refused.value).split("`")[1]))
+    assert planned().plan.node_names == ["a", "t"]
+
+
+def test_an_upgrade_leaves_a_service_with_templates_as_it_is() -> None:
+    oci_archive(Path("b.tar"), layer([entry("y")]), Cmd=["serve"])
+    write({"a": {}, "t": {"volumes": [f"./vendor/test/v1:{TEMPLATES}"]}}, upgrade={"a": "oci-archive:b.tar"})
+    assert list(planned().plan.target.options["compose"]["upgraded"]) == ["a"]
+
+
 def test_a_test_service_waits_for_its_own_command() -> None:
     tests = {"entrypoint": ["run", "{port}", "$${X}"], "restart": "always", "healthcheck": {"test": "x"}}
     write({"a": {}, "t": tests, "u": {}}, test=[{"service": "t"}, {"service": "u", "when": "final"}])
@@ -135,6 +150,7 @@ def test_generated_settings_keep_the_meaning_of_the_existing_ones() -> None:
         {"a": {"image": "missing", "ports": ["80"], "volumes": ["/var/run/docker.sock:/socket"]}},
         ignore=["/var/run/docker.sock"],
         images={"missing": IMAGE},
+        upgrade={"a": IMAGE},
         client={"python": "client.py:Client"},
         test=[{"command": "sh -c 'echo $$HOME'", "when": "final"}],
     )
