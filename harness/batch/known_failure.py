@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
+from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
@@ -21,13 +22,14 @@ class KnownFailure:
 
     One claim may cover many assertions or test commands, which fail for different reasons. `subject` then names the one
     that failed. The type of the anomaly is ignored, because one defect often shows as several types. `events` are those
-    of the stored run that prove the violation.
+    of the stored run that prove the violation. `cause` narrows the failure to one of `harness.batch.causes`.
     """
 
     claim: str
     expect: Any
     subject: str = ""
     events: tuple[int, ...] = ()
+    cause: str = ""
 
     @classmethod
     def of(cls, folder: RunFolder, claim: str | None, verb: str, subject: str = "") -> KnownFailure:
@@ -57,19 +59,20 @@ class KnownFailure:
     def in_run(self, folder: RunFolder) -> KnownFailure:
         """Returns this failure as a shrunk run shows it. Such a run names its only claim after the checker."""
         try:
-            return self.of(folder, self.claim, "explain", self.subject)
+            found = self.of(folder, self.claim, "explain", self.subject)
         except UsageError:
-            return self.of(folder, None, "explain", self.subject)
+            found = self.of(folder, None, "explain", self.subject)
+        return replace(found, cause=self.cause)
 
     def occurs_in(self, claims: Iterable[ClaimVerdict]) -> bool:
         return any(
-            not self.subject or any(map(self.matches, claim.anomalies))
+            not (self.subject or self.cause) or any(map(self.matches, claim.anomalies))
             for claim in claims
             if claim.verdict is Verdict.FAIL and (claim.id == self.claim or claim.expect == self.expect)
         )
 
     def matches(self, anomaly: Anomaly) -> bool:
-        return subject_of(anomaly.details) == self.subject
+        return subject_of(anomaly.details) == self.subject and self.cause in ("", *causes_of(anomaly.details))
 
     def checked_by(self, plan: Plan) -> Plan:
         """Returns a copy of a plan that checks this claim, whichever faults it injects."""

@@ -19,7 +19,7 @@ from typing import Any
 
 from splitbrain.harness.batch import fingerprint, run_archive
 from splitbrain.harness.batch.fingerprint import Parts
-from splitbrain.harness.batch.gate.judged_run import JudgedRun, Keep, Observe, run_and_judge
+from splitbrain.harness.batch.gate.judged_run import JudgedRun, Keep, Observe, Study, run_and_judge
 from splitbrain.harness.batch.worker_processes import Done, WorkerDied, WorkerPool
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning.plan import Plan
@@ -41,7 +41,13 @@ def difference(theirs: Parts, folder: str) -> str:
 
 
 def run(
-    theirs: Parts, folder: str, plan: Plan, expects: Sequence[Any], keeping: Keep, observe: Observe | None = None
+    theirs: Parts,
+    folder: str,
+    plan: Plan,
+    expects: Sequence[Any],
+    keeping: Keep,
+    observe: Observe | None = None,
+    study: Study | None = None,
 ) -> Done:
     """Executes a run, and returns the run's result and an archive of the run directory.
 
@@ -53,7 +59,7 @@ def run(
     # Each run has its own directory. Ray kills idle workers without notice, which would leak a longer-lived one.
     with tempfile.TemporaryDirectory(prefix="splitbrain-ray-", ignore_cleanup_errors=True) as home:
         try:
-            workers.begin(None, _run_in, home, plan, expects, keeping, observe)
+            workers.begin(None, _run_in, home, plan, expects, keeping, observe, study)
             [done] = workers.done()
         except BaseException:
             workers.__exit__(None, None, None)
@@ -79,12 +85,16 @@ def _run_in(home: str, *arguments: Any) -> tuple[JudgedRun, bytes]:
 
 
 def run_and_pack(
-    plan: Plan, expects: Sequence[Any], keeping: Keep, observe: Observe | None = None
+    plan: Plan,
+    expects: Sequence[Any],
+    keeping: Keep,
+    observe: Observe | None = None,
+    study: Study | None = None,
 ) -> tuple[JudgedRun, bytes]:
     """Calls `run_and_judge`, and returns its result with an archive of the run directory.
 
     The archive is empty if the run was not saved.
     """
     with tempfile.TemporaryDirectory(prefix="splitbrain-runs-", ignore_cleanup_errors=True) as runs:
-        found = run_and_judge(plan, expects, Path(runs), keeping, observe)
+        found = run_and_judge(plan, expects, Path(runs), keeping, observe, study)
         return found, run_archive.pack(Path(found.folder)) if found.folder else b""

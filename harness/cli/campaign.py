@@ -40,7 +40,8 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     `given` holds the command-line options.
     """
     budget_s = float("inf") if given["budget"] is None else duration_s(given["budget"])
-    runs_max = given["runs_max"] or (CAMPAIGN_RUNS if given["budget"] is None else float("inf"))
+    cpu_budget_s = float("inf") if given.get("cpu_budget") is None else duration_s(given["cpu_budget"])
+    runs_max = given["runs_max"] or (CAMPAIGN_RUNS if min(budget_s, cpu_budget_s) == float("inf") else float("inf"))
     name = _name(targets, given)
     menus = _menus(targets, given)
     workers, pool = machines.workers(given["ray"], given["jobs"], [draw(one, 0) for one in menus])
@@ -54,6 +55,8 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         quotas=quotas_from(given),
         value_size=_value_size(given),
         recovery_s=None if given.get("recovery") is None else duration_s(given["recovery"]),
+        cpu_budget_s=cpu_budget_s,
+        stop_on_violation=bool(given.get("stop_on_violation")),
     )
     began, ending = time.monotonic(), None
     with Recorder(runs_root, name) as recorder:
@@ -66,9 +69,11 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         done = {run.seed for run in before.runs}
         choice = Blind(menus) if given["blind"] else Guided(menus, from_seed, done, before.seen)
         try:
-            with CampaignProgress(name, runs_max, budget_s) as progress:
-                seeds, last = before.seeds(from_seed), None if given["blind"] else unplanned
-                runner.run_campaign(menus, seeds, recorder, settings, progress.watch, choice, last)
+            with (
+                CampaignProgress(name, runs_max, budget_s) as progress,
+                runner.running(menus, recorder, settings, progress.watch) as running,
+            ):
+                running.search(before.seeds(from_seed), choice, None if given["blind"] else unplanned)
         except (KeyboardInterrupt, HarnessError) as stop:
             ending = stop
         record = recorder.read()

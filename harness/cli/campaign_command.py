@@ -26,11 +26,18 @@ from splitbrain.harness.cli.repeated_options import CommaList
     "--seeds",
     "runs_max",
     type=click.IntRange(1),
-    help=f"Number of seeds, one run each.  [default: {CAMPAIGN_RUNS}, or no limit with --budget]",
+    help=f"Number of seeds, one run each.  [default: {CAMPAIGN_RUNS}, or no limit with a budget]",
 )
 @click.option(
     "--budget", metavar="DURATION", help="Start no more runs after this time, such as 8h.  [default: no limit]"
 )
+@click.option(
+    "--cpu-budget",
+    metavar="DURATION",
+    help="Start no more runs after they have used this much CPU time, such as 300s. Real nodes do not count.  "
+    "[default: no limit]",
+)
+@click.option("--stop-on-violation", is_flag=True, help="End the campaign at the first run that violates a claim.")
 @click.option(
     "--workload",
     "workloads",

@@ -27,12 +27,13 @@ class CampaignProgress(Ticker):
         self._status = "starting"
 
     def watch(self, ended: Sequence[Run], plans: Sequence[Plan]) -> None:
-        count = Counter(run.verdict for run in ended)
+        searched = [run for run in ended if not run.is_measuring]
+        count = Counter(run.verdict for run in searched)
         verdicts = ", ".join(f"{count[verdict]} {verdict.value}" for verdict in reversed(Verdict) if count[verdict])
         distinct = len(findings(ended))
         failures = "" if not distinct else f" · {distinct} distinct failure" + ("s" if distinct > 1 else "")
         running = ", ".join(dict.fromkeys(f"{plan.target.name} {plan.workload.name}" for plan in plans))
-        self._status = f"{len(ended)}{self._of_runs} runs{verdicts and ': '}{verdicts}{failures} · {running}"
+        self._status = f"{len(searched)}{self._of_runs} runs{verdicts and ': '}{verdicts}{failures} · {running}"
 
     def line(self) -> str:
         elapsed_s = time.monotonic() - self._began

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
 EARLIER_MAX = 20
 _UNCHECKED_MAX = 30
+_LOG_NOTES_MAX = 8
 
 
 def show_answer(found: dict[str, Any], runs_root: Path) -> None:
@@ -37,6 +38,7 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
     if found["claims"]:
         _claims(out, found)
     _coverage(out, found)
+    _log_notes(out, found["log_notes"])
     _unchecked(out, found["unchecked"])
     show.never_hit(out, found["never_hit"])
     _sum(out, found)
@@ -48,6 +50,8 @@ def _failure(out: Console, failure: dict[str, Any], runs_root: Path) -> None:
     times = _times(failure["here"]) + (f", {before} before" if before else "")
     out.print(f"{show.verdict('fail')}  {_named(failure)}: {new}{times}, first with seed {failure['first_seed']}")
     out.print(f"  {show.plain(failure['message'])}")
+    if failure["needs"] and failure["times"] > 1:
+        out.print(f"  all its runs had {show.plain(' and '.join(failure['needs']))}")
     under = ", ".join(failure["nemeses"]) or "no faults"
     out.print(f"  smallest: seed {failure['seed']} under {show.plain(under)}")
     if failure["command"]:
@@ -60,7 +64,9 @@ def _failure(out: Console, failure: dict[str, Any], runs_root: Path) -> None:
 def _named(failure: dict[str, Any]) -> str:
     words = (failure["target"], failure["claim"], failure["anomaly"], failure["workload"])
     target, claim, anomaly, workload = map(show.plain, words)
-    return f"[bold]{target}: {claim}[/]: {anomaly} in {workload}"
+    return f"[bold]{target}: {claim}[/]: {anomaly} in {workload}" + (
+        f" ({show.plain(failure['cause'])})" if failure["cause"] else ""
+    )
 
 
 def _claims(out: Console, found: dict[str, Any]) -> None:
@@ -94,6 +100,18 @@ def _coverage(out: Console, found: dict[str, Any]) -> None:
         out.print(f"not tried  {show.plain(one['target'])}: {show.plain(one['family'])}: {show.plain(one['why'])}")
 
 
+def _log_notes(out: Console, notes: list[dict[str, Any]]) -> None:
+    if notes:
+        out.print("errors that were logged only under faults:")
+    for one in notes[:_LOG_NOTES_MAX]:
+        under = f", all with {' and '.join(one['nemeses'])}" if one["nemeses"] else ""
+        failed = f", {one['failed']} failed" if one["failed"] else ""
+        where = f"{one['target']}: {_runs(one['runs'])}{failed}{under}, first seed {one['first_seed']}"
+        out.print(f"note  {show.plain(where)}\n  {show.plain(one['line'])}")
+    if len(notes) > _LOG_NOTES_MAX:
+        out.print(f"note  {len(notes) - _LOG_NOTES_MAX} more, which --json lists")
+
+
 def _unchecked(out: Console, claims: list[dict[str, str]]) -> None:
     for one in claims[:_UNCHECKED_MAX]:
         target, claim, workload = (show.plain(one[name]) for name in ("target", "claim", "workload"))
@@ -115,6 +133,11 @@ def _sum(out: Console, found: dict[str, Any]) -> None:
     before = f"; {_runs(total['runs'])} in {total['calls']} invocations" if total["calls"] > 1 else ""
     torn = f"; {found['torn']} lines of the record could not be read" if found["torn"] else ""
     counted = f"{_runs(found['runs'])}{verdicts and ': '}{verdicts} in {found['seconds']:.1f} s"
+    counted += f" ({found['cpu_s']:.1f} s of CPU)"
+    if measuring := found["measuring"]["runs"]:
+        counted += f", after {_runs(measuring)} to measure"
+    if found["skipped"]:
+        failures += f"; {found['skipped']} of the seeds skipped, which would have repeated a failure"
     out.print(
         f"{show.verdict(found['verdict'])}  campaign {show.plain(found['name'])}: {counted}{failures}{before}{torn}"
     )

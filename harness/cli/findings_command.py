@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -95,12 +96,13 @@ def _report(finding: Finding, runs_root: Path, tries: int, budget_s: float) -> d
     from splitbrain.harness.running.planning import plan_file
 
     failure, first = finding.failure, finding.runs[0]
-    named = {"fingerprint": failure.fingerprint, "target": first.target, "workload": first.workload}
-    named |= {"claim": failure.claim, "anomaly": failure.anomaly}
+    named = {"fingerprint": finding.fingerprint, "target": first.target, "workload": first.workload}
+    named |= {"claim": failure.claim, "anomaly": failure.anomaly, "cause": failure.cause}
     try:
         folder = write_up.saved_run(finding, runs_root)
         if tries:
             plan, known = plan_file.read(folder), KnownFailure.of(folder, failure.claim, "shrink", failure.subject)
+            known = replace(known, cause=failure.cause)
             limits = shrink.Limits(tries, budget_s, 1 if plan.cluster.name == "sim" else REPEATS)
             with (
                 ShrinkProgress(limits) as progress,

@@ -1,12 +1,15 @@
 """The results of a campaign, computed from its record: distinct failures, confidence in each claim, and coverage.
 
-Two runs show the same failure if target, claim, anomaly type, subject and workload are equal, regardless of seeds and
-faults (`harness.batch.gate.answer.fingerprint`). A *call* is one invocation of the command. The JSON document contains:
+Two runs show the same failure if target, workload, claim, anomaly type, subject and cause are equal
+(`harness.batch.gate.answer.fingerprint`), unless they have no kind of fault in common. A *call* is one invocation of
+the command. The JSON document contains:
 
-    format, name, verdict, exit_code, call (from 0), seconds, torn
-    runs, verdicts           counts for this call;   total: counts for the whole record
-    failures[]    fingerprint, target, claim, workload, anomaly, message, times, here (times in this call), new (first
-                  seen in this call), first_seed, last_at_s, nemeses, command, run, first_run, smallest_run (paths)
+    format, name, verdict, exit_code, call (from 0), seconds, cpu_s, torn
+    runs, verdicts           counts for this call;   measuring: its measuring runs;   total: counts for the whole record
+    skipped       the number of seeds that this call skipped, because they would have repeated a failure
+    failures[]    fingerprint, target, claim, workload, anomaly, cause, message, times, here (times in this call), new
+                  (first seen in this call), first_seed, last_at_s, needs (the kinds of fault common to its runs),
+                  nemeses, command, run, first_run (paths)
     claims[]      target, claim, runs, clean, excused (clean runs that add no confidence), violated, unanswered
                   (inconclusive runs and errors), errors, here (runs of this call), verdict (of this call), bound (null
                   once violated), sure (the confidence as a sentence)
@@ -16,6 +19,7 @@ faults (`harness.batch.gate.answer.fingerprint`). A *call* is one invocation of 
     coverage      workloads {name: runs}, faults {family: {runs, applied}}, nodes {number: runs}, mixes (distinct)
     untried[]     target, family, why
     never_hit[]   assertions and test commands that no run satisfied: target, kind, message, location
+    log_notes[]   errors that were logged only under faults: target, line, runs, failed, first_seed, nemeses
 
 Verdicts and the exit code cover only the current call, so a bug that has since been fixed does not fail a CI job.
 The confidence in a claim is computed from the whole record.
@@ -26,24 +30,50 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Any
 
+from splitbrain.harness.batch.campaign.log_notes import log_notes
 from splitbrain.harness.batch.campaign.reached import never_hit
 from splitbrain.harness.batch.campaign.record import FORMAT, ClaimKey, Failure, Record, Run
 from splitbrain.harness.batch.campaign.unchecked import unchecked
+from splitbrain.harness.batch.gate.answer import fingerprint
 from splitbrain.harness.batch.gate.confidence import bound, sentence
+from splitbrain.harness.contracts.faults.description import Effect, installed_description
 from splitbrain.harness.contracts.observations import NO_CRASH
 from splitbrain.harness.contracts.verdict import Verdict
 
 PROBLEMS_MAX = 20
 
+_KINDS = {
+    "damaged files": (Effect.DAMAGES,),
+    "a restart": (Effect.RESTARTS,),
+    "a delay or an outage": (Effect.CUTS, Effect.DEGRADES, Effect.PAUSES),
+    "a clock fault": (Effect.SKEWS,),
+}
+
 
 @dataclass(slots=True)
 class Finding:
-    """A distinct failure, with the runs in which the failure occurred, oldest first."""
+    """A distinct failure, with the runs in which the failure occurred, oldest first.
+
+    `needs` are the kinds of fault that took effect in all of these runs. `variant` has the kinds of the first run, if
+    an earlier finding has the same `failure` under other kinds.
+    """
 
     failure: Failure
     runs: list[Run] = field(default_factory=list)
+    needs: frozenset[str] = frozenset()
+    variant: frozenset[str] = frozenset()
+
+    @property
+    def fingerprint(self) -> str:
+        """A hash that identifies the finding within its campaign."""
+        return (
+            fingerprint(self.failure.fingerprint, "", "", "", self.variant)
+            if self.variant
+            else self.failure.fingerprint
+        )
 
     @property
     def smallest(self) -> Run:
@@ -59,11 +89,13 @@ class Finding:
         """Returns this failure as an item of the `failures` list in the campaign's JSON document."""
         first, smallest = self.runs[0], self.smallest
         return {
-            "fingerprint": self.failure.fingerprint,
+            "fingerprint": self.fingerprint,
             "target": first.target,
             "claim": self.failure.claim,
             "workload": first.workload,
             "anomaly": self.failure.anomaly,
+            "cause": self.failure.cause,
+            "needs": sorted(self.needs),
             "message": next(one for one in smallest.failures if one.fingerprint == self.failure.fingerprint).message,
             "times": len(self.runs),
             "here": self.times(call),
@@ -79,11 +111,26 @@ class Finding:
 
 
 def findings(runs: Iterable[Run]) -> list[Finding]:
-    found: dict[str, Finding] = {}
-    for run in runs:
-        for failure in {one.fingerprint: one for one in reversed(run.failures)}.values():
-            found.setdefault(failure.fingerprint, Finding(failure)).runs.append(run)
-    return list(found.values())
+    """Returns the distinct failures. One that also occurs without faults is not divided by the kinds of fault."""
+    shown = [(run, one) for run in runs for one in {one.fingerprint: one for one in reversed(run.failures)}.values()]
+    faultless = {failure.fingerprint for run, failure in shown if not run.applied}
+    found: dict[str, list[Finding]] = {}
+    for run, failure in shown:
+        kinds = frozenset(() if failure.fingerprint in faultless else map(_kind, run.applied))
+        alike = found.setdefault(failure.fingerprint, [])
+        finding = next((one for one in alike if one.needs & kinds or not kinds), None)
+        if finding is None:
+            alike.append(finding := Finding(failure, [], kinds, kinds if alike else frozenset()))
+        finding.needs &= kinds
+        finding.runs.append(run)
+    return [finding for alike in found.values() for finding in alike]
+
+
+@cache
+def _kind(family: str) -> str:
+    """Returns the kind of a fault family. One defect often shows under all families of a kind."""
+    description = installed_description(family)
+    return next((kind for kind, effects in _KINDS.items() if description.has(*effects)), family)
 
 
 @dataclass(slots=True)
@@ -138,6 +185,8 @@ def promises(runs: Iterable[Run], call: int) -> list[ClaimSummary]:
         held = Verdict.ERROR if run.is_broken else Verdict.PASS if run.verdict is Verdict.FAIL else run.verdict
         implied = {NO_CRASH: held} if run.target in exited else {}
         for claim, verdict in {**implied, **run.verdicts}.items():
+            if run.is_measuring and verdict is not Verdict.FAIL:
+                continue
             promise = found.setdefault((run.target, claim), ClaimSummary(run.target, claim))
             promise.count[verdict] += 1
             promise.excused += verdict is Verdict.PASS and claim in run.excused
@@ -165,6 +214,7 @@ def document(
     `missing` has an entry for each target. The entry maps each fault family that could not be tested to the reason.
     """
     here = [run for run in record.runs if run.call == call]
+    searched = [run for run in record.runs if not run.is_measuring]
     left = unchecked_in(record, call)
     worst = verdict(here, call, left)
     found = [finding.to_json(call) for finding in findings(record.runs)]
@@ -176,25 +226,29 @@ def document(
         "exit_code": worst.exit_code,
         "call": call,
         "seconds": round(seconds, 3),
+        "cpu_s": round(sum(run.cpu_s for run in here), 3),
         "torn": record.torn,
-        **_counted(here),
-        "total": _counted(record.runs) | {"calls": len(record.calls)},
+        **_counted([run for run in searched if run.call == call]),
+        "measuring": _counted([run for run in here if run.is_measuring]),
+        "skipped": sum(len(run.skipped) for run in here),
+        "total": _counted(searched) | {"calls": len(record.calls)},
         "failures": found,
         "claims": [promise.to_json() for promise in promises(record.runs, call)],
         "unchecked": [{"target": target, "workload": workload, "claim": claim} for target, workload, claim in left],
-        "limits": _limits(record.runs),
+        "limits": _limits(searched),
         "problems": [
             {"seed": run.seed, "target": run.target, "why": run.problem, "run": run.folder}
             for run in here
             if run.problem
         ][:PROBLEMS_MAX],
-        "coverage": coverage(record.runs),
+        "coverage": coverage(searched),
         "untried": [
             {"target": target, "family": family, "why": why}
             for target, families in (missing or {}).items()
             for family, why in families.items()
         ],
         "never_hit": never_hit(record.runs),
+        "log_notes": log_notes(record.runs),
     }
 
 

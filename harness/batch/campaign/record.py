@@ -2,7 +2,8 @@
 
     {"format": 1, "campaign": "nightly"}                 the first line
     {"call": {"at", "targets", "from_seed", "bounds"}}   the start of an invocation; `claims` lists what it must check
-    {"run": {"seed", "target", ...}}                     a finished run; `seen` guides later runs
+    {"run": {"seed", "target", ...}}                     a finished run
+    {"profile": {"target", "bounds", "measured"}}        what the measuring runs showed of a target
 
 Each line is appended with a single system call and synced to disk. A killed controller therefore loses only the runs in
 progress. At worst, the file ends with a partial line, and the next writer starts a new line. Readers skip and count
@@ -14,6 +15,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
@@ -21,6 +23,7 @@ from types import TracebackType
 from typing import Any, BinaryIO, Self
 
 from splitbrain.harness.batch.campaign.observations import KEPT, Observations
+from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
 from splitbrain.harness.contracts.observations import Property
@@ -46,7 +49,8 @@ ClaimKey = tuple[str, str, str]
 class Failure:
     """The first violation of one claim in a run.
 
-    A claim with several subjects, such as assertions, has one failure per `subject`.
+    A claim with several subjects, such as assertions, has one failure per `subject`, and one per `cause` if the
+    evidence shows causes (`harness.batch.causes`).
 
     `fingerprint` is equal in all runs that show the same failure.
     """
@@ -56,10 +60,12 @@ class Failure:
     message: str
     fingerprint: str
     subject: str = ""
+    cause: str = ""
 
     def matches(self, anomaly: Anomaly) -> bool:
-        """Returns whether an anomaly has the same type and subject as this failure. The anomaly may be from any run."""
-        return anomaly.type == self.anomaly and (not self.subject or self.subject in anomaly.details.values())
+        """Returns whether an anomaly of any run has the same type, subject and cause as this failure."""
+        is_about_it = not self.subject or self.subject in anomaly.details.values()
+        return anomaly.type == self.anomaly and is_about_it and self.cause in ("", *causes_of(anomaly.details))
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +76,9 @@ class Run:
     families with at least one applied fault. `folder` is relative to the runs directory, or empty if the run was not
     saved. `at_s` is the end time in Unix seconds. `call` is the zero-based index of the command's invocation.
     `properties` are the target's assertions and test commands about which this run showed something new. `excused`
-    lists the claims that passed only because indeterminate operations may explain missing data.
+    lists the claims that passed only because indeterminate operations may explain missing data. `logged` has the
+    errors in the nodes' logs (`harness.batch.campaign.log_notes`). `skipped` lists the seeds that were passed over
+    before this run. A measuring run uses up no seed, and counts only if it does not pass.
     """
 
     seed: int
@@ -92,6 +100,10 @@ class Run:
     call: int = 0
     properties: tuple[Property, ...] = ()
     excused: tuple[str, ...] = ()
+    cpu_s: float = 0.0
+    logged: Mapping[str, str] = field(default_factory=dict)
+    skipped: tuple[int, ...] = ()
+    is_measuring: bool = False
 
     @property
     def is_broken(self) -> bool:
@@ -109,7 +121,8 @@ class Run:
 
         Omits `call`, because a reader derives `call` from the run's position in the file.
         """
-        omitted = {"call", *(name for name in ("properties", "excused") if not getattr(self, name))}
+        optional = ("properties", "excused", "logged", "skipped", "is_measuring")
+        omitted = {"call", *(name for name in optional if not getattr(self, name))}
         return {name: value for name, value in asdict(self).items() if name not in omitted}
 
     @classmethod
@@ -136,6 +149,10 @@ class Run:
                 call,
                 tuple(map(_property, _list(raw.get("properties", [])))),
                 _strings(raw.get("excused", [])),
+                _real(raw.get("cpu_s", 0)),
+                _named(raw.get("logged", {}), _string),
+                tuple(map(_integer, _list(raw.get("skipped", [])))),
+                raw.get("is_measuring") is True,
             )
         except (KeyError, TypeError, ValueError, AttributeError):
             return None
@@ -171,13 +188,15 @@ class Call:
 class Record:
     """The parsed record of a campaign.
 
-    `torn` is the number of invalid lines. `seen` maps the seeds of recent runs to their observations.
+    `torn` is the number of invalid lines. `seen` maps the seeds of recent runs to their observations. `profiles`
+    holds the objects of the `profile` lines, oldest first; their contents are not validated.
     """
 
     calls: tuple[Call, ...] = ()
     runs: tuple[Run, ...] = ()
     torn: int = 0
     seen: Mapping[int, Observations] = field(default_factory=dict)
+    profiles: tuple[Mapping[str, Any], ...] = ()
 
     @classmethod
     def read(cls, lines: Iterable[bytes], file: str) -> Record:
@@ -188,6 +207,7 @@ class Record:
         calls: list[Call] = []
         runs: list[Run] = []
         seen: dict[int, Observations] = {}
+        profiles: deque[Mapping[str, Any]] = deque(maxlen=ITEMS_MAX)
         torn, known = 0, False
         for number, line in enumerate(lines):
             value = _object(line)
@@ -202,11 +222,13 @@ class Record:
                     seen[run.seed] = noted
                 if len(seen) > KEPT:
                     del seen[next(iter(seen))]
+            elif isinstance(value.get("profile"), dict):
+                profiles.append(value["profile"])
             elif line.strip():
                 torn += 1
         if not known:
             raise UsageError(f"{file} is empty: remove it to start the campaign again")
-        return cls(tuple(calls), tuple(runs), torn, seen)
+        return cls(tuple(calls), tuple(runs), torn, seen, tuple(profiles))
 
     def seeds(self, first: int | None = None) -> Iterator[int]:
         """Yields an endless sequence of the seeds that have not been run yet.
@@ -214,7 +236,7 @@ class Record:
         The sequence starts at `first`. By default, the sequence starts at the first seed of the most recent `splitbrain
         campaign` command.
         """
-        done = {run.seed for run in self.runs}
+        done = {seed for run in self.runs if not run.is_measuring for seed in (run.seed, *run.skipped)}
         seed = first if first is not None else self.calls[-1].from_seed if self.calls else 1
         while True:
             if seed not in done:
@@ -325,7 +347,8 @@ _FAILURE = ("claim", "anomaly", "message", "fingerprint")
 
 
 def _failure(raw: Any) -> Failure:
-    return Failure(**{name: _string(raw[name]) for name in _FAILURE}, subject=_string(raw.get("subject", "")))
+    optional = {name: _string(raw.get(name, "")) for name in ("subject", "cause")}
+    return Failure(**{name: _string(raw[name]) for name in _FAILURE}, **optional)
 
 
 def _property(raw: Any) -> Property:

@@ -2,33 +2,35 @@
 
 from __future__ import annotations
 
+import math
 import time
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Any, Protocol
 
-from splitbrain.harness.batch.campaign.guide import Blind, Choice
+from splitbrain.harness.batch.campaign.guide import Blind
+from splitbrain.harness.batch.campaign.log_notes import Examples
 from splitbrain.harness.batch.campaign.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign.reached import Reached
-from splitbrain.harness.batch.campaign.record import CHARS_MAX, Failure, Recorder, Run
+from splitbrain.harness.batch.campaign.record import Recorder, Run
+from splitbrain.harness.batch.campaign.repeats import Repeats
+from splitbrain.harness.batch.campaign.run_summary import MESSAGE_CHARS_MAX as MESSAGE_CHARS_MAX
+from splitbrain.harness.batch.campaign.run_summary import CampaignStudy, summary
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
 from splitbrain.harness.batch.campaign.unchecked import Unplanned
 from splitbrain.harness.batch.gate import judged_run
-from splitbrain.harness.batch.gate.answer import fingerprint
-from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Keep, Violation
+from splitbrain.harness.batch.gate.judged_run import Keep, Observe
 from splitbrain.harness.batch.worker_processes import Done, Pool, WorkerPool
-from splitbrain.harness.contracts.errors import HarnessError, SplitbrainError
+from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.observations import RECOVERY_S
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning import command_line
 from splitbrain.harness.running.planning.plan import Plan
 
 ERRORS_MAX = 5
 """The number of consecutive harness failures after which a campaign stops, since later runs would also fail."""
-
-MESSAGE_CHARS_MAX = 1_000
-"""The length limit for a violation's message. Messages can quote very large values. The run's report has more detail.
-"""
 
 _CLOSING_SHARE = 0.2
 """The last part of a campaign's runs or time. It is spent on the claims that no plan has covered, if there are any."""
@@ -36,28 +38,54 @@ _CLOSING_SHARE = 0.2
 _RECOVERIES = 10
 """A target gets at least this many times its usual recovery time to recover from all faults."""
 
+_SKIPS_MAX = 8
+"""The number of consecutive seeds that may be skipped in search of a plan that does not repeat a known failure."""
+
 Watch = Callable[[Sequence[Run], Sequence[Plan]], object]
 """A callback that reports a campaign's progress. It receives the runs finished so far and the plans now running."""
+
+
+class Choice(Protocol):
+    """A strategy for choosing the plans of a campaign."""
+
+    @property
+    def observe(self) -> Observe | None:
+        """A function that creates an observer for each run. None if the strategy needs no observations."""
+        ...
+
+    def needs(self, seed: int) -> int:
+        """Returns a seed `n` such that every run with a seed below `n` must finish before `plan(seed)` is called."""
+        ...
+
+    def plan(self, seed: int) -> tuple[Plan, Derivation | None]:
+        """Returns the plan for a seed, and a `Derivation` if it is based on another plan. Seeds must not decrease."""
+        ...
+
+    def learn(self, seed: int, seen: Observations | None) -> None:
+        """Records the observations of a finished run."""
+        ...
 
 
 @dataclass(frozen=True, slots=True)
 class Settings:
     """The limits for one `splitbrain campaign` command, and the policy for saving runs.
 
-    No run starts after `budget_s` seconds of wall time. A run on real nodes starts only if enough of the budget is left
-    to finish the run.
+    No run starts after `budget_s` seconds of wall time, or after finished runs have used `cpu_budget_s` seconds of CPU
+    time. A run on real nodes starts only if enough of `budget_s` is left to finish the run. `recovery_s` is the
+    `recovery` of every plan; by default, it depends on the target.
     """
 
     runs_root: Path
     workers: int
-    runs_max: float = float("inf")
-    budget_s: float = float("inf")
+    runs_max: float = math.inf
+    budget_s: float = math.inf
     keeping: Keep = Keep.FAILURES
     pool: Callable[[int], Pool] = WorkerPool
     quotas: Mapping[str, str] = field(default_factory=dict)
     value_size: int = 0
     recovery_s: float | None = None
-    """The `recovery` of every plan. By default, it depends on the target."""
+    cpu_budget_s: float = math.inf
+    stop_on_violation: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +93,7 @@ class StartedRun:
     """A run in progress.
 
     `seed` identifies the run in the campaign. `plan.seed` can differ, because a derived plan may keep the seed of the
-    original run.
+    original run. `skipped` are the seeds before it whose plans would have repeated a known failure.
     """
 
     seed: int
@@ -73,6 +101,7 @@ class StartedRun:
     varied: Derivation | None
     is_searched: bool = True
     """False if the plan is not from the search, which therefore does not learn from the run."""
+    skipped: tuple[int, ...] = ()
 
 
 def run_campaign(
@@ -82,157 +111,159 @@ def run_campaign(
     settings: Settings,
     watch: Watch,
     choice: Choice | None = None,
-    unplanned: Unplanned | None = None,
 ) -> None:
-    """Executes runs until the run limit or the time budget is reached.
+    """Executes runs until a limit is reached (see `Runner.search`). By default, the system is not measured."""
+    with running(menus, recorder, settings, watch) as runner:
+        runner.search(seeds, choice or Blind(menus))
 
-    Seeds are assigned to the targets in turn. `choice` generates the plans, at random by default. The last runs check
-    the claims that remain in `unplanned`. An interrupt stops the runs in progress and is re-raised; finished runs are
-    already in the record. Raises `HarnessError` after `ERRORS_MAX` consecutive harness failures, and `RecordingError`
-    if the record cannot be written.
+
+@contextmanager
+def running(menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings, watch: Watch) -> Iterator[Runner]:
+    """Yields the runner of one invocation. Leaving the block stops the runs in progress."""
+    with settings.pool(settings.workers if all(menu.bounds.cluster == "sim" for menu in menus) else 1) as workers:
+        yield Runner(menus, recorder, settings, watch, workers)
+
+
+class Runner:
+    """Executes and records runs within the limits of `settings`.
+
+    An interrupt is re-raised; finished runs are already in the record. The methods raise `HarnessError` after
+    `ERRORS_MAX` consecutive harness failures, and `RecordingError` if the record cannot be written.
     """
-    search: Choice = choice or Blind(menus)
-    seed = next(seeds)
-    deadline = time.monotonic() + settings.budget_s
-    width = settings.workers if all(menu.bounds.cluster == "sim" for menu in menus) else 1
-    ended: list[Run] = []
-    errors = 0
-    reached = Reached()
-    with settings.pool(width) as workers:
+
+    def __init__(
+        self, menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings, watch: Watch, workers: Pool
+    ) -> None:
+        self._menus = menus
+        self._recorder = recorder
+        self._settings = settings
+        self._watch = watch
+        self._workers = workers
+        earlier = recorder.read().runs
+        self._known = frozenset(one.fingerprint for run in earlier for one in run.failures)
+        self._examples = Examples(earlier)
+        self._reached = Reached()
+        self._repeats = Repeats()
+        self._ended: list[Run] = []
+        self._deadline = time.monotonic() + settings.budget_s
+        self._cpu_left_s = settings.cpu_budget_s
+        self._errors = 0
+        self._is_stopped = False
+
+    @property
+    def is_over(self) -> bool:
+        """Whether a budget is used up, or the campaign has stopped at a violation."""
+        return self._is_stopped or self._cpu_left_s <= 0 or time.monotonic() >= self._deadline
+
+    def measure(self, plans: Sequence[Plan], observe: Observe) -> list[Any]:
+        """Executes plans that use up no seed. Returns what `observe` saw of each, or None if the run did not end."""
+        waiting = deque(enumerate(plans))
+        seen: list[Any] = [None] * len(plans)
 
         def begin_next() -> bool:
-            nonlocal seed
-            if (runs_left := settings.runs_max - len(ended) - workers.busy) <= 0:
+            if not waiting:
                 return False
-            if any(begun.seed < search.needs(seed) for begun in workers.tags):
+            place, plan = waiting.popleft()
+            return self._begin(StartedRun(place, plan, None), observe)
+
+        for done in self._results(begin_next):
+            self._record(replace(self._summary(done), seed=done.tag.plan.seed, is_measuring=True), done)
+            seen[done.tag.seed] = done.result and done.result.seen
+        return seen
+
+    def search(self, seeds: Iterator[int], choice: Choice, unplanned: Unplanned | None = None) -> None:
+        """Executes the plans of `choice`, one for each seed. The last runs check the claims left in `unplanned`."""
+        upcoming, begun = deque([next(seeds)]), 0
+
+        def begin_next() -> bool:
+            nonlocal begun
+            if (runs_left := self._settings.runs_max - begun) <= 0:
                 return False
-            if unplanned and _is_closing(settings, runs_left, deadline - time.monotonic(), len(unplanned)):
-                started = StartedRun(seed, unplanned.plan(seed), None, is_searched=False)
+            if any(one.seed < choice.needs(upcoming[0]) for one in self._workers.tags):
+                return False
+            if unplanned and self._is_closing(runs_left, len(unplanned)):
+                started = StartedRun(upcoming[0], unplanned.plan(upcoming[0]), None, is_searched=False)
             else:
-                started = StartedRun(seed, *search.plan(seed))
-            fields = {
-                "value_size": settings.value_size or started.plan.value_size,
-                "recovery": _recovery_s(started.plan, menus, settings),
-            }
-            plan = started.plan.with_quotas(settings.quotas).model_copy(update=fields)
-            started = replace(started, plan=plan)
-            if time.monotonic() + _takes_s(plan) >= deadline:
+                started = self._choose(choice, upcoming, seeds)
+            if not self._begin(started, choice.observe):
                 return False
             if unplanned:
-                unplanned.started(plan)
-            workers.begin(
-                started,
-                judged_run.run_and_judge,
-                plan,
-                [],
-                settings.runs_root,
-                settings.keeping,
-                search.observe,
-            )
-            seed = next(seeds)
+                unplanned.started(started.plan)
+            for _ in range(1 + len(started.skipped)):
+                upcoming.popleft()
+            upcoming.extend([] if upcoming else [next(seeds)])
+            begun += 1
             return True
 
-        for done in workers.results(begin_next, lambda: watch(ended, [begun.plan for begun in workers.tags])):
-            run = _run(done, settings.runs_root)
-            run = replace(run, properties=reached.news(run.target, done.result.properties if done.result else ()))
-            seen = _seen(done)
-            recorder.append({"run": run.to_json() | ({"seen": seen.to_json()} if seen else {})})
-            search.learn(run.seed, seen)
-            ended.append(run)
-            is_nodes_doing = done.result is not None and done.result.has_exceeded_quota
-            errors = errors + 1 if run.verdict is Verdict.ERROR and not is_nodes_doing else 0
-            if errors >= ERRORS_MAX:
-                raise HarnessError(f"the harness failed in {errors} runs in a row; last error: {run.problem}")
+        for done in self._results(begin_next):
+            started: StartedRun = done.tag
+            seen = done.result.seen.of(started.varied) if done.result and done.result.seen else None
+            seen = seen if started.is_searched else None
+            self._record(self._summary(done), done, {"seen": seen.to_json()} if seen else None)
+            choice.learn(started.seed, seen)
 
+    def _choose(self, choice: Choice, upcoming: deque[int], seeds: Iterator[int]) -> StartedRun:
+        """Returns the first upcoming run that is not expected to repeat a failure, or else the very first."""
+        first = StartedRun(upcoming[0], *choice.plan(upcoming[0]))
+        if choice.observe or not self._repeats.expects_failure(first.plan) or self._repeats.is_due():
+            return first
+        for place in range(1, _SKIPS_MAX + 1):
+            upcoming.extend([] if place < len(upcoming) else [next(seeds)])
+            other = StartedRun(upcoming[place], *choice.plan(upcoming[place]), skipped=tuple(upcoming)[:place])
+            if not self._repeats.expects_failure(other.plan):
+                return other
+        return first
 
-def _recovery_s(plan: Plan, menus: Sequence[SearchSpace], settings: Settings) -> float:
-    """Returns the time within which the target of a plan must recover from all faults."""
-    if settings.recovery_s is not None:
-        return settings.recovery_s
-    declared_s = max((menu.recovery_s or 0 for menu in menus if menu.target.name == plan.target.name), default=0)
-    return plan.recovery or max(RECOVERY_S, _RECOVERIES * declared_s, 2 * plan.settle)
+    def _is_closing(self, runs_left: float, claims: int) -> bool:
+        """Returns whether the next run must check one of the `claims` that no plan has covered."""
+        settings = self._settings
+        return (
+            runs_left <= min(claims, _CLOSING_SHARE * settings.runs_max)
+            or self._deadline - time.monotonic() < _CLOSING_SHARE * settings.budget_s
+            or self._cpu_left_s < _CLOSING_SHARE * settings.cpu_budget_s
+        )
 
+    def _begin(self, started: StartedRun, observe: Observe | None) -> bool:
+        """Starts a run, unless the campaign is over or a run on real nodes would end after the deadline."""
+        settings, plan = self._settings, started.plan
+        takes_s = 0 if plan.cluster.name == "sim" else plan.time + plan.settle
+        if self.is_over or time.monotonic() + takes_s >= self._deadline:
+            return False
+        fields = {"value_size": settings.value_size or plan.value_size, "recovery": self._recovery_s(plan)}
+        plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
+        study = CampaignStudy(None if settings.stop_on_violation else self._known)
+        arguments = plan, (), settings.runs_root, settings.keeping, observe, study
+        self._workers.begin(replace(started, plan=plan), judged_run.run_and_judge, *arguments)
+        return True
 
-def _is_closing(settings: Settings, runs_left: float, left_s: float, claims: int) -> bool:
-    """Returns whether the next run must check one of the `claims` that no plan has covered."""
-    return runs_left <= min(claims, _CLOSING_SHARE * settings.runs_max) or left_s < _CLOSING_SHARE * settings.budget_s
+    def _recovery_s(self, plan: Plan) -> float:
+        if self._settings.recovery_s is not None:
+            return self._settings.recovery_s
+        declared_s = max((one.recovery_s or 0 for one in self._menus if one.target.name == plan.target.name), default=0)
+        return plan.recovery or max(RECOVERY_S, _RECOVERIES * declared_s, 2 * plan.settle)
 
+    def _results(self, begin_next: Callable[[], bool]) -> Iterator[Done]:
+        def waits() -> None:
+            self._watch(self._ended, [one.plan for one in self._workers.tags])
 
-def _takes_s(plan: Plan) -> float:
-    """Returns a lower bound on a run's wall time, which is 0 for a simulated run."""
-    return 0 if plan.cluster.name == "sim" else plan.time + plan.settle
+        for done in () if self._is_stopped else self._workers.results(begin_next, waits):
+            yield done
+            if self._is_stopped:
+                return
 
+    def _summary(self, done: Done) -> Run:
+        run = summary(done.tag.seed, done.tag.plan, done, self._settings.runs_root)
+        news = self._reached.news(run.target, run.properties)
+        return replace(run, properties=news, logged=self._examples.news(run.logged), skipped=done.tag.skipped)
 
-def _run(done: Done, runs_root: Path) -> Run:
-    begun: StartedRun = done.tag
-    plan = begun.plan
-    found: JudgedRun = done.result or _failed(begun.seed, done)
-    promised = [judged for judged in found.judged if not judged.negated]
-    verdicts = [judged.verdict for judged in promised] + ([Verdict.ERROR] if found.problem else [])
-    failures = tuple(
-        one for judged in found.judged if judged.verdict is Verdict.FAIL for one in _failures(plan, judged)
-    )
-    return Run(
-        seed=begun.seed,
-        target=plan.target.name,
-        workload=plan.workload.name,
-        nemeses=tuple(plan.families),
-        applied=found.applied,
-        nodes=plan.nodes,
-        verdict=Verdict.worst([*verdicts, *([Verdict.FAIL] if failures else [])]),
-        claims={one.claim: Verdict.worst(j.verdict for j in promised if j.claim == one.claim) for one in promised},
-        limits={judged.claim: judged.verdict is Verdict.PASS for judged in found.judged if judged.negated},
-        failures=failures,
-        problem=(found.problem or _unjudged(promised))[:MESSAGE_CHARS_MAX],
-        folder=_below(found.folder, runs_root),
-        command=_command(plan, found.folder) if found.folder else "",
-        ops=found.ops,
-        wall_s=round(found.wall_s, 3),
-        at_s=round(time.time(), 3),
-        excused=tuple(judged.claim for judged in promised if judged.is_excused),
-    )
-
-
-def _seen(done: Done) -> Observations | None:
-    found: JudgedRun | None = done.result
-    return found.seen.of(done.tag.varied) if found and found.seen and done.tag.is_searched else None
-
-
-def _unjudged(promised: Sequence[Judged]) -> str:
-    return next((judged.why for judged in promised if judged.verdict is Verdict.ERROR), "")
-
-
-def _failures(plan: Plan, judged: Judged) -> list[Failure]:
-    """Returns the first violation of a claim. If the claim has subjects, such as assertions, returns one per subject.
-
-    If the checker reported no anomaly, the reason for the verdict is used.
-    """
-    firsts: dict[str, Failure] = {}
-    for one in judged.sightings or [Violation(judged.claim, judged.why, ())]:
-        kind = f"{one.anomaly} {one.subject}" if one.subject else one.anomaly
-        known = fingerprint(plan.target.name, judged.claim, kind, plan.workload.name, ())
-        message = one.message[:MESSAGE_CHARS_MAX]
-        firsts.setdefault(one.subject, Failure(judged.claim, one.anomaly, message, known, one.subject[:CHARS_MAX]))
-    return list(firsts.values())
-
-
-def _below(folder: str, runs_root: Path) -> str:
-    return Path(folder).relative_to(runs_root).as_posix() if folder else ""
-
-
-def _command(plan: Plan, folder: str) -> str:
-    """Returns the command that replays a run.
-
-    The command names the saved plan file if flags cannot express the plan.
-    """
-    command = command_line.command(plan)
-    return f"splitbrain run --plan {folder}/plan.yaml" if "--plan" in command else command
-
-
-def _failed(seed: int, done: Done) -> JudgedRun:
-    """Returns the result of a run that raised an exception.
-
-    The result contains the message of a `SplitbrainError`, or the traceback of any other exception.
-    """
-    problem = str(done.failure) if isinstance(done.failure, SplitbrainError) else done.traceback
-    return JudgedRun(seed, (), problem[-MESSAGE_CHARS_MAX:], "", 0, 0.0, 0.0)
+    def _record(self, run: Run, done: Done, more: Mapping[str, Any] | None = None) -> None:
+        self._recorder.append({"run": {**run.to_json(), **(more or {})}})
+        self._ended.append(run)
+        self._repeats.learn(run)
+        self._known |= {one.fingerprint for one in run.failures}
+        self._cpu_left_s -= run.cpu_s
+        self._is_stopped = self._settings.stop_on_violation and bool(run.failures)
+        is_nodes_doing = done.result is not None and done.result.has_exceeded_quota
+        self._errors = self._errors + 1 if run.verdict is Verdict.ERROR and not is_nodes_doing else 0
+        if self._errors >= ERRORS_MAX:
+            raise HarnessError(f"the harness failed in {self._errors} runs in a row; last error: {run.problem}")

@@ -24,7 +24,8 @@ def unchecked(required: Iterable[ClaimKey], runs: Iterable[Run], call: int) -> l
         (run.target, run.workload, claim)
         for run in runs
         for claim, verdict in run.verdicts.items()
-        if run.call == call or (run.call < call and verdict is Verdict.PASS)
+        if (run.call == call or (run.call < call and verdict is Verdict.PASS))
+        and (verdict is Verdict.FAIL or not run.is_measuring)
     }
     return [key for key in required if key not in checked]
 

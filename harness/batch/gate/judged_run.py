@@ -2,26 +2,29 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import time
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from enum import StrEnum
 from pathlib import Path
 from typing import Any, Protocol
 
+from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.batch.known_failure import subject_of
 from splitbrain.harness.contracts.checker import EXCUSED, Anomaly
 from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.observations import Property, properties
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging import messages
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.witness import witness
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome, attempt, explain, keep
+from splitbrain.harness.running.run import Outcome, attempt, explain, keep, needs_replay
 from splitbrain.harness.running.run_directory import RunFolder
 
 ANOMALIES_MAX = 10
@@ -56,13 +59,14 @@ class Violation:
     """A violation found by a run: the anomaly type, a message, and the counterexample as lines of text.
 
     `subject` identifies the violation across runs. It is the text of a violated assertion or the name of a failed
-    command.
+    command. `causes` separates the violations of one subject further (`harness.batch.causes`).
     """
 
     anomaly: str
     message: str
     witness: tuple[str, ...]
     subject: str = ""
+    causes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,6 +106,9 @@ class JudgedRun:
     properties: tuple[Property, ...] = ()
     has_exceeded_quota: bool = False
     """True if the `problem` is a node's doing, so that other runs may well succeed."""
+    cpu_s: float = 0.0
+    """The CPU time of the worker and its child processes, which include the nodes only in a simulation."""
+    logged: Mapping[str, str] = field(default_factory=dict)
 
 
 class Observer(Protocol):
@@ -121,19 +128,32 @@ class Observer(Protocol):
 Observe = Callable[[Experiment], Observer]
 
 
+class Study(Protocol):
+    """Decides what happens to a run in the worker, while the run's directory still exists."""
+
+    def logged(self, outcome: Outcome) -> Mapping[str, str]:
+        """Returns what to retain of the nodes' logs, as `JudgedRun.logged`."""
+        ...
+
+    def wants_replay(self, plan: Plan, judged: Sequence[Judged]) -> bool:
+        """Returns whether to execute a failed run a second time, for the message diagram of its report."""
+        ...
+
+
 def run_and_judge(
     plan: Plan,
     expects: Sequence[Any],
     runs_root: Path,
     keeping: Keep,
     observe: Observe | None = None,
+    study: Study | None = None,
 ) -> JudgedRun:
     """Runs a plan and checks it against `expects`. Each expectation is written as in a claims file.
 
     If `expects` is empty, checks the target's own claims. Raises `UsageError` if the plan cannot run on this machine.
     The target's behaviour never causes an exception.
     """
-    began = time.monotonic()
+    began, began_cpu_s = time.monotonic(), _cpu_s()
     experiment = resolve(plan.model_copy(update={"expect": list(expects)}))
     admit(experiment)
     negated = {claim.id: claim.expect.negated for claim in experiment.claims}
@@ -146,9 +166,9 @@ def run_and_judge(
         seen = observer.seen(outcome) if observer else None
         judged = tuple(_judged(claim, negated.get(claim.id, False), outcome) for claim in outcome.claims)
         kept = keeping.wants(outcome, judged)
+        logged = study.logged(outcome) if study else {}
         if kept:
-            outcome = keep(outcome)
-            explain(outcome)
+            outcome = _saved(outcome, replays=study is None or study.wants_replay(plan, judged))
         else:
             shutil.rmtree(folder.path, ignore_errors=True)
     except BaseException:  # an interrupt can also arrive during checking or removal
@@ -167,12 +187,35 @@ def run_and_judge(
         seen=seen,
         properties=tuple(properties(outcome.history)) if outcome.history else (),
         has_exceeded_quota="quota" in outcome.stats,
+        cpu_s=_cpu_s() - began_cpu_s,
+        logged=logged,
     )
+
+
+def _cpu_s() -> float:
+    times = os.times()
+    return times.user + times.system + times.children_user + times.children_system
+
+
+def _saved(outcome: Outcome, *, replays: bool) -> Outcome:
+    if not replays and needs_replay(outcome):
+        why = "the campaign did not replay this run; `splitbrain replay` does, and its report has the messages"
+        outcome.folder.write(outcome.folder.messages, "".join(messages.lines([], why)))
+    outcome = keep(outcome)
+    if replays:
+        explain(outcome)
+    return outcome
 
 
 def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
     sightings = tuple(
-        Violation(anomaly.type, anomaly.message, _witness(outcome, anomaly), subject_of(anomaly.details))
+        Violation(
+            anomaly.type,
+            anomaly.message,
+            _witness(outcome, anomaly),
+            subject_of(anomaly.details),
+            causes_of(anomaly.details),
+        )
         for anomaly in claim.anomalies[:ANOMALIES_MAX]
     )
     is_excused = claim.verdict is Verdict.PASS and bool(claim.stats.get(EXCUSED))

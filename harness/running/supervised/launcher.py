@@ -27,6 +27,7 @@ from splitbrain.harness.downloads.fetching import COMPLETE, cache
 from splitbrain.harness.running.execution.installing import installed
 from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.execution.live_checks import Stop
+from splitbrain.harness.running.execution.probes import bound_s
 from splitbrain.harness.running.planning import target_paths
 from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.planning.inputs import Inputs
@@ -123,6 +124,7 @@ def _prerequisites(experiment: Experiment) -> list[str]:
 
 def _configuration(experiment: Experiment, home: Path) -> Mapping[str, Any]:
     plan = experiment.plan
+    recovery_s = 2 * plan.recovery + bound_s(experiment)  # the final reads, the health checks and the probes
     cluster = experiment.cluster(inner_harness.RUN.name)
     assert isinstance(cluster, SupervisedCluster), "only supervised clusters are simulated this way"
     return cluster.configuration(
@@ -130,7 +132,7 @@ def _configuration(experiment: Experiment, home: Path) -> Mapping[str, Any]:
         experiment.target,
         [sys.executable, "-P", "-m", inner_harness.__name__],
         seed=experiment.load_streams.seed,
-        limit_s=plan.time + plan.extend + plan.settle + _commands_s(experiment) + SPARE_S,
+        limit_s=plan.time + plan.extend + plan.settle + recovery_s + _commands_s(experiment) + SPARE_S,
         needs=frozenset().union(*(nemesis.needs for nemesis in experiment.nemeses)),
         variables=experiment.confidential.variables,
     )

@@ -10,7 +10,7 @@ OTHER = Failure("held", "lost-update", "an update was lost", "0" * 32)
 CALLS = (Call(1.0, ("raft",), 1), Call(2.0, ("raft",), 1))
 
 
-def test_failures_are_one_whatever_seed_and_faults_and_others_are_others() -> None:
+def test_failures_are_one_whatever_the_seed_and_others_are_others() -> None:
     runs = [
         ran(1, FAIL, ops=300),
         ran(2),
@@ -24,6 +24,27 @@ def test_failures_are_one_whatever_seed_and_faults_and_others_are_others() -> No
     assert (told["times"], told["first_seed"], told["seed"]) == (3, 1, 3)  # the smallest of those that were kept
     assert told["message"] == "seed 3 read an old value"
     assert (told["run"], told["first_run"]) == (runs[2].folder, runs[0].folder)
+
+
+def test_failures_without_a_kind_of_fault_in_common_are_distinct() -> None:
+    faults = [("clock", "kill"), ("partition",), ("power",), ("pause", "clock")]
+    runs = [ran(seed, FAIL, applied=applied) for seed, applied in enumerate(faults)]
+    restart, outage = findings(runs)
+    assert ([run.seed for run in restart.runs], restart.needs) == ([0, 2], {"a restart"})
+    assert ([run.seed for run in outage.runs], outage.needs) == ([1, 3], {"a delay or an outage"})
+    assert restart.fingerprint == runs[0].failures[0].fingerprint != outage.fingerprint
+    [only] = findings([*runs, ran(9, FAIL, applied=())])
+    assert (len(only.runs), only.needs) == (5, set())
+
+
+def test_a_measuring_run_counts_only_if_it_fails() -> None:
+    call = Call(1.0, ("raft",), 1, claims=(("raft", "register", "held"),))
+    record = Record((call,), (ran(1, is_measuring=True),))
+    found = document("x", record, 0, 1.0)
+    assert (found["verdict"], found["runs"], found["measuring"]["runs"], found["claims"]) == ("inconclusive", 0, 1, [])
+    assert (len(found["unchecked"]), next(record.seeds())) == (1, 1)
+    found = document("x", Record((call,), (ran(1, FAIL, is_measuring=True),)), 0, 1.0)
+    assert (found["verdict"], len(found["failures"]), found["unchecked"]) == ("fail", 1, [])
 
 
 def test_one_run_shows_a_failure_once() -> None:

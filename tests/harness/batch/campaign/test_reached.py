@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from pathlib import Path
-from types import SimpleNamespace
 
-from splitbrain.harness.batch.campaign import findings, runner
+from splitbrain.harness.batch.campaign import findings
 from splitbrain.harness.batch.campaign.reached import NEWS_MAX, Reached
 from splitbrain.harness.batch.campaign.record import Failure, Recorder
+from splitbrain.harness.batch.campaign.run_summary import summary
 from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch.worker_processes import Done
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.observations import Property
 from splitbrain.harness.running.planning.plan import Plan
@@ -40,8 +41,7 @@ def test_each_violated_assertion_is_a_failure_of_its_own() -> None:
     def failures(*subjects: str) -> tuple[Failure, ...]:
         seen = tuple(Violation("always-violated", f"{one} at {at} s", (), one) for at, one in enumerate(subjects))
         result = JudgedRun(1, (Judged("assertions", False, FAIL, "", seen),), "", "", 0, 0.0, 0.0)
-        begun = runner.StartedRun(1, Plan.build({"target": "raft"}), None)
-        return runner._run(SimpleNamespace(tag=begun, result=result), Path()).failures
+        return summary(1, Plan.build({"target": "raft"}), Done(None, result), Path()).failures
 
     (a, b), (again,) = failures("a", "b", "a"), failures("b")
     assert a.fingerprint != b.fingerprint == again.fingerprint

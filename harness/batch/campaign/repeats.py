@@ -1,0 +1,45 @@
+"""Recognizes the plans that would most likely repeat a known failure, so that a campaign can spend few runs on them."""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from dataclasses import dataclass, field
+
+from splitbrain.harness.batch.campaign.record import Run
+from splitbrain.harness.running.planning.plan import Plan
+
+_TIMES_MIN = 2
+_SHARE_MIN = 0.75
+"""A failure is expected if it occurred `_TIMES_MIN` times, and in this share of the recent runs with its faults."""
+
+_RECENT = 200
+_ONE_IN = 5
+"""One in this many of the plans that are expected to fail is still executed, because it may hold another failure."""
+
+
+@dataclass(slots=True)
+class Repeats:
+    """The recent runs of one invocation. Earlier invocations do not count, because a bug may have been fixed since."""
+
+    _runs: deque[Run] = field(default_factory=lambda: deque(maxlen=_RECENT))
+    _expected: int = 0
+
+    def learn(self, run: Run) -> None:
+        self._runs.append(run)
+
+    def is_due(self) -> bool:
+        """Counts a plan that is expected to fail, and returns whether to execute it all the same."""
+        self._expected += 1
+        return self._expected % _ONE_IN == 0
+
+    def expects_failure(self, plan: Plan) -> bool:
+        """Returns whether a plan has the workload and the faults under which a failure has nearly always occurred."""
+        runs = [run for run in self._runs if (run.target, run.workload) == (plan.target.name, plan.workload.name)]
+        failing = [(run, {one.fingerprint for one in run.failures}) for run in runs if run.failures]
+        times = Counter(one for _, fingerprints in failing for one in fingerprints)
+        for fingerprint in (one for one, number in times.items() if number >= _TIMES_MIN):
+            needed = set.intersection(*(set(run.nemeses) for run, shown in failing if fingerprint in shown))
+            tried = sum(needed.issubset(run.nemeses) for run in runs)
+            if needed.issubset(plan.families) and times[fingerprint] >= _SHARE_MIN * tried:
+                return True
+        return False

@@ -1,0 +1,107 @@
+"""Reduces the result of a run to its line in the campaign's record."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from splitbrain.harness.batch.campaign.log_notes import logged_errors
+from splitbrain.harness.batch.campaign.record import CHARS_MAX, Failure, Run
+from splitbrain.harness.batch.gate.answer import fingerprint
+from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch.worker_processes import Done
+from splitbrain.harness.contracts.errors import SplitbrainError
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning import command_line
+from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run import Outcome
+
+MESSAGE_CHARS_MAX = 1_000
+"""The length limit for a violation's message. Messages can quote very large values. The run's report has more detail.
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class CampaignStudy:
+    """The `Study` of a campaign's run. It replays a run that shows a failure whose fingerprint is not `known`.
+
+    If `known` is None, no run is replayed.
+    """
+
+    known: frozenset[str] | None
+
+    def logged(self, outcome: Outcome) -> Mapping[str, str]:
+        return logged_errors(outcome.folder.logs, has_faults=bool(outcome.experiment.nemeses))
+
+    def wants_replay(self, plan: Plan, judged: Sequence[Judged]) -> bool:
+        return self.known is not None and any(one.fingerprint not in self.known for one in _failures(plan, judged))
+
+
+def summary(seed: int, plan: Plan, done: Done, runs_root: Path) -> Run:
+    """Returns the record of a finished run."""
+    found: JudgedRun = done.result or _failed(seed, done)
+    promised = [judged for judged in found.judged if not judged.negated]
+    verdicts = [judged.verdict for judged in promised] + ([Verdict.ERROR] if found.problem else [])
+    failures = tuple(_failures(plan, found.judged))
+    return Run(
+        seed=seed,
+        target=plan.target.name,
+        workload=plan.workload.name,
+        nemeses=tuple(plan.families),
+        applied=found.applied,
+        nodes=plan.nodes,
+        verdict=Verdict.worst([*verdicts, *([Verdict.FAIL] if failures else [])]),
+        claims={one.claim: Verdict.worst(j.verdict for j in promised if j.claim == one.claim) for one in promised},
+        limits={judged.claim: judged.verdict is Verdict.PASS for judged in found.judged if judged.negated},
+        failures=failures,
+        problem=(found.problem or _unjudged(promised))[:MESSAGE_CHARS_MAX],
+        folder=Path(found.folder).relative_to(runs_root).as_posix() if found.folder else "",
+        command=_command(plan, found.folder) if found.folder else "",
+        ops=found.ops,
+        wall_s=round(found.wall_s, 3),
+        at_s=round(time.time(), 3),
+        excused=tuple(judged.claim for judged in promised if judged.is_excused),
+        cpu_s=round(found.cpu_s, 3),
+        properties=found.properties,
+        logged=found.logged,
+    )
+
+
+def _unjudged(promised: Sequence[Judged]) -> str:
+    return next((judged.why for judged in promised if judged.verdict is Verdict.ERROR), "")
+
+
+def _failures(plan: Plan, claims: Sequence[Judged]) -> Iterator[Failure]:
+    """Yields the first violation of each violated claim, and of each of its subjects and causes.
+
+    If the checker reported no anomaly, the reason for the verdict is used.
+    """
+    for judged in (one for one in claims if one.verdict is Verdict.FAIL):
+        firsts: dict[tuple[str, str], Violation] = {}
+        for one in judged.sightings or [Violation(judged.claim, judged.why, ())]:
+            for cause in one.causes or ("",):
+                firsts.setdefault((one.subject, cause), one)
+        for (subject, cause), one in firsts.items():
+            kind = " ".join(filter(None, (one.anomaly, subject, cause)))
+            known = fingerprint(plan.target.name, judged.claim, kind, plan.workload.name, ())
+            yield Failure(judged.claim, one.anomaly, one.message[:MESSAGE_CHARS_MAX], known, subject[:CHARS_MAX], cause)
+
+
+def _command(plan: Plan, folder: str) -> str:
+    """Returns the command that replays a run.
+
+    The command names the saved plan file if flags cannot express the plan.
+    """
+    command = command_line.command(plan)
+    return f"splitbrain run --plan {folder}/plan.yaml" if "--plan" in command else command
+
+
+def _failed(seed: int, done: Done) -> JudgedRun:
+    """Returns the result of a run that raised an exception.
+
+    The result contains the message of a `SplitbrainError`, or the traceback of any other exception.
+    """
+    problem = str(done.failure) if isinstance(done.failure, SplitbrainError) else done.traceback
+    return JudgedRun(seed, (), problem[-MESSAGE_CHARS_MAX:], "", 0, 0.0, 0.0)

@@ -1,0 +1,50 @@
+"""Extracts the cause of a violation from its evidence, so that the failures of one claim can be told apart."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Any
+
+from splitbrain.harness.batch.error_lines import is_error
+from splitbrain.harness.running.execution.log_excerpt import excerpt
+
+_CAUSES_MAX = 8
+_WORDS_MAX = 14
+
+_FAILED_CHECK = re.compile(r"^\W*(?:FAILED|FAIL|VIOLATED|VIOLATION|not ok)\b\W+\w")
+"""Matches the line with which a test program names a check that failed."""
+
+_DATA = re.compile(r"""\[[^\]]*[\d,'"][^\]]*\]?|\([^)]*[\d,'"][^)]*\)?|\{[^}]*\}?|\[\]|\B'[^']*'|\B"[^"]*\"""")
+"""Matches a list, a tuple, an object or a quotation."""
+
+_VARYING = re.compile(r"\S*\d\S*|\b(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Ju[nl]|Aug|Sep|Oct|Nov|Dec)\b")
+_LOGGED_MESSAGE = re.compile(r'\b(?:msg|message)"?[:=] ?"((?:[^"\\]|\\.)+)')
+
+
+def causes_of(details: Mapping[str, Any]) -> tuple[str, ...]:
+    """Returns the causes that an anomaly's details show, without the data that differs from run to run.
+
+    A cause is a check that a test command names, the fatal error of a program, or a kind of operation that is broken.
+    """
+    if "operation" in details:
+        return (str(details["operation"]),)
+    lines = [str(line) for line in details.get("log") or ()]
+    _, last = excerpt("\n".join(lines))
+    if "command" in details:
+        named = [line for line in lines if _FAILED_CHECK.match(line)] or [last]
+    else:  # the last line of a program that was killed is arbitrary
+        named = [line for line in (last, *reversed(lines[-3:])) if is_error(line)][:1]
+    return tuple(dict.fromkeys(filter(None, map(_general, named))))[:_CAUSES_MAX]
+
+
+def _general(line: str) -> str:
+    """Returns the words of a line, up to the first list or quotation after its beginning."""
+    if logged := _LOGGED_MESSAGE.search(line):
+        line = logged[1]
+    words: list[str] = []
+    for part in _DATA.split(line):
+        words += _VARYING.sub(" ", part).split()
+        if len(words) > 2:
+            break
+    return " ".join(words[:_WORDS_MAX]).removesuffix("e.g.").strip(" :,;=-")

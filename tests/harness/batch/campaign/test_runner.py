@@ -1,0 +1,97 @@
+"""The limits of a campaign, and how it treats a failure that it knows. A scripted pool stands in for the runs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from itertools import count
+from pathlib import Path
+from typing import Any, Self
+
+from splitbrain.harness.batch.campaign.findings import findings
+from splitbrain.harness.batch.campaign.record import Record, Recorder
+from splitbrain.harness.batch.campaign.runner import Settings, running
+from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.batch.worker_processes import Done, Pool
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning.plan import Plan
+
+FAMILIES = ("pause", "power", "power", "clock")
+
+
+class Cycle:
+    """A search that takes its faults from `FAMILIES` in turn."""
+
+    observe = None
+
+    def needs(self, seed: int) -> int:
+        return 0
+
+    def plan(self, seed: int) -> tuple[Plan, None]:
+        return Plan.build({"target": "raft", "nemeses": [FAMILIES[seed % 4]], "seed": seed}), None
+
+    def learn(self, seed: int, seen: object) -> None:
+        pass
+
+
+class Scripted(Pool):
+    """A pool in which each run takes 10 s of CPU time, and breaks two invariants if it has a power loss."""
+
+    def __init__(self) -> None:
+        super().__init__(1)
+        self.replayed: list[int] = []
+        self.plans: list[Plan] = []
+        self._done: list[Done] = []
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        pass
+
+    @property
+    def tags(self) -> list[Any]:
+        return [one.tag for one in self._done]
+
+    def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
+        plan, study = args[0], args[-1]
+        broken = (Violation("command-failed", "it failed", (), "check", ("stock", "points")),)
+        fails = "power" in plan.families
+        judged = (Judged("held", False, Verdict.FAIL if fails else Verdict.PASS, "", broken * fails),)
+        self.plans.append(plan)
+        self.replayed += [plan.seed] * study.wants_replay(plan, judged)
+        result = JudgedRun(plan.seed, judged, "", "", 1, 1, 1, tuple(plan.families), cpu_s=10)
+        self._done.append(Done(tag, result))
+
+    def done(self, timeout_s: float | None = None) -> Iterator[Done]:
+        yield self._done.pop()
+
+
+def campaign(folder: Path, measured: tuple[int, ...] = (), **limits: Any) -> tuple[Record, Scripted]:
+    pool = Scripted()
+    with Recorder(folder, "x") as recorder:
+        with running([], recorder, Settings(folder, 1, pool=lambda _: pool, **limits), lambda *_: None) as runner:
+            runner.measure([Cycle().plan(seed)[0] for seed in measured], lambda _: None)  # type: ignore[arg-type, return-value]
+            runner.search(count(0), Cycle())
+        return recorder.read(), pool
+
+
+def test_no_run_starts_once_the_cpu_budget_is_used(tmp_path: Path) -> None:
+    record, pool = campaign(tmp_path, measured=(0,), cpu_budget_s=25)
+    assert [(run.seed, run.is_measuring) for run in record.runs] == [(0, True), (0, False), (1, False)]
+    assert {plan.recovery for plan in pool.plans} == {60}
+
+
+def test_it_stops_at_the_first_violation_without_a_replay(tmp_path: Path) -> None:
+    record, pool = campaign(tmp_path / "searching", runs_max=50, stop_on_violation=True)
+    assert ([run.seed for run in record.runs], pool.replayed) == ([0, 1], [])
+    record, _ = campaign(tmp_path / "measuring", measured=(1, 0), runs_max=50, stop_on_violation=True)
+    assert [run.is_measuring for run in record.runs] == [True]
+
+
+def test_a_known_failure_is_replayed_once_and_gets_few_runs(tmp_path: Path) -> None:
+    record, pool = campaign(tmp_path, runs_max=30)
+    points, stock = findings(record.runs)
+    assert (stock.failure.cause, points.failure.cause, pool.replayed) == ("stock", "points", [1])
+    assert len(record.runs) == 30
+    assert 2 < len(stock.runs) <= 5, "half of the plans have a power loss"
+    assert next(record.seeds(0)) == record.runs[-1].seed + 1, "a skipped seed is used up"
