@@ -7,9 +7,8 @@ family.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import partial
 from typing import Any
 
 from splitbrain.harness.batch.campaign.loads import detected, loads, revealing
@@ -18,11 +17,12 @@ from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults.description import Effect, covered, installed_description
-from splitbrain.harness.contracts.nemesis import MeetsTarget
+from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import Target, Trial, optional
+from splitbrain.harness.running.planning.aiming import aimed
 from splitbrain.harness.running.planning.experiment import cluster_class, make
 from splitbrain.harness.running.planning.nemesis_packages import ALL, PACKAGES
 from splitbrain.harness.running.planning.plan import PluginSpec
@@ -56,18 +56,19 @@ class Bounds:
         return {name: value for name, value in fields.items() if value is not None}
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False)
 class SearchSpace:
     """The search space of one target.
 
     `promised` maps each workload to the sets of fault families that its claims cover. `regimes` has the same sets as
     sorted tuples, without the families that cannot be used. `trials` are the target's default tests. `missing` gives
     the reason why each unusable family was left out. `loads` maps each workload to candidate options, and
-    `revealing` to the options that it recommends. `recovery_s` is the target's declared recovery time, if any. `timed`
-    has the sets of `promised` whose claims depend on timing. `variants` are other options of the target, under which
-    the same claims hold. `cluster` is the class of the cluster, and `schedules` are limited to the faults that it
-    supports. `system` has the nodes and their roles, if the number of nodes is fixed. `detects` maps each workload to
-    the symptoms that it detects well.
+    `revealing` to the options that it recommends. `recovery_s` is the target's declared recovery time, if any.
+    `variants` are other options of the target, under which the same claims hold. `cluster` is the class of the
+    cluster, and `schedules` are those for replicated groups. `system` has the nodes and their roles, if the number of
+    nodes is fixed. `detects` maps each workload to the symptoms that it detects well. `claims` are the claims that
+    must hold, and `timed` has the fault families of those that depend on timing. `can_inject` tells whether a fault
+    is possible with a number of nodes.
     """
 
     target: PluginSpec
@@ -85,11 +86,18 @@ class SearchSpace:
     schedules: Sequence[Schedule] = (SWARM,)
     system: System | None = None
     detects: Mapping[str, Collection[str]] = field(default_factory=dict)
+    claims: Sequence[Claim] = ()
+    is_standalone: bool = False
+    can_inject: Callable[[PluginSpec, int], bool] = field(default=lambda fault, nodes: True)
 
     @property
     def runs_programs(self) -> bool:
         """Whether the runs simulate real programs, which takes far more CPU time than simulating Python objects."""
         return self.cluster is not None and issubclass(self.cluster, SupervisedCluster)
+
+    def system_with(self, nodes: int) -> System:
+        """Returns the system's nodes and roles. `nodes` applies if their number is not fixed."""
+        return self.system or System.of_equals(numbered(nodes))
 
     def exposed(self, family: str, role: str | None = None) -> int | None:
         """Returns how many nodes a fault family may affect, or None if the number varies. `role` filters the nodes."""
@@ -127,7 +135,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     missing = _missing(target, bounds.cluster, named)
     if named and (impossible := [name for name in named if name in missing]):
         raise Unsupported(f"cluster {bounds.cluster} cannot inject {impossible[0]}: {missing[impossible[0]]}")
-    names = optional(target, "node_names") or [f"n{number + 1}" for number in range(bounds.nodes or 0)]
+    names = optional(target, "node_names") or numbered(bounds.nodes or 0)
     system = system_of(target, names) if names else None
     if named is None and system:
         missing |= _too_few_nodes(target, system)
@@ -143,8 +151,6 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     if bounds.nodes == 2:
         trials = tuple(map(_with_default_grudges, trials))
     cluster = cluster_class(PluginSpec(name=bounds.cluster), target)
-    capabilities = cluster.probe()
-    smallest = 1 if bounds.nodes == 1 or (optional(target, "standalone") and not bounds.nodes) else 2
     return SearchSpace(
         asked,
         bounds,
@@ -155,25 +161,60 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         loads={workload: loads(target, workload) for workload in regimes},
         recovery_s=optional(target, "recovery_s") or None,
         revealing={workload: revealing(target, workload) for workload in regimes},
-        timed={name: [covered(one.nemeses, named or ()) for one in claims[name] if _is_timed(one)] for name in regimes},
+        timed={name: [covered(one.nemeses, named or ()) for one in claims[name] if is_timed(one)] for name in regimes},
         variants=[one for one in optional(target, "variants") if _keeps_claims(target, asked, one)],
         cluster=cluster,
-        schedules=[one.only(partial(_is_possible, capabilities)) for one in SCHEDULES if smallest <= min(one.nodes)],
+        schedules=SCHEDULES,
         system=system,
         detects={workload: detected(workload) for workload in regimes},
+        claims=[claim for name in regimes for claim in claims[name]],
+        is_standalone=bool(optional(target, "standalone")) and not bounds.nodes,
+        can_inject=_Injectable(target, cluster.probe()),
     )
 
 
-def _is_possible(capabilities: Mapping[str, str | None], fault: PluginSpec) -> bool:
-    try:
-        return not any(capabilities.get(need, "unknown") for need in make("nemeses", fault).needs)
-    except UsageError:
-        return False
+class _Injectable:
+    """A function that tells whether the cluster supports a fault, and the target has the nodes that the fault needs."""
+
+    def __init__(self, target: Target, capabilities: Mapping[str, str | None]) -> None:
+        self._target = target
+        self._capabilities = capabilities
+        self._systems: dict[int, System] = {}
+        self._answers: dict[str, bool] = {}
+
+    def __call__(self, fault: PluginSpec, nodes: int) -> bool:
+        key = f"{nodes} {fault.plain()}"
+        if key not in self._answers:
+            self._answers[key] = self._is_possible(fault, nodes)
+        return self._answers[key]
+
+    def _is_possible(self, fault: PluginSpec, nodes: int) -> bool:
+        if nodes not in self._systems:
+            self._systems[nodes] = system_of(self._target, optional(self._target, "node_names") or numbered(nodes))
+        try:
+            nemesis = aimed(make("nemeses", fault), self._systems[nodes], fault.options)
+            if isinstance(nemesis, MeetsTarget):
+                nemesis.meet(self._target)
+            if isinstance(nemesis, ChecksNodes):
+                nemesis.check_nodes(self._systems[nodes].names)
+        except UsageError:
+            return False
+        return not any(self._capabilities.get(need, "unknown") for need in nemesis.needs)
 
 
-def _is_timed(claim: Claim) -> bool:
+def numbered(nodes: int) -> list[str]:
+    """Returns the names of the nodes of a target that does not name them."""
+    return [f"n{number + 1}" for number in range(nodes)]
+
+
+def measures_time(claim: Claim) -> bool:
+    """Returns whether the claim's verdict depends on how fast the system responds or recovers."""
+    return claim.expect.name.replace("_", "-") in TIMED
+
+
+def is_timed(claim: Claim) -> bool:
     """Returns whether the claim depends on timing, so that a slow network, slow disk or many clients can violate it."""
-    return claim.expect.name.replace("_", "-") in TIMED or claim.nemeses.isdisjoint(("pause", "packet"))
+    return measures_time(claim) or claim.nemeses.isdisjoint(("pause", "packet"))
 
 
 def _keeps_claims(target: Target, asked: PluginSpec, variant: Mapping[str, Any]) -> bool:

@@ -6,6 +6,7 @@ import asyncio
 import signal
 import socket
 import threading
+from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -174,6 +175,11 @@ class SimCluster(Cluster):
     def state(self, node: str) -> str:
         """Returns `running`, `paused` or `killed`."""
         return self._machines[node].state
+
+    @property
+    def timers_s(self) -> Mapping[float, int]:
+        """How often the nodes have set a timer or a request timeout of each duration."""
+        return sum((machine.timers_s for machine in self._machines.values()), Counter())
 
     def now(self) -> int:
         return self._loop.now_ns

@@ -7,7 +7,7 @@ import asyncio
 import random
 import re
 import traceback
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Callable, Coroutine, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
@@ -43,6 +43,9 @@ KILLED, LOST_POWER = "it was killed", "it lost power"
 """The exit reasons that are recorded when a fault ends a process."""
 
 EXIT_LINES = 20
+
+_TIMERS_MAX = 256
+"""The number of distinct timer durations that a machine counts."""
 
 _INSTALLATION = re.compile(r'(?<=File ")[^"\n]*/|^ +[~^]+ *\n', re.MULTILINE)
 """Matches the machine-specific parts of a traceback, which must stay out of a history."""
@@ -93,6 +96,9 @@ class Process:
             connection.answer(body)
 
     def call_later(self, seconds: float, callback: Callable[[], object]) -> Timer:
+        timers_s = self._machine.timers_s
+        if seconds in timers_s or len(timers_s) < _TIMERS_MAX:
+            timers_s[seconds] += 1
         return self.loop.call_at_ns(self.loop.root.now_ns + round(seconds * SECOND_NS), callback)
 
     def run(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
@@ -190,6 +196,7 @@ class Machine:
         self._logged = 0
         self.process: Process | None = None
         self.incarnation = 0
+        self.timers_s: Counter[float] = Counter()
         self.exits = [] if exits is None else exits
         self._streams = streams
         self._paused_at_ns = 0

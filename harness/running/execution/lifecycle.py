@@ -234,6 +234,8 @@ class _Life:
             self._report_phase(op.value)
         if op.value == "heal":
             self.watch.end()
+            if self.experiment.inspect:
+                await self.experiment.inspect(self.cluster)
         return op.value
 
     async def _flush_for_ever(self) -> None:

@@ -30,8 +30,9 @@ from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import Target
 
-SPARE = "spare"
-OPTIONS = (ROLES, SPARE)
+SPARE, TURNS = "spare", "turns"
+OPTIONS = (ROLES, SPARE, TURNS)
+"""The options that every nemesis accepts. `harness.running.planning.turns` implements the last."""
 
 
 def aimed(nemesis: Nemesis, system: System, options: Mapping[str, Any]) -> Nemesis:

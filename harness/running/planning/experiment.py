@@ -8,7 +8,7 @@ the current machine. Any later failure is caused by the harness or the target.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
@@ -34,7 +34,7 @@ from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.versions import Upgrades
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
-from splitbrain.harness.running.planning import aiming, large_values, nemesis_packages, target_files, unmasked
+from splitbrain.harness.running.planning import aiming, large_values, nemesis_packages, target_files, turns, unmasked
 from splitbrain.harness.running.planning.confidential import Confidential
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.planning.successor import successor_of
@@ -64,6 +64,8 @@ class Experiment:
     load_streams: Streams
     cluster: Callable[[str], Cluster]
     cluster_class: type[Cluster]
+    inspect: Callable[[Cluster], Awaitable[None]] | None = None
+    """A function that may examine the cluster when the load has ended. It is not called inside a supervisor."""
 
     @property
     def budget(self) -> Budget:
@@ -146,7 +148,8 @@ def resolve(plan: Plan) -> Experiment:
             target.meet(workload)
     with _about("nemeses", "target"):
         made = [make("nemeses", part) for part in plan.nemeses]
-        nemeses = [aiming.aimed(one, system, part.options) for one, part in zip(made, plan.nemeses, strict=True)]
+        parts = zip(made, plan.nemeses, strict=True)
+        nemeses = [turns.configured(one, part, system, partial(make, "nemeses")) for one, part in parts]
         for nemesis in nemeses:
             if isinstance(nemesis, MeetsTarget):
                 nemesis.meet(target)

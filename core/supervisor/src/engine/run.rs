@@ -208,6 +208,7 @@ impl Engine {
             return false;
         }
         self.set_costs(tid);
+        self.world.enter_thread(tid);
         let outcome = match state {
             State::Held => {
                 self.mark_running(tid);

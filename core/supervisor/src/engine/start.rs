@@ -155,6 +155,8 @@ impl Engine {
             "chance": self.record.nondeterminism,
             "machine": self.report_machine(),
             "paths": self.report_paths(),
+            "dependencies": self.world.report_calls(),
+            "disks": self.report_disk_events(),
             "programs": self.list_programs(true),
         })
     }

@@ -18,6 +18,7 @@ impl Engine {
         let number = thread.waits;
         match &wait {
             WaitFor::Objects(objects) => {
+                self.world.watch_wait(tid, objects, deadline);
                 for object in objects {
                     self.world.object(*object).waiters.push((tid, number));
                 }

@@ -109,7 +109,11 @@ def _fault(nemesis: Nemesis, streams: Streams, number: int) -> tuple[float, floa
     interval_ns = max(round(nemesis.interval_s * 1e9), 10)
     pause_ns = interval_ns // 2 + random.randrange(interval_ns)
     hold_ns = interval_ns // 2 + random.randrange(interval_ns)
-    pause_ns, draw = (pause_ns * 2 // 5, opening(nemesis, random)) if number == 1 else (pause_ns, nemesis.draw(random))
+    if draw_numbered := getattr(nemesis, "draw_numbered", None):  # see `harness.running.planning.turns`
+        draw = draw_numbered(random, number)
+    else:
+        draw = opening(nemesis, random) if number == 1 else nemesis.draw(random)
+    pause_ns = pause_ns * 2 // 5 if number == 1 else pause_ns
     return pause_ns / 1e9, hold_ns / 1e9, {**draw, "number": number} if draw.get("when") == IN_ORDER else draw
 
 

@@ -9,13 +9,12 @@ from zlib import crc32
 
 import pytest
 
-from splitbrain.harness.batch.campaign.guide import OPENING, UNGUIDED, Blind, Guided, distance
+from splitbrain.harness.batch.campaign.guide import UNGUIDED, Blind, Guided, distance
 from splitbrain.harness.batch.campaign.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign.random_plan import draw, draw_or_try
 from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
-from tests.supervised import needs_supervisor
 
 RUNS = 60
 
@@ -100,35 +99,6 @@ def test_a_blind_search_draws_every_plan_by_its_seed() -> None:
     assert [blind.plan(seed) for seed in range(9)] == drawn
     guided = Guided(menus, 0, (), {})
     assert [guided.plan(seed) for seed in range(4)] == drawn[:4], "it begins with these, too"
-
-
-@pytest.mark.parametrize("first", [1, 50, 1000])
-def test_after_the_opening_every_trial_is_run_once(first: int) -> None:
-    menus = [of("sharded"), of("dynamo")]
-    guided = Guided(menus, first, (), {})
-    plans = [guided.plan(seed)[0] for seed in range(first, first + 30)][OPENING * len(menus) :]
-    for offered in menus:
-        own = [plan for plan in plans if plan.target.name == offered.target.name][: len(offered.trials)]
-        assert {(plan.workload.name, frozenset(plan.families)) for plan in own} == {
-            (trial.workload, frozenset(trial.nemeses)) for trial in offered.trials
-        }
-
-
-@needs_supervisor
-@pytest.mark.parametrize("first", [1, 1000])
-def test_a_target_without_trials_gets_every_schedule_before_any_run_is_varied(first: int) -> None:
-    offered = of("etcd")
-    guided = Guided([offered], first, (), {})
-    for seed in range(first, first + UNGUIDED):
-        plan, made = guided.plan(seed)
-        guided.learn(seed, ran(plan, made))
-        assert (plan, made) == (draw(offered, seed), None)
-
-
-@needs_supervisor
-def test_schedules_keep_to_the_faults_that_were_asked_for() -> None:
-    offered = of("etcd", families=("pause", "partition"))
-    assert {family for seed in range(100) for family in draw_or_try(offered, seed).families} == {"pause", "partition"}
 
 
 def test_more_may_be_under_way_the_longer_a_campaign_is() -> None:

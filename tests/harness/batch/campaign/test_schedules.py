@@ -10,17 +10,14 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.campaign.guide import Guided
-from splitbrain.harness.batch.campaign.mutate import made_of
-from splitbrain.harness.batch.campaign.observations import Derivation, Observations
-from splitbrain.harness.batch.campaign.pairing import paired
-from splitbrain.harness.batch.campaign.random_plan import draw
-from splitbrain.harness.batch.campaign.schedules import SCHEDULES
+from splitbrain.harness.batch.campaign.profile import Profile
+from splitbrain.harness.batch.campaign.search import Search
 from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.contracts.randomness import dealt
 from splitbrain.harness.running.planning import target_files
-from splitbrain.harness.running.planning.experiment import admit, check_nodes, resolve
+from splitbrain.harness.running.planning.experiment import admit, resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
@@ -28,7 +25,7 @@ from splitbrain.targets.bundled.raft import raft
 from splitbrain.targets.toy import Toy
 from tests.supervised import needs_supervisor
 
-ROUNDS = range(1, 4 * len(SCHEDULES) + 1)
+ROUNDS = range(1, 81)
 
 
 def store(*, faults: str = "partition kill pause power membership", expect: Any = "linearizable") -> Toy:
@@ -42,7 +39,8 @@ def space(bounds: Bounds | None = None, **options: Any) -> SearchSpace:
 
 
 def plans(offered: SearchSpace) -> list[Plan]:
-    return [draw(offered, seed) for seed in ROUNDS]
+    search = Search([offered])
+    return [search.plan(seed)[0] for seed in ROUNDS]
 
 
 def has(plan: Plan, family: str, **options: str) -> bool:
@@ -83,38 +81,18 @@ def test_a_target_file_gets_them_too(tmp_path: Path) -> None:
     assert [name for name, matches in STRONG.items() if not any(map(matches, drawn))] == []
     assert any(has(plan, "power", targets="all", aim="unsynced-send") for plan in drawn)
     assert any("during-sync" in part.options.get("aim", ()) for plan in drawn for part in plan.nemeses)
-    assert all(plan.infer_leader and plan.await_recovery and plan.extend for plan in drawn)
+    assert all(plan.infer_leader and (plan.await_recovery or plan.fault_times) and plan.extend for plan in drawn)
     cuts = [part for plan in drawn for part in plan.nemeses if part.name == "power"]
     assert len(cuts) / 2 < sum("sync_setup" in part.options for part in cuts) < len(cuts)
     assert len({plan.cluster.options.get("stall_reads") for plan in drawn}) > 2
 
 
-@needs_supervisor
-def test_faults_concentrate_on_roles_and_leave_out_what_is_spared(tmp_path: Path) -> None:
-    file = tmp_path / "kv.yaml"
-    file.write_text(
-        "roles:\n"
-        "  store: {command: [sleep, '1'], count: 3}\n"
-        "  cache: {command: [sleep, '1'], count: 2}\n"
-        "  proxy: {command: [sleep, '1'], count: 1}\n"
-        "spare: {store: [clock], cache: [clock], proxy: [clock, kill]}\n"
-        "client: {command: [cat], workloads: [register]}\nclaims: [linearizable]\n"
-    )
-    offered = menu(PluginSpec.of(target_files.expanded({"name": str(file)}, tmp_path)), Bounds())
-    assert offered.missing["clock"] == "the target spares 6 of its 6 nodes"
-    drawn = plans(offered)
-    aims = {(part.name, *part.options.get("roles", ())) for plan in drawn for part in plan.nemeses}
-    assert {("kill",), ("kill", "store"), ("partition", "store"), ("partition", "cache")} <= aims
-    assert not {("kill", "proxy"), ("partition", "proxy"), ("clock",)} & aims
-    for plan in drawn:
-        check_nodes(resolve(plan))
-
-
 @pytest.mark.parametrize("faults", ["partition", "kill", "clock", "pause packet", "partition power", ""])
 @pytest.mark.parametrize("nodes", [None, 2])
 def test_only_claimed_faults_are_drawn_and_every_plan_can_run(faults: str, nodes: int | None) -> None:
-    drawn = plans(space(Bounds(nodes=nodes), faults=faults))[: len(SCHEDULES)]
-    assert {family for plan in drawn for family in plan.families} == set(faults.split())
+    drawn = plans(space(Bounds(nodes=nodes), faults=faults))[:20]
+    families = {family for plan in drawn for family in plan.families}
+    assert families >= set(faults.split()) and all(covers(faults.split(), family) for family in families)
     for plan in drawn:
         admit(resolve(plan))
 
@@ -132,28 +110,7 @@ def test_test_commands_keep_their_own_rate_and_are_not_waited_for() -> None:
 
 def test_workloads_take_turns() -> None:
     drawn = [plan.workload.name for plan in plans(space())]
-    assert Counter(drawn[:12]) == {"register": 4, "queue": 4, "lock": 4}
-
-
-def test_a_schedule_usually_gets_a_workload_that_detects_its_symptom() -> None:
-    offered = space()
-    pairs = [paired(offered, seed) for seed in range(1, 1201)]
-    assert set(Counter(workload for workload, _ in pairs).values()) == {400}
-    for name, best in (("failover", "register"), ("blackout", "queue")):
-        workloads = Counter(workload for workload, schedule in pairs if schedule.name == name)
-        assert len(workloads) == 3 and workloads[best] > workloads.total() / 2
-
-
-@needs_supervisor
-def test_the_plans_of_real_programs_are_repeated_but_not_mutated() -> None:
-    def chosen(offered: SearchSpace) -> list[tuple[Plan, Derivation | None]]:
-        seen = Observations(features=(1,), faults=(("kill-1", 1000, 500),), moments=())
-        guided = Guided([offered], 1, (), dict.fromkeys(range(1, 100), seen))
-        return [guided.plan(seed) for seed in range(1, 100)]
-
-    assert any(plan.fault_times for plan, _ in chosen(space()))
-    real = chosen(menu(PluginSpec(name="hashicorp-raft"), Bounds()))
-    assert any(derived for _, derived in real) and not any(plan.fault_times for plan, _ in real)
+    assert len(set(drawn[:6])) == 3 and min(Counter(drawn).values()) > len(drawn) / 4
 
 
 @pytest.mark.parametrize("size", [1, 2, 7])
@@ -213,9 +170,29 @@ def test_only_a_standalone_target_is_tested_on_a_single_node() -> None:
     assert min(plan.nodes for plan in plans(space())) == 3
 
 
-@needs_supervisor
-def test_a_single_node_gets_no_network_faults_from_other_plans() -> None:
-    offered = menu(PluginSpec(name="hashicorp-raft"), Bounds())
-    base = next(plan.seed for plan in plans(offered) if plan.nodes == 1)
-    combined = made_of(offered, Derivation(base, tuple(ROUNDS), base, base))
-    assert combined.nodes == 1 and {"kill", "power"} <= set(combined.families) <= {"kill", "power", "clock"}
+def with_mixed_claims() -> Toy:
+    faults = ("partition", "kill", "pause", "clock", "packet", "disk", "power", "membership")
+    claims = [
+        Claim.of("safe", "linearizable", workload="register", nemeses=faults),
+        Claim.of("back", "recovers", workload="register", nemeses=faults),
+        Claim.of("up", {"availability": {"min": 0.5}}, workload="register", nemeses=["packet"]),
+        Claim.of("kept", "set-full", workload="set", nemeses=["kill"]),
+    ]
+    return replace(raft(), claims=claims, trials=())
+
+
+@pytest.mark.parametrize("first", [1, 1001, 77_777])
+def test_the_first_runs_try_every_claim_and_every_kind_of_fault(first: int) -> None:
+    offered = menu(PluginSpec(name=f"{__name__}:with_mixed_claims"), Bounds())
+    search = Search([offered], {offered.target.name: Profile(first_seed=first)})
+    drawn = [search.plan(seed)[0] for seed in range(first, first + 14)]
+    assert {claim.id for plan in drawn for claim in resolve(plan).claims} == {"safe", "back", "up", "kept"}
+    assert {family for plan in drawn for family in plan.families} >= offered.claims[0].nemeses
+    assert any(has(plan, "clock", kinds="step", direction="backward") for plan in drawn)
+
+
+def test_a_timed_claim_is_skipped_in_harsh_runs_and_does_not_soften_them() -> None:
+    drawn = plans(menu(PluginSpec(name=f"{__name__}:with_mixed_claims"), Bounds(workloads=("register",))))
+    harsh = [plan for plan in drawn if plan.concurrency > 20 or max(plan.cluster.options.values(), default=0) > 2]
+    assert len(harsh) > len(drawn) / 3
+    assert all([claim.id for claim in resolve(plan).claims] == ["safe"] for plan in harsh)

@@ -2,6 +2,7 @@
 //! stays paused until the harness kills it, cuts its power or resumes it.
 use super::Disk;
 use crate::engine::Engine;
+use serde_json::{json, Value};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -86,6 +87,16 @@ impl Disk {
 }
 
 impl Engine {
+    /// Returns the field `disks` of the report.
+    pub(crate) fn report_disk_events(&self) -> Value {
+        let describe = |(node, disk): (&usize, &Disk)| {
+            let count = |moment| disk.aiming.visits.get(&moment).map_or(0, |sites| sites.values().sum::<u64>());
+            let counts = json!({"syncs": count(Moment::BeforeSync), "renames": count(Moment::BeforeRename)});
+            (self.world.nodes[*node].name.clone(), counts)
+        };
+        Value::Object(self.disks.iter().map(describe).collect())
+    }
+
     /// Reports that the event `moment` occurred on the file `path`. Returns `true` if the event triggered a fault,
     /// which pauses `node`.
     pub(crate) fn reach(&mut self, node: usize, moment: Moment, path: &Path) -> bool {

@@ -122,8 +122,11 @@ impl World {
     /// Notes that `from` is about to send `bytes` bytes to `to`. A write that begins a message can trigger a fault.
     pub(in crate::engine::world) fn watch_write(&mut self, from: usize, to: usize, bytes: usize) {
         let now = self.clock.now();
-        let Some(tcp) = self.stream(from).map(|stream| &mut stream.tcp).filter(|_| bytes > 0) else { return };
-        let Some(flow) = tcp.flow else { return };
+        let Some(flow) = self.flow_of(from).filter(|_| bytes > 0) else { return };
+        if from == flow.client {
+            self.begin_call(flow);
+        }
+        let Some(tcp) = self.stream(from).map(|stream| &mut stream.tcp) else { return };
         let last_write = tcp.turn.last_write.replace((now, tcp.bytes_received));
         match tcp.bytes_received - last_write.map_or(0, |(_, received)| received) {
             0 if last_write.is_some_and(|(time, _)| now < time + GAP) => return,

@@ -1,6 +1,7 @@
 //! Faults on a dependency: the TCP connections that one node, the client, opens to another, the server.
 //!
 //! A `Link` in this module is a client and a server, whichever way a packet travels.
+mod calls;
 mod commands;
 pub mod exchanges;
 
@@ -58,6 +59,7 @@ struct Fault {
 pub struct Dependencies {
     faults: BTreeMap<String, Fault>,
     exchanges: exchanges::Exchanges,
+    calls: calls::Calls,
 }
 
 impl Fault {

@@ -47,6 +47,8 @@ pub struct Connection {
     /// The identity of the connection, unless it stays within a network namespace.
     pub(super) flow: Option<Flow>,
     pub(super) turn: Turn,
+    /// The time of a client's first write since it last received something.
+    pub(super) call_began: Option<u64>,
 }
 
 /// A TCP segment. `is_end` marks the end of the stream, in which case `bytes` may be empty.
@@ -166,6 +168,7 @@ impl World {
                 (receiver.tcp.last_heard, receiver.tcp.probes) = (now, 0);
                 receiver.received.extend(bytes);
                 receiver.is_ended |= is_end;
+                self.end_call(to, false);
                 self.notify(to);
             }
             None if is_unknown => {
@@ -219,6 +222,7 @@ impl World {
     }
 
     pub(super) fn close_tcp(&mut self, object: usize) {
+        self.end_call(object, true);
         let Some(stream) = self.find_stream(object) else { return };
         let link = (stream.socket.node, stream.tcp.remote_node);
         let resets = !stream.received.is_empty() || stream.socket.options.linger == (true, 0);

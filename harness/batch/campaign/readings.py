@@ -1,0 +1,189 @@
+"""The raw readings of a measuring run, and the profile that follows from the readings of several runs."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter, defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
+from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts.dependencies import DisruptsDependencies
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, phases, spans
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.system import System
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.answers import Answers, client_answers
+from splitbrain.harness.running.execution.faults.schedule import PRIMARIES
+from splitbrain.harness.running.planning.experiment import Experiment
+from splitbrain.harness.running.results.outcome import Outcome
+
+_TIMEOUT_S_MIN, _TIMEOUT_S_MAX = 0.05, 3600
+"""The range of plausible timeouts. Shorter waits are polls."""
+
+_OUTLASTED = 1.5
+"""A wait was only a poll if a call lasted this many times as long."""
+
+_RECURRENCES = 3
+"""The number of times that a timer must occur to count as fixed. Random timers never recur."""
+
+_TIMERS_MAX = 4
+_DEPENDENCIES_MAX = 200
+
+
+@dataclass(frozen=True, slots=True)
+class Readings:
+    """What one run showed. `links` and `disks` have the form of the supervisor's report, and are None if unknown."""
+
+    system: System
+    has_passed: bool
+    wall_s: float
+    links: Sequence[Mapping[str, Any]] | None = None
+    disks: Mapping[str, Mapping[str, int]] | None = None
+    timers_s: Mapping[float, int] = field(default_factory=dict)
+    durations_s: Mapping[str, float] = field(default_factory=dict)
+    """Values for the fields of `Profile` that have the same names."""
+
+
+class Instruments:
+    """An observer (`harness.batch.gate.judged_run.Observer`) that takes the readings of one run."""
+
+    def __init__(self, experiment: Experiment) -> None:
+        self.experiment = replace(experiment, inspect=self._inspect)
+        self._links: list[dict[str, Any]] | None = None
+        self._timers_s: Mapping[float, int] = {}
+
+    async def _inspect(self, cluster: Cluster) -> None:
+        network: object = cluster.network
+        if isinstance(network, DisruptsDependencies):
+            self._links = [{"caller": caller, "callee": callee} for caller, callee in await network.dependencies()]
+        self._timers_s = getattr(cluster, "timers_s", {})
+
+    def seen(self, outcome: Outcome) -> Readings | None:
+        """Returns the readings, or None if the run recorded nothing."""
+        if outcome.history is None or not len(outcome.history):
+            return None
+        file = outcome.folder.simulation
+        report = json.loads(file.read_text(encoding="utf-8")) if file.exists() else {}
+        return Readings(
+            self.experiment.system,
+            outcome.verdict is Verdict.PASS,
+            outcome.stats.get("wall_s", 0.0),
+            report.get("dependencies", self._links),
+            report.get("disks") or None,
+            dict(self._timers_s),
+            _durations_s(self.experiment, outcome.history),
+        )
+
+
+def _durations_s(experiment: Experiment, history: History) -> dict[str, float]:
+    crashes = [span for span in spans(history) if span.applied and span.has(Effect.RESTARTS)]
+    found: dict[str, list[int]] = defaultdict(list)
+    if experiment.plan.workload.name == COMMANDS:
+        found["restart_s"] = [span.healed_at_ns - span.end_ns for span in crashes if span.healed_at_ns]
+        marks = phases(history)
+        load_ns = marks["heal"].time - marks["load"].time if "heal" in marks else None
+        found["load_s"] = [load_ns] if load_ns is not None and load_ns < (experiment.plan.time - 1) * 1e9 else []
+    else:
+        answers = client_answers(history)
+        for span in crashes:
+            name, times_ns = _recovery_ns(answers, span)
+            found[name] += times_ns
+        served = [row for row in range(len(answers)) if answers.served[row] and not experiment.nemeses]
+        latencies_ns = sorted(answers.completed_ns[row] - answers.invoked_ns[row] for row in served)
+        found["latency_s"] = latencies_ns[len(latencies_ns) * 95 // 100 :][:1]
+    return {name: max(each) / 1e9 for name, each in found.items() if each}
+
+
+def _recovery_ns(answers: Answers, crash: FaultSpan) -> tuple[str, list[int]]:
+    """Returns the kind of recovery that a crash measures, and the time to the next successful write, if any."""
+    is_failover = crash.draw.get("targets") == PRIMARIES
+    since_ns, until_ns = (crash.start_ns, crash.end_ns) if is_failover else (crash.end_ns, 1 << 62)
+    rows = [row for row in answers.between(since_ns, until_ns) if answers.fs[answers.f[row]] != "read"]
+    times_ns = sorted(answers.completed_ns[row] - since_ns for row in rows if answers.served[row])
+    return "failover_s" if is_failover else "restart_s", [one for one in times_ns[:1] if since_ns + one <= until_ns]
+
+
+def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
+    """Combines the readings of a target's measuring runs. The first run must be one without faults."""
+    if not readings:
+        return Profile(first_seed=first_seed)
+    system = readings[0].system
+    role = {node.name: node.role for node in system.nodes if not node.one_shot}
+    links: dict[tuple[str, str], list[Mapping[str, Any]]] = defaultdict(list)
+    for link in (link for one in readings for link in one.links or ()):
+        if link["caller"] in role and link["callee"] in role:
+            links[role[link["caller"]], role[link["callee"]]].append(link)
+    groups = _groups(system, links) if readings[0].links is not None else None
+    group_of = {member: group for group in groups or () for member in group}
+    dependencies = [_dependency(*pair, links[pair]) for pair in sorted(links)]
+    between_peers = [one for one in dependencies if one.callee in group_of.get(one.caller, ())]
+    spared = {node.role for node in system.nodes if node.is_spared("partition")}
+    timers: Counter[float] = sum((Counter(one.timers_s) for one in readings), Counter())
+    fixed_s = {_rounded(s) for s, count in timers.items() if count >= _RECURRENCES and _is_plausible(s)}
+    fixed_s |= {one.timeout_s for one in between_peers if one.timeout_s}
+    names = {name for one in readings for name in one.durations_s}
+    durations_s = {name: _rounded(max(one.durations_s.get(name, 0) for one in readings)) for name in names}
+
+    def roles_that(event: str) -> list[str]:
+        disks = [(node, counts) for one in readings for node, counts in (one.disks or {}).items()]
+        return sorted({role[node] for node, counts in disks if node in role and counts[event]})
+
+    outer = [one for one in dependencies if one not in between_peers and one.caller not in spared]
+    return Profile.model_validate(
+        durations_s
+        | {"first_seed": first_seed, "dependencies": outer[:_DEPENDENCIES_MAX], "groups": groups}
+        | {"syncing": roles_that("syncs") if readings[0].disks else None, "renaming": roles_that("renames")}
+        | {"timers_s": sorted(fixed_s)[-_TIMERS_MAX:], "run_cost_s": _rounded(readings[0].wall_s)}
+    )
+
+
+def _groups(system: System, links: Collection[tuple[str, str]]) -> list[tuple[str, ...]]:
+    """Returns the replicated groups: roles whose nodes call their peers, and roles of one image that call each other.
+
+    The only role of a system counts even without calls, because its nodes may use datagrams or standard input.
+    """
+    if len(system.roles) == 1:
+        return [(role,) for role, nodes in system.roles.items() if len(nodes) > 1]
+    image = {node.role: node.container.image if node.container else node.role for node in system.nodes}
+    groups: dict[str, set[str]] = defaultdict(set)
+    for caller, callee in links:
+        if image[caller] == image[callee] and (callee, caller) in links:
+            groups[image[caller]] |= {caller, callee}
+    return sorted(tuple(sorted(group)) for group in groups.values())
+
+
+def _dependency(caller: str, callee: str, links: Sequence[Mapping[str, Any]]) -> RoleDependency:
+    """Estimates a timeout from the best evidence: when callers gave up, how long they meant to wait, or their loops.
+
+    An event loop waits only for its nearest timer, so its longest wait is the best estimate.
+    """
+
+    def counted(name: str) -> Counter[float]:
+        counts: Counter[float] = Counter()
+        for ms, count in (pair for link in links for pair in link.get(name, ())):
+            counts[ms / 1000] += count
+        return Counter({seconds: count for seconds, count in counts.items() if _is_plausible(seconds)})
+
+    longest_s = max(link.get("longest_ms", 0) for link in links) / 1000
+    usual = [seconds for seconds, _ in counted("timeouts_ms").most_common(1)]
+    waits_s = [seconds for seconds in usual or counted("loop_timeouts_ms") if longest_s < _OUTLASTED * seconds]
+    gave_up_s = [seconds for seconds, _ in counted("gave_up_ms").most_common(1)]
+    return RoleDependency(
+        caller=caller,
+        callee=callee,
+        timeout_s=max(gave_up_s or waits_s, default=None),
+        is_unbounded=any(link.get("unbounded") for link in links),
+    )
+
+
+def _is_plausible(timeout_s: float) -> bool:
+    return _TIMEOUT_S_MIN <= timeout_s <= _TIMEOUT_S_MAX
+
+
+def _rounded(seconds: float) -> float:
+    """Rounds to two significant digits, and to at least 1 ms."""
+    return max(float(f"{seconds:.2g}"), 0.001)

@@ -1,0 +1,135 @@
+"""A campaign measures a system, and derives its plans from the measurements."""
+
+from __future__ import annotations
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.batch.campaign.measuring import measure
+from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
+from splitbrain.harness.batch.campaign.search import Search
+from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning import target_files
+from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from splitbrain.harness.running.run import attempt
+from splitbrain.harness.running.run_directory import RunFolder
+from tests.supervised import needs_supervisor
+
+CALLS = """
+import select, socket, socketserver, sys, threading, time
+class Echo(socketserver.BaseRequestHandler):
+    def handle(self):
+        self.request.sendall(self.request.recv(1))
+def call(host, how):
+    while True:
+        with socket.create_connection((host, 7000)) as link, select.epoll() as loop:
+            link.sendall(b"x")
+            if how == "loop":
+                loop.register(link, select.EPOLLIN)
+                loop.poll(2)
+            elif how == "polls":
+                any(select.select([link], [], [], 0.1)[0] for _ in range(15))
+            else:
+                select.select([link], [], [], None if how == "forever" else 0.8)
+        time.sleep(1)
+for word in sys.argv[1:]:
+    threading.Thread(target=call, args=word.split("=")).start()
+socketserver.ThreadingTCPServer.allow_reuse_address = True
+socketserver.ThreadingTCPServer(("", 7000), Echo).serve_forever()
+"""
+
+
+def described(folder: Path, **fields: Any) -> SearchSpace:
+    (folder / "system.yaml").write_text(json.dumps(fields))
+    return menu(PluginSpec.of(target_files.expanded({"name": str(folder / "system.yaml")}, folder)), Bounds())
+
+
+def measured(offered: SearchSpace, runs: Path) -> Profile:
+    return measure(
+        offered, 1, lambda plans, to: [run_and_judge(one, [], runs, Keep.FAILURES, to).seen for one in plans]
+    )
+
+
+def first_plans(offered: SearchSpace, profile: Profile, count: int = 12) -> list[Plan]:
+    search = Search([offered], {offered.target.name: profile})
+    return [search.plan(seed)[0] for seed in range(1, count + 1)]
+
+
+def faults(plans: list[Plan], family: str) -> list[dict[str, Any]]:
+    """The options of each fault of a family."""
+    parts = [part.options for plan in plans for part in plan.nemeses if part.name == family]
+    return [{**options, **turn} for options in parts for turn in options.get("turns", [{}])]
+
+
+@needs_supervisor
+@pytest.mark.system
+def test_timeouts_are_observed_however_a_caller_waits(tmp_path: Path) -> None:
+    (tmp_path / "calls.py").write_text(CALLS)
+    command = [str(Path(sys.executable).resolve()), "-IS", str(tmp_path / "calls.py")]
+    ways = ("direct", "forever", "loop", "polls")
+    roles: dict[str, Any] = {way: {"count": 1, "command": command, "port": 7000} for way in ways}
+    roles["app"] = {"count": 1, "command": [*command, *(f"{way}1={way}" for way in ways)], "port": 7000, "after": ways}
+    test = [{"command": "sleep 1", "node": "tester"}]
+    offered = described(tmp_path, roles=roles | {"tester": {"idle": True}}, spare=["tester"], test=test)
+    profile = measured(offered, tmp_path)
+    assert "app calls direct (timeout 800ms), forever (no timeout), loop (timeout 2s), polls (timeout 1.5s)" in (
+        profile.lines()
+    )
+    assert [note.partition(",")[0] for note in profile.notes()] == [
+        "app waits for replies from forever without a timeout"
+    ]
+    assert profile.groups == () and profile.syncing == () and profile.restart_s
+    assert Profile.from_json(json.loads(json.dumps(profile.to_json()))) == profile
+
+
+@needs_supervisor
+def test_an_application_gets_faults_around_its_timeouts_and_elections_only_in_its_group(tmp_path: Path) -> None:
+    roles = {role: {"command": ["sleep", "1"], "count": count} for role, count in (("api", 2), ("db", 3), ("pay", 1))}
+    client = {"command": ["cat"], "workloads": ["register"]}
+    offered = described(tmp_path, roles=roles, spare={"pay": ["clock"]}, client=client, claims=["linearizable"])
+    calls = (RoleDependency(caller="api", callee="db", timeout_s=2), RoleDependency(caller="api", callee="pay"))
+    plans = first_plans(offered, Profile(dependencies=calls, groups=(("db",),), syncing=("db",)), 70)
+    for plan in plans:
+        admit(resolve(plan))
+    assert {"900ms", "1.2s"} <= {one.get("delay") for one in faults(plans[:30], "dependency") if one["callees"] == "db"}
+    killed = {node for one in faults(plans[:14], "kill") for node in one.get("targets", ())}
+    assert {name.rstrip("123") for name in killed} >= set(roles)
+    elections = [one for one in faults(plans, "partition") if one.get("when") in ("failover", "handover")]
+    assert elections and all(one["roles"] == ["db"] for one in elections)
+    plain = first_plans(offered, Profile(dependencies=calls, groups=()), 40)
+    assert not [one for family in ("partition", "kill") for one in faults(plain, family) if "when" in one]
+
+
+@needs_supervisor
+def test_a_single_server_gets_many_crashes_and_clients_that_do_not_wait(tmp_path: Path) -> None:
+    client = {"command": ["cat"], "workloads": ["set"]}
+    offered = described(tmp_path, count=1, command=["sleep", "1"], port=80, client=client, claims=["set-full"])
+    plans = first_plans(offered, Profile(latency_s=0.002, restart_s=0.1, syncing=("",)))
+    storms = [plan for plan in plans if plan.timeout < 0.5 and plan.time / resolve(plan).nemeses[0].interval_s > 40]
+    assert {family for plan in storms for family in plan.families} == {"kill", "power"}
+    aims = {aim for one in faults(storms, "kill") for aim in one.get("aim", ())}
+    assert aims == {"before-sync", "during-sync", "after-sync"}, "the server was not seen to rename files"
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(("fences", "is_found"), [(False, True), (True, False)])
+def test_a_lease_expires_while_its_holder_is_delayed(tmp_path: Path, fences: bool, is_found: bool) -> None:
+    target = PluginSpec(name="tests.harness.batch.campaign.lease_store:store", options={"fences": fences})
+    offered = menu(target, Bounds())
+    profile = measured(offered, tmp_path)
+    assert profile.timers_s == (0.7,) and profile.latency_s
+    plans = first_plans(offered, profile, 3)
+    verdicts = [attempt(resolve(plan), RunFolder.create(tmp_path, "lease", plan.seed)).verdict for plan in plans]
+    assert (Verdict.FAIL in verdicts) == is_found and Verdict.ERROR not in verdicts
+
+
+@pytest.mark.parametrize("raw", [None, [], {"first_seed": -1}, {"timers_s": [1e99]}, {"dependencies": [{"caller": 1}]}])
+def test_a_damaged_profile_is_not_used(raw: Any) -> None:
+    assert Profile.from_json(raw) is None
