@@ -1,47 +1,13 @@
-"""Descriptions of the nodes that a fault affected, such as the sides of a partition."""
+"""The nodes that a fault affected, as text for a page."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-
+from splitbrain.harness.running.results.affected_nodes import GROUPS_MAX as GROUPS_MAX
+from splitbrain.harness.running.results.affected_nodes import describe
 from splitbrain.reports.data import FaultRecord
-from splitbrain.reports.text import show
-
-GROUPS_MAX = 12
+from splitbrain.reports.text import TEXT_CHARS_MAX, show
 
 
 def whom(fault: FaultRecord) -> str:
-    """Describes the nodes that a fault affected.
-
-    A partition is described as `n3 | n1, n2` or as `n1, n2 receive nothing from n3`. For any other fault, the result is
-    a list of node names.
-    """
-    drops = fault.resolved.get("drops")
-    if not isinstance(drops, Mapping) or not all(isinstance(sources, list | tuple) for sources in drops.values()):
-        return _names(fault.hit) or "no node"
-    blocked = {str(node): frozenset(map(str, sources)) for node, sources in drops.items() if sources}
-    sides = _sides(blocked)
-    if sides:
-        return " | ".join(_names(side) for side in sides[:GROUPS_MAX])
-    groups: dict[frozenset[str], list[str]] = {}
-    for node, sources in sorted(blocked.items()):
-        groups.setdefault(sources, []).append(node)
-    return "; ".join(
-        f"{_names(nodes)} {'receives' if len(nodes) == 1 else 'receive'} nothing from {_names(sorted(sources))}"
-        for sources, nodes in list(groups.items())[:GROUPS_MAX]
-    )
-
-
-def _sides(blocked: Mapping[str, frozenset[str]]) -> list[list[str]]:
-    """Returns the sides of a partition, smallest first, or an empty list if the nodes do not form disjoint groups."""
-    nodes = sorted(set(blocked).union(*blocked.values()))
-    sides: dict[frozenset[str], list[str]] = {}
-    for node in nodes:
-        sides.setdefault(frozenset(nodes) - blocked.get(node, frozenset()), []).append(node)
-    whole = all(peers == frozenset(side) for peers, side in sides.items())
-    return sorted(sides.values(), key=lambda side: (len(side), side)) if whole and len(sides) > 1 else []
-
-
-def _names(nodes: Sequence[str]) -> str:
-    shown = ", ".join(show(node, 40) for node in nodes[:GROUPS_MAX])
-    return f"{shown} and {len(nodes) - GROUPS_MAX} more" if len(nodes) > GROUPS_MAX else shown
+    """Describes the nodes that a fault affected, as in `n3 | n1, n2`."""
+    return show(describe(fault.resolved, fault.hit), TEXT_CHARS_MAX)

@@ -18,6 +18,7 @@ from markupsafe import Markup
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.witness import invocations_of, quoted_log
+from splitbrain.harness.running.timeline.history_entries import moment_ns
 from splitbrain.reports.cycles import Cycle, cycle
 from splitbrain.reports.data import FaultRecord
 from splitbrain.reports.intervals import Span, intervals
@@ -45,7 +46,7 @@ class Counterexample:
 
     Each element of `rows` is a time and the cells that begin at that time. A last row whose time is None is labelled
     "later". `faults` is None if the history has no fault information. `timed` is False if the timestamps are only
-    sequence numbers.
+    sequence numbers. `earlier` holds the faults that had ended before, and `moment_ns` is when the anomaly showed.
     """
 
     id: str
@@ -59,6 +60,8 @@ class Counterexample:
     cycle: Cycle | None = None
     timed: bool = True
     sentence: str = ""
+    earlier: Sequence[FaultRecord] = ()
+    moment_ns: int = 0
 
     @property
     def events(self) -> tuple[int, ...]:
@@ -94,13 +97,12 @@ def counterexample(history: History, anomaly: Anomaly, faults: Sequence[FaultRec
         _span(history, index, number, anomaly, names.get(index, ""))
         for number, index in enumerate(sorted(invocations)[:OPS_MAX], 1)
     ]
-    start_ns = min((span.start_ns for span in spans), default=0)
-    end_ns = max((span.end_ns for span in spans), default=0)
-    active = [
-        fault
-        for fault in faults or ()
-        if spans and fault.start_ns <= end_ns and (fault.end_ns is None or fault.end_ns >= start_ns)
-    ]
+    at_ns = moment_ns(history, anomaly)
+    start_ns = min((span.start_ns for span in spans), default=at_ns)
+    end_ns = max((span.end_ns for span in spans), default=at_ns)
+    begun = [fault for fault in faults or () if fault.start_ns <= end_ns and fault.status != "skipped"]
+    begun.sort(key=lambda fault: fault.start_ns)
+    active = [fault for fault in begun if fault.end_ns is None or fault.end_ns >= start_ns]
     columns, rows = _grid(spans)
     return Counterexample(
         id,
@@ -114,6 +116,8 @@ def counterexample(history: History, anomaly: Anomaly, faults: Sequence[FaultRec
         circle,
         history.has_times,
         sentence(history, anomaly),
+        [fault for fault in begun if fault.end_ns is not None and fault.end_ns < start_ns],
+        at_ns,
     )
 
 

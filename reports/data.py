@@ -23,8 +23,10 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import violations
 from splitbrain.harness.judging.messages import Heard
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.results.affected_nodes import affected
 from splitbrain.harness.running.results.explanation import Explanation
 from splitbrain.harness.running.run_directory import FORMAT, RunFolder
+from splitbrain.harness.running.timeline.history_entries import fault_words
 from splitbrain.reports.logs import Logs
 from splitbrain.reports.text import show
 
@@ -99,8 +101,12 @@ class FaultRecord:
 
         These are the nodes named in `resolved`. If there are none, they are the nodes for which evidence was recorded.
         """
-        named = self.resolved.get("drops") or self.resolved.get("nodes") or self.nodes
-        return sorted(str(name) for name in named)
+        return affected(self.resolved, self.nodes)
+
+    @property
+    def words(self) -> str:
+        """A description of the fault and its parameters."""
+        return fault_words(self.resolved, self.nodes, self.family, self.description.action)
 
     @property
     def anchor(self) -> str:
@@ -186,6 +192,7 @@ class RunData:
     bug: str = ""
     notes: Sequence[str] = ()
     explanation: Explanation | None = None
+    folder: RunFolder | None = None
 
     @classmethod
     def of(
@@ -239,7 +246,7 @@ class RunData:
             faults = [_json(run.faults, line, number) for number, line in enumerate(lines, 1) if line.strip()]
         try:
             made = cls.of(verdict, plan, history, faults)
-            made = replace(made, explanation=Explanation.read(run))
+            made = replace(made, explanation=Explanation.read(run), folder=run)
             return replace(made, messages=_messages(run.messages), logs=Logs(run.logs, run.epoch()))
         except (KeyError, TypeError, ValueError, AttributeError) as problem:
             raise UsageError(

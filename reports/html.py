@@ -22,6 +22,7 @@ from splitbrain.reports.affected_nodes import whom
 from splitbrain.reports.backdrop import OUTCOME_LOOKS, Backdrop
 from splitbrain.reports.clocks import clock_offsets
 from splitbrain.reports.data import ClaimRecord, FaultRecord, RunData
+from splitbrain.reports.events import events, searches
 from splitbrain.reports.observed import observed
 from splitbrain.reports.operations import OPS_MAX, Violation, operations
 from splitbrain.reports.page import REPORT, render, write
@@ -34,22 +35,25 @@ SENTENCES_MAX = 2000
 PLAN_CHARS_MAX = 100_000
 
 
-def write_report(folder: Path, *, embed_ops_max: int = OPS_MAX) -> Path:
+def write_report(folder: Path, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int | None = None) -> Path:
     """Generates `report.html` from the files in a run directory and returns its path.
 
     If the run has more than `embed_ops_max` operations, the timeline includes only operations near violations.
+    `embed_lines_max` limits its log lines and exchanges; see `reports.events`.
 
     Raises `UsageError` if the directory holds no finished run, and `RecordingError` if the report cannot be written.
     """
-    return save(RunData.load(folder), RunFolder(folder).report, embed_ops_max=embed_ops_max)
+    return save(
+        RunData.load(folder), RunFolder(folder).report, embed_ops_max=embed_ops_max, embed_lines_max=embed_lines_max
+    )
 
 
-def save(run: RunData, path: Path, *, embed_ops_max: int = OPS_MAX) -> Path:
+def save(run: RunData, path: Path, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int | None = None) -> Path:
     """Writes the report of a run as a self-contained HTML file."""
-    return write(path, report(run, embed_ops_max=embed_ops_max))
+    return write(path, report(run, embed_ops_max=embed_ops_max, embed_lines_max=embed_lines_max))
 
 
-def report(run: RunData, *, embed_ops_max: int = OPS_MAX) -> str:
+def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int | None = None) -> str:
     answers = client_answers(run.history)
     counted = series(run.history, run.faults, answers=answers)
     back = Backdrop.of(counted, run.faults)
@@ -64,7 +68,7 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX) -> str:
     if anomalies:  # these imports take as long as the rest of this function
         from splitbrain.reports.counterexample import counterexample
         from splitbrain.reports.sentences import sentence
-        from splitbrain.reports.surroundings import surroundings
+        from splitbrain.reports.surroundings import diagram
     shown = [
         (claim, counterexample(run.history, anomaly, run.faults, f"violation-{position}"))
         for position, (claim, anomaly) in enumerate(anomalies[:ANOMALIES_DRAWN_MAX], 1)
@@ -91,7 +95,9 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX) -> str:
         back=back,
         figures=charts,
         violations=shown,
-        around={example.id: surroundings(run, example, back) for _, example in shown},
+        diagrams={example.id: diagram(run, example, back) for _, example in shown},
+        events=events(run, embed_lines_max),
+        searches=searches,
         unheard=run.messages.why,
         violation_ids={_identity(one.anomaly): one.id for _, one in shown},
         sentence_of=lambda one: sentences.get(_identity(one), one.message),

@@ -1,40 +1,21 @@
-"""Excerpts of node logs from around the time of a violation.
-
-Lines are selected by their timestamps. In simulated runs, the timestamps are virtual time. In other runs, common date
-formats are recognized, but a fault may have skewed the node's clock that produced the dates. A line without a
-timestamp, such as part of a traceback, inherits the timestamp of the previous line. If a file has no timestamps, its
-last lines are shown with a note.
-"""
+"""Excerpts of node logs from a period, for report plugins. The built-in report shows the timeline instead."""
 
 from __future__ import annotations
 
-import os
-import re
-from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from functools import cached_property
+from itertools import groupby, islice
 from pathlib import Path
 
-from splitbrain.harness.clusters.maelstrom.exchange import FOLDER
 from splitbrain.harness.running.run_directory import Epoch
+from splitbrain.harness.running.timeline.log_lines import log_files, with_times
 
-LINES_MAX = 40
-"""Maximum number of lines shown per file."""
-
-LINE_CHARS_MAX = 400
+LINES_MAX, LINE_CHARS_MAX = 40, 400
 FILES_MAX, NODES_MAX = 4, 20
 READ_BYTES_MAX = 8 << 20
-"""Maximum number of bytes read from the end of a log file."""
-
 MARGIN_NS = 1_000_000_000
-"""The margin of a log excerpt. An excerpt begins this long before a violation, and ends this long after it."""
-
-_HEAD = 100
-_VIRTUAL = re.compile(r"^(\d{1,10})\.(\d{6}) ")
-_ISO = re.compile(r"(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d{1,9}))?(Z|[+-]\d\d:?\d\d)?")
-_REDIS = re.compile(r"(\d\d [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d)\.(\d{3})")
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,11 +28,7 @@ class LogLine:
 
 @dataclass(frozen=True, slots=True)
 class Excerpt:
-    """Lines from one log file of a node.
-
-    `left_out` counts the lines of the requested period that did not fit. If the file has no timestamps, `timed` is
-    False and `lines` holds the last lines of the file.
-    """
+    """Lines from one log file of a node. If the file has no timestamps, `timed` is False and they are the last ones."""
 
     node: str
     file: str
@@ -66,89 +43,34 @@ class Logs:
     def __init__(self, folder: Path | None = None, epoch: Epoch | None = None) -> None:
         self._folder = folder
         self._epoch = epoch
-        self._read: list[tuple[str, str, list[LogLine]]] | None = None
 
     def around(self, start_ns: int, end_ns: int) -> list[Excerpt]:
         """Returns the log lines of the given period, with a margin of one second. Each excerpt is from one file."""
-        if self._read is None:
-            self._read = list(self._files())
-        excerpts = [_excerpt(node, file, lines, start_ns, end_ns) for node, file, lines in self._read]
+        excerpts = (_excerpt(file, lines, start_ns, end_ns) for file, lines in self._files.items())
         return [one for one in excerpts if one.lines]
 
-    def _files(self) -> Iterator[tuple[str, str, list[LogLine]]]:
-        nodes = _plain(self._folder, Path.is_dir) if self._folder else []
-        for node in [one for one in nodes if one.name != FOLDER][:NODES_MAX]:
-            for file in _plain(node, Path.is_file)[:FILES_MAX]:
-                with suppress(OSError):
-                    yield node.name, file.name, _lines(_end(file), self._epoch)
+    @cached_property
+    def _files(self) -> dict[Path, list[LogLine]]:
+        nodes = groupby(log_files(self._folder) if self._folder else (), key=lambda file: file.parent)
+        files = (file for _, own in islice(nodes, NODES_MAX) for file in islice(own, FILES_MAX))
+        return {file: list(self._lines(file)) for file in files}
+
+    def _lines(self, file: Path) -> Iterator[LogLine]:
+        with suppress(OSError), file.open("rb") as log:
+            if log.seek(max(0, file.stat().st_size - READ_BYTES_MAX)):
+                log.readline()
+            lines = [line for line in log.read(READ_BYTES_MAX).decode("utf-8", "replace").split("\n") if line]
+            for time_ns, text in with_times(lines, self._epoch):
+                yield LogLine(time_ns, text[:LINE_CHARS_MAX] + (" …" if len(text) > LINE_CHARS_MAX else ""))
 
 
-def _plain(folder: Path, kind: Callable[[Path], bool]) -> list[Path]:
-    """Lists the entries of a directory that satisfy `kind`, skipping symlinks.
-
-    An unreadable directory is treated as empty.
-    """
-    try:
-        return sorted((one for one in folder.iterdir() if not one.is_symlink() and kind(one)), key=_natural)
-    except OSError:
-        return []
-
-
-def _natural(path: Path) -> tuple[int, str]:
-    return len(path.name), path.name
-
-
-def _end(file: Path) -> str:
-    with file.open("rb") as log:
-        size = os.fstat(log.fileno()).st_size
-        log.seek(max(0, size - READ_BYTES_MAX))
-        content = log.read(READ_BYTES_MAX)
-    if size > READ_BYTES_MAX:
-        content = content.partition(b"\n")[2]
-    return content.decode("utf-8", errors="replace")
-
-
-def _lines(content: str, epoch: Epoch | None) -> list[LogLine]:
-    lines, before = [], None
-    for line in content.split("\n"):
-        if line:
-            found = None if epoch is None else _time(line[:_HEAD], epoch)
-            before = before if found is None else found
-            text = _VIRTUAL.sub("", line[:LINE_CHARS_MAX]) if found is not None else line[:LINE_CHARS_MAX]
-            lines.append(LogLine(before, text + (" …" if len(line) > LINE_CHARS_MAX else "")))
-    return lines
-
-
-def _time(head: str, epoch: Epoch) -> int | None:
-    """Returns the timestamp of a log line in ns since the run began, or None if no timestamp is recognized."""
-    if found := _VIRTUAL.match(head):
-        return int(found[1]) * 1_000_000_000 + int(found[2]) * 1_000 - epoch.cluster_ns
-    try:
-        if found := _ISO.search(head):
-            zone = (found[4] or "Z").replace("Z", "+00:00")
-            at = datetime.fromisoformat(f"{found[1]}T{found[2]}{zone}")
-            return _ns(at, found[3] or "0") - epoch.utc_ns
-        if found := _REDIS.search(head):
-            at = datetime.strptime(found[1], "%d %b %Y %H:%M:%S").replace(tzinfo=UTC)
-            return _ns(at, found[2]) - epoch.utc_ns
-    except (ValueError, OverflowError):
-        pass
-    return None
-
-
-def _ns(at: datetime, fraction: str) -> int:
-    return int(at.timestamp()) * 1_000_000_000 + int(fraction.ljust(9, "0"))
-
-
-def _excerpt(node: str, file: str, lines: Sequence[LogLine], start_ns: int, end_ns: int) -> Excerpt:
-    if not any(line.time_ns is not None for line in lines):
-        last = deque(lines, maxlen=LINES_MAX)
-        return Excerpt(node, file, list(last), len(lines) - len(last), timed=False)
+def _excerpt(file: Path, lines: Sequence[LogLine], start_ns: int, end_ns: int) -> Excerpt:
+    if all(line.time_ns is None for line in lines):
+        return Excerpt(file.parent.name, file.name, lines[-LINES_MAX:], max(0, len(lines) - LINES_MAX), timed=False)
     inside = [
-        line
-        for line in lines
-        if line.time_ns is not None and start_ns - MARGIN_NS <= line.time_ns <= end_ns + MARGIN_NS
+        one for one in lines if one.time_ns is not None and start_ns - MARGIN_NS <= one.time_ns <= end_ns + MARGIN_NS
     ]
-    # Prefer the lines closest to the end of the violation, when it became visible.
     nearest = sorted(range(len(inside)), key=lambda place: abs((inside[place].time_ns or 0) - end_ns))[:LINES_MAX]
-    return Excerpt(node, file, [inside[place] for place in sorted(nearest)], len(inside) - len(nearest), timed=True)
+    return Excerpt(
+        file.parent.name, file.name, [inside[at] for at in sorted(nearest)], len(inside) - len(nearest), True
+    )

@@ -37,6 +37,7 @@ _TIMELINE = (
     "address",
     "main",
 )
+_EVENTS = ("search", "entries", "overview", "main")
 _BARE = re.compile(r"^[ \t]*//.*\n|^[ \t]+|^\n", re.MULTILINE)
 """Matches the comment lines, indentation and empty lines that are stripped from scripts."""
 _NOT_PLAIN = re.compile(r"[^A-Za-z0-9 ._:/-]")
@@ -77,7 +78,10 @@ class Shell:
 FILE = Shell()
 """The style sheets and scripts of a standalone page, which makes no network requests."""
 
-REPORT = Shell(styles=(*STYLES, "timeline.css"), scripts=(SCRIPT, *(f"timeline/{noun}.js" for noun in _TIMELINE)))
+REPORT = Shell(
+    styles=(*STYLES, "timeline.css", "events.css"),
+    scripts=(SCRIPT, *(f"timeline/{noun}.js" for noun in _TIMELINE), *(f"events/{noun}.js" for noun in _EVENTS)),
+)
 """The style sheets and scripts of a run's report, including those of the timeline."""
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from splitbrain.harness.running.replay.violation_messages import has_diagram
 from splitbrain.reports.backdrop import Backdrop
 from splitbrain.reports.counterexample import Counterexample
 from splitbrain.reports.data import RunData
@@ -20,18 +21,17 @@ class Surroundings:
     logs: Sequence[Excerpt]
 
 
-def surroundings(run: RunData, example: Counterexample, back: Backdrop) -> Surroundings:
-    """Returns the message diagram and the log excerpts for a violation.
+def diagram(run: RunData, example: Counterexample, back: Backdrop) -> Lamport | None:
+    """Draws the messages around a violation, if they were recorded and can explain it."""
+    conversation = run.messages.about(example.anomaly)
+    if not (conversation and example.timed and has_diagram(run.history, example.anomaly)):
+        return None
+    return lamport(conversation, example.spans, example.faults or (), back, run.nodes, example.id)
 
-    The result is empty if the violation's operations are unknown or have no timestamps.
-    """
+
+def surroundings(run: RunData, example: Counterexample, back: Backdrop) -> Surroundings:
+    """Returns the diagram and the log excerpts for a violation, for report plugins."""
     if not example.spans or not example.timed:
         return Surroundings(None, ())
-    conversation = run.messages.about(example.anomaly)
     start_ns, end_ns = min(one.start_ns for one in example.spans), max(one.end_ns for one in example.spans)
-    drawn = (
-        lamport(conversation, example.spans, example.faults or (), back, run.nodes, example.id)
-        if conversation
-        else None
-    )
-    return Surroundings(drawn, run.logs.around(start_ns, end_ns))
+    return Surroundings(diagram(run, example, back), run.logs.around(start_ns, end_ns))

@@ -47,6 +47,11 @@ def show(value: Any, chars_max: int = VALUE_CHARS_MAX) -> str:
     return clean(text, chars_max).replace("\n", "\\n").replace("\t", "\\t")
 
 
+def brief(text: str, chars_max: int) -> str:
+    """Formats a text like `show`, but marks a cut only with an ellipsis."""
+    return show(text[:chars_max], chars_max) + "…" * (len(text) > chars_max)
+
+
 def error_kind(error: Any) -> str:
     """Returns the key by which errors are grouped. Numbers are masked, so addresses and ids do not split a group."""
     match error:
@@ -156,6 +161,7 @@ def number(value: Any) -> str:
 
 FILTERS: dict[str, Callable[..., str]] = {
     "show": show,
+    "brief": brief,
     "seconds": seconds,
     "duration": duration,
     "percent": percent,

@@ -10,6 +10,7 @@ BUSYBOX=/opt/busybox-musl
 # A program on PATH, or a file pattern, and the Debian package that contains it.
 PACKAGES='
 chromium chromium
+tshark tshark
 ip iproute2
 nsenter util-linux
 nft nftables

@@ -34,6 +34,7 @@ _GROUPS = {
     "Examine a run": {
         "report": "Regenerate the report of a run.",
         "serve": "Browse runs, gates and campaigns in a web browser.",
+        "logs": "Print and search the timeline of a run: faults, log lines and messages.",
         "history": "Print the history of a run.",
         "check": "Check a finished run again, or any history file.",
         "replay": "Replay a run and compare the histories.",

@@ -18,12 +18,23 @@ from splitbrain.harness.cli.output import echo
     type=click.IntRange(min=1),
     help="Maximum operations in the HTML timeline; operations near violations are kept.  [default: 2000000]",
 )
-def command(run: Path, kind: str, embed_ops_max: int | None) -> None:
+@click.option(
+    "--embed-lines-max",
+    type=click.IntRange(min=1),
+    help="Maximum log lines and exchanges in the HTML timeline.  [default: 200000; a few hundred if the run passed]",
+)
+@click.option("--exchanges", is_flag=True, help="First replay a simulated run to its end, to record its exchanges.")
+def command(run: Path, kind: str, embed_ops_max: int | None, embed_lines_max: int | None, exchanges: bool) -> None:
     """Regenerate the report of RUN from the files in its directory, and print the report's path."""
     from splitbrain.harness.contracts import plugins
     from splitbrain.harness.running.run_directory import RunFolder
 
-    if embed_ops_max is not None and kind != "html":
-        raise click.UsageError(f"--embed-ops-max applies only to --kind html, not to {kind}")
-    options = {} if embed_ops_max is None else {"embed_ops_max": embed_ops_max}
+    limits = {"embed_ops_max": embed_ops_max, "embed_lines_max": embed_lines_max}
+    options = {name: limit for name, limit in limits.items() if limit is not None}
+    if options and kind != "html":
+        raise click.UsageError(f"--{next(iter(options)).replace('_', '-')} applies only to --kind html, not to {kind}")
+    if exchanges:
+        from splitbrain.harness.running.replay.violation_messages import record_exchanges
+
+        record_exchanges(RunFolder.find(run))
     echo(str(plugins.load("reports", kind)(RunFolder.find(run).path, **options)))

@@ -150,13 +150,15 @@ def needs_replay(outcome: Outcome) -> bool:
     """Returns whether a failed run should be replayed to capture the messages around its violations."""
     if outcome.history is None or outcome.verdict is not Verdict.FAIL:
         return False
+    if issubclass(outcome.experiment.cluster_class, SupervisedCluster):
+        return "quota" not in outcome.stats
     history = outcome.history
     has_operations = any(invocations_of(history, one) for claim in outcome.claims for one in claim.anomalies)
     return has_operations and violation_messages.can_retrace(outcome.experiment, outcome.claims)
 
 
 def explain(outcome: Outcome, progress: Progress | None = None) -> None:
-    """Replays a failed simulated run to write messages.jsonl, and regenerates the report.
+    """Replays a failed simulated run to record its messages, and regenerates the report.
 
     The replay takes at least as long as the run. If the replay fails, the error is logged and the files written by
     `keep` remain.
@@ -170,7 +172,7 @@ def explain(outcome: Outcome, progress: Progress | None = None) -> None:
         folder = outcome.folder
         limit_s = max(REPEATING_S_MIN, REPEATING_SHARE * outcome.stats.get("wall_s", 0.0))
         lines = violation_messages.retrace(
-            outcome.experiment, outcome.history, outcome.claims, folder.path.name, limit_s=limit_s
+            outcome.experiment, outcome.history, outcome.claims, folder.path.name, limit_s=limit_s, folder=folder
         )
         if lines:
             folder.write(folder.messages, "".join(lines))

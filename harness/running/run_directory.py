@@ -160,6 +160,19 @@ class RunFolder:
         return self.path / "messages.jsonl"
 
     @property
+    def output(self) -> Path:
+        """The lines that simulated programs wrote to their logs, with the time of each."""
+        return self.path / "output.tsv"
+
+    @property
+    def exchanges(self) -> Path:
+        return self.path / "exchanges.jsonl"
+
+    @property
+    def capture(self) -> Path:
+        return self.path / "traffic.pcapng"
+
+    @property
     def report(self) -> Path:
         return self.path / "report.html"
 

@@ -73,6 +73,7 @@ SMOKE = [
         marks=(needs("etcd"),),
     ),
     smoke("recorder", "memory # # # 0", "file # # # [1-9]", "read # # # [1-9]"),
+    smoke("timeline", "2,000 log lines: # MB", "opened in # s", marks=(pytest.mark.browser,)),
     smoke("report", "5,000 operations: # MB", "generated in # s", "opened in # s", marks=(pytest.mark.browser,)),
     smoke("seeds", "verdicts: {'pass': 1}", "wall: median # s"),
     smoke("serve", f"before indexing {LATENCY}", f"two concurrent searches {LATENCY}"),

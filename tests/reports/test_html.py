@@ -54,9 +54,10 @@ def test_a_passing_run_says_so_and_shows_its_evidence(passed: Element) -> None:
     assert passed.one("h1").text == "raft satisfied all 3 claims"
     assert headings(passed)[1:] == [
         "Run it again",
+        "Timeline",
         "Claims",
         "Over time",
-        "Timeline of every operation",
+        "The clients' operations, to scale",
         "Faults",
         "Availability by node",
         "Operations",
@@ -72,7 +73,9 @@ def test_a_failing_run_shows_the_violation_before_all_else(failed: Element) -> N
     assert headings(failed)[2] == "The violation"
     violation = failed.one("article", class_="violation")
     assert "had already been told ok for its write of 57" in violation.text
-    assert "Active faults: partition-2 (n1, n5 | n2, n3, n4)." in " ".join(violation.text.split())
+    active, earlier = (one.text for one in violation.one("div", class_="leads").all("ul"))
+    assert active.startswith("partition-2") and "Partition the network (n1, n5 | n2, n3, n4)" in active
+    assert earlier.startswith("partition-1")
     lanes = violation.one("table", class_="lanes")
     assert [" ".join(head.text.split()) for head in lanes.all("th", scope="col")] == [
         "Time", "process 100001 on n1", "process 100000 on n1", "process 100008 on n4", "process 100003 on n4",
@@ -128,7 +131,7 @@ def test_references_within_the_page_lead_somewhere(passed: Element, failed: Elem
         ids = [str(one.attributes["id"]) for one in page if "id" in one.attributes]
         assert len(ids) == len(set(ids))
         targets = [str(one.attributes["href"]) for one in page.all("a")]
-        assert targets and {target[1:] for target in targets} <= set(ids)
+        assert targets and {target[1:] for target in targets if "=" not in target} <= set(ids)
         for one in page:
             for name in ("aria-labelledby", "aria-describedby", "fill"):
                 for found in re.findall(r"url\(#(.+?)\)|^([\w-]+)$", one.attributes.get(name) or ""):
@@ -149,7 +152,7 @@ def test_tables_and_figures_can_be_read_aloud(passed: Element) -> None:
 
 def test_the_script_is_small_and_makes_no_code() -> None:
     [script] = [one.text for one in parse(report(failing())).all("script") if not one.attributes]
-    assert len(script.encode()) < 40 * 1024
+    assert len(script.encode()) < 60 * 1024
     assert not re.search(
         r"\beval\b|new Function|innerHTML|outerHTML|insertAdjacentHTML|document\.write|setAttribute\(.on", script
     )

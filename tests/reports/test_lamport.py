@@ -11,10 +11,8 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.judging.messages import MESSAGES_MAX, Conversation, Fate, Heard, Message
-from splitbrain.harness.running.run_directory import Epoch
 from splitbrain.reports.data import RunData
 from splitbrain.reports.html import report
-from splitbrain.reports.logs import Logs
 from tests.reports.markup import Element, parse
 from tests.reports.synthetic import failing, write_run
 
@@ -154,18 +152,6 @@ def test_a_file_of_messages_is_read_or_it_is_said_why_not(tmp_path: Path, object
     found = RunData.load(tmp_path / "run").messages
     assert why in found.why and bool(found.why) == bool(why)
     assert len(found.conversations) == (0 if why else 1)
-
-
-def test_what_the_nodes_wrote_meanwhile_stands_behind_the_violation(run: RunData, tmp_path: Path) -> None:
-    at_s = begin_ns(run) / 1e9
-    (tmp_path / "n1").mkdir()
-    (tmp_path / "n1" / "node.log").write_text(
-        f"1.000000 long before\n{at_s + 7:.6f} <b>now</b> \u202e\n", encoding="utf-8"
-    )
-    page = parse(report(dataclasses.replace(run, logs=Logs(tmp_path, Epoch(7_000_000_000, 0)))))
-    logs = page.one("details", class_="logs")
-    assert [cell.text for cell in logs.all("td")] == ["<b>now</b> \\u202e"]
-    assert logs.one("h4").text == "n1 node.log"
 
 
 def test_names_of_many_faults_do_not_overlap(run: RunData) -> None:

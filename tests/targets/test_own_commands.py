@@ -145,7 +145,7 @@ def test_a_program_that_exits_by_itself_fails_the_run(tmp_path: Path, cluster: s
 def test_a_program_that_cannot_restart_fails_the_run(tmp_path: Path) -> None:
     scripts = {"db": "mkdir lock && exec sleep 1000"}
     outcome = run(tmp_path, system("true", db="./db"), scripts, **fault("kill", 0.2, 0.3), time=1)
-    assert verdicts(outcome)["no-crash"] == "fail" and not needs_replay(outcome)
+    assert verdicts(outcome)["no-crash"] == "fail" and needs_replay(outcome)
     assert outcome.claims[-1].anomalies[0].message.startswith("db could not restart after kill-1")
 
 

@@ -37,7 +37,8 @@
 //! | `shortcuts` | If `false`, Go programs do not skip the reads and polls that would find no data. This affects only performance, except that shortcuts send consecutive output lines together. |
 //! | `split_input` | If `true`, a read of a Maelstrom program's standard input may return part of a line or several lines. |
 //! | `trace` | The path of a file in which every emulated system call is logged. |
-//! | `messages` | The path of a JSON Lines log of the messages between nodes. Sending logs `{"number", "ns", "from", "to", "source", "target", "fate", "end", "data"}`, where `data` is Latin-1 and `fate` is `sent`, `dropped` or `rejected`. Delivery logs `{"number", "ns", "fate"}`, where `fate` is `arrived`, or `refused` if the socket is closed. Dropped TCP data is delivered after the link heals. |
+//! | `messages` | The path of a JSON Lines log of the messages between nodes. Sending logs `{"number", "ns", "from", "to", "source", "target", "kind", "fate", "end", "data"}`, where `data` is Latin-1, `kind` is `open`, `accept`, `refuse`, `data`, `reset` or `datagram`, and `fate` is `sent`, `dropped`, `rejected`, or `forged` by a fault. Delivery logs `{"number", "ns", "fate"}`, where `fate` is `arrived`, or `refused` if the socket is closed. Dropped TCP data is delivered after the link heals. |
+//! | `output`, `log_files` | The path of a log of the nodes' output, with the time of each line; see `engine::world::output_log`. It covers the programs that have a `log_name`, and their writes to files whose paths end with one of `log_files`. |
 //! | `copy` | `{"at_ms": 12500, "folders": [["n1", "/to"], ...]}`: copies directories at the given virtual time. Source paths may be relative to `directory`. |
 //! | `cores` | `{"at_ms": 12500, "nodes": ["n1"], "directory": "/to"}`: writes a core file of each process of these nodes just after the given virtual time, lists the files in `cores.jsonl`, and kills the processes. |
 //!

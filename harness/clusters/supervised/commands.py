@@ -43,7 +43,7 @@ class Commands:
         description = self._processes.description(node, as_program(command, node.daemons[0]))
         if node.described.container is None and not description["argv"][0].startswith("/"):
             return Finished(NOT_FOUND, f"{command.argv[0]}: command not found")
-        description |= {"name": program, "log": str(output)}
+        description |= {"name": program, "log": str(output), "log_name": command.log and f"{command.log}.log"}
         try:
             async with asyncio.timeout(command.timeout_s):
                 finished = await self._run(name, description)

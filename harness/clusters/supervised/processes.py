@@ -149,6 +149,7 @@ class Processes:
             "name": node.program(daemon),
             **fields,
             "log": str(node.log(daemon)),
+            "log_name": node.log(daemon).name,
             **({"user": user[0], "group": user[1]} if user else {}),
         }
 

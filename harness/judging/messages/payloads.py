@@ -1,7 +1,7 @@
 """Best-effort decoding of network traffic between real programs: HTTP/1 with JSON, the Redis protocol, JSON lines.
 
-For any other payload, only the size is shown. Decoding is for display only, so a misidentified protocol cannot affect a
-verdict.
+For any other payload, the printable text is shown. Decoding is for display only, so a misidentified protocol cannot
+affect a verdict.
 """
 
 from __future__ import annotations
@@ -20,12 +20,20 @@ _BASE64 = frozenset({"key", "value", "range_end"})
 
 _LISTED_MAX = 100
 
+_PRINTABLE = re.compile(r"[ -~]{4,}")
+_WORDS_BYTES_MAX = 4096
+
 
 def decoded(data: bytes) -> dict[str, Any]:
     """Returns the payload as a JSON object. The field `type` holds a short description, such as an HTTP request
     line."""
     text = data[:BYTES_MAX].decode("latin-1")
-    return _http(text) or _redis(text) or _lines(text) or {"type": f"{len(data):,} bytes"}
+    return _http(text) or _redis(text) or _lines(text) or _words(text)
+
+
+def _words(text: str) -> dict[str, Any]:
+    words = _PRINTABLE.findall(text[:_WORDS_BYTES_MAX])
+    return {"type": " ".join(words)[:40] or "binary", "text": words} if words else {"type": "binary"}
 
 
 def _http(text: str) -> dict[str, Any] | None:

@@ -35,6 +35,10 @@ _COMMON = re.compile(
 _BEFORE, _AFTER = r"(?:(?<![A-Za-z0-9])|(?<=[-\\][a-z]))", r"(?![A-Za-z0-9])"
 """The boundaries of a word. A word may also follow an option such as `-p`, or an escape such as `\\n`."""
 
+_BEFORE_IN_DATA = rf"(?:{_BEFORE}|(?<=[\x00-\x08].))".encode()
+_AFTER_IN_DATA = rf"(?:{_AFTER}|(?=.[\x00-\x08]))".encode()
+"""The boundaries of a word in a binary protocol, where a length or a type byte may happen to be a letter."""
+
 _PARTS = re.compile(
     r"""^[ \t]*(?:export[ \t]+)?(?:["']?[\w.-]+["']?[ \t]*[=:](?![=/]|\r?$)[ \t]*)?["']?(.*?)["']?,?\r?$""",
     re.MULTILINE,
@@ -143,6 +147,17 @@ class Masks:
         """Returns whether bytes or a memory map contain the value of one of `names`. Words do not count."""
         wanted = (text for text in self._distinctive if re.split(r"\W", self._labels[text][2:])[0] in names)
         return any(data.find(os.fsencode(text)) >= 0 for text in wanted)
+
+    def find(self, data: bytes) -> list[tuple[int, int, bytes]]:
+        """Returns the start, the end and the mask of each secret in network traffic."""
+        present = {encoded: text for text in self._all if (encoded := os.fsencode(text)) in data}
+        if not present:
+            return []
+        pattern = b"|".join(
+            _BEFORE_IN_DATA + re.escape(encoded) + _AFTER_IN_DATA if _WORD.fullmatch(text) else re.escape(encoded)
+            for encoded, text in present.items()
+        )
+        return [(*found.span(), self._labels[present[found[0]]].encode()) for found in re.finditer(pattern, data)]
 
     def _encoded(self, text: str, *, words: bool = True, escape: bool = True) -> str:
         if not self._values:

@@ -40,6 +40,11 @@ RUN_FILES = (
     "simulation.json",
     "epoch.json",
     "messages.jsonl",
+    "output.tsv",
+    "exchanges.jsonl",
+    "traffic.pcapng",
+    "explanation.json",
+    "failure-rate.json",
     "trace.txt",
 )
 """The files to export from a run directory, in addition to the logs.

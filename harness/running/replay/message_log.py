@@ -15,8 +15,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.messages import Fate, Message, MessageRecorder, Topic, decoded
 from splitbrain.harness.node.wire import Malformed, decode
-
-CLIENT = "client"
+from splitbrain.harness.running.timeline.packets import CLIENT as CLIENT
 
 LINES = ":0"
 """The port that marks a program's standard output in the supervisor's message log."""
@@ -33,8 +32,10 @@ class Repetition:
     epoch_ns: int
 
 
-def hear(repeated: Repetition, tap: MessageRecorder, history: History, end_ns: int, workload: str) -> None:
-    """Passes the messages of a replay to `tap`, stopping at `end_ns`."""
+def hear(
+    repeated: Repetition, tap: MessageRecorder, history: History, end_ns: int, workload: str, start_ns: int = 0
+) -> None:
+    """Passes the messages of a replay to `tap`, from `start_ns` to `end_ns`."""
     tap.epoch_ns = repeated.epoch_ns
     calls, cuts = _Calls(history, end_ns, workload), _Cuts.of(history)
     in_flight: dict[int, Message] = {}
@@ -50,7 +51,7 @@ def hear(repeated: Repetition, tap: MessageRecorder, history: History, end_ns: i
                 if message := in_flight.pop(entry["number"], None):
                     tap.ended(message, entry["ns"], _ARRIVALS[entry["fate"]])
                 continue
-            if at_ns < 0 or not entry["data"]:
+            if at_ns < start_ns or not entry["data"]:
                 continue
             entry = _with_names(entry)
             body = decoded(entry["data"].encode("latin-1"))

@@ -34,6 +34,7 @@ from splitbrain.harness.running.replay import cores
 from splitbrain.harness.running.replay.message_log import Repetition, hear, with_qualified_keys
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised.launcher import simulate
+from splitbrain.harness.running.timeline import packets
 
 AFTER_NS = 2_000_000_000
 """At the end of a replay, the programs get this much extra virtual time to flush their logs."""
@@ -143,18 +144,21 @@ class Listener(_Until, Generic[Recorder]):
 class Overhearing:
     """A replayer that passes the messages of real programs to `tap`. The replay stops after the last scene.
 
-    A scene is the part of a run that surrounds one violation.
+    A scene is the part of a run that surrounds one violation. If `end_ns` is later, the replay continues until then.
+    `traffic` then holds all packets of the replay.
     """
 
-    def __init__(self, scenes: Sequence[Scene], experiment: Experiment, limit_s: float) -> None:
+    def __init__(self, scenes: Sequence[Scene], experiment: Experiment, limit_s: float, end_ns: int = 0) -> None:
         self.tap = Tap(
             [replace(scene, topic=with_qualified_keys(scene.topic, experiment.plan.workload.name)) for scene in scenes],
             caller=lambda: None,
             hide=experiment.confidential.hide,
         )
         self._experiment = experiment
-        self._end_ns = max(scene.end_ns for scene in scenes)
+        self._scenes = scenes
+        self._end_ns = max([end_ns, *(scene.end_ns for scene in scenes)])
         self._until_s = time.monotonic() + limit_s
+        self.traffic = packets.Traffic((), 0, self._end_ns)
 
     def follow(self, history: History, run_id: str) -> bool:
         """Replays the run and returns whether the replay matched `history`. Raises the errors of `repeat`."""
@@ -163,7 +167,11 @@ class Overhearing:
             run.path.mkdir()
             repeated = repeat(self._experiment, history, run, self._end_ns, until_s=self._until_s)
             if repeated:
-                hear(repeated, self.tap, history, self._end_ns, self._experiment.plan.workload.name)
+                masks = self._experiment.confidential.masks
+                self.traffic = packets.read(repeated.messages, repeated.epoch_ns, self._end_ns, masks)
+            if repeated and self._scenes:
+                start_ns, end_ns = min(one.start_ns for one in self._scenes), max(one.end_ns for one in self._scenes)
+                hear(repeated, self.tap, history, end_ns, self._experiment.plan.workload.name, start_ns)
         return repeated is not None
 
 

@@ -3,8 +3,9 @@
 The simulator does not store messages: a run sends hundreds of thousands per minute, most runs pass, and the relevant
 messages are known only after the history is judged. A ring buffer would slow every run, and would usually overwrite the
 relevant messages before the violation is found. A simulated run is deterministic, so a failed run is instead replayed
-with recording enabled, up to the last violation to be shown (`harness.judging.messages`). The replay roughly doubles
-the time of a failed run and costs a passing run nothing.
+with recording enabled, up to the last violation to be shown. The replay roughly doubles the time of a failed run and
+costs a passing run nothing. It yields the messages for the diagrams (`harness.judging.messages`), and the exchanges and
+the capture for the timeline (`harness.running.timeline`).
 
 The history of the replay must match the original byte for byte. If the histories differ, an explanation is stored
 instead of the messages.
@@ -12,52 +13,103 @@ instead of the messages.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from typing import Protocol
 
+from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.cluster import SupervisedCluster
-from splitbrain.harness.contracts.errors import SplitbrainError
+from splitbrain.harness.contracts.errors import ClusterError, SplitbrainError, Unsupported, UsageError
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.observations import COMMAND
 from splitbrain.harness.judging.judge import Judged, violations
 from splitbrain.harness.judging.messages import SCENES_MAX, Scene, Tap, Tapped, lines
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.judging.witness import invocations_of
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
+from splitbrain.harness.running.replay.recording import KeepingTap, save_traffic
 from splitbrain.harness.running.replay.replayers import Listener, Overhearing
+from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.harness.running.timeline import exchanges
+from splitbrain.harness.running.timeline.history_entries import moment_ns
+
+_DIVERGED = "the replay diverged from the recorded run, so its messages are unknown"
+
+_AFTER_NS = 1_000_000_000
+"""The exchanges are recorded until this long after the last violation."""
 
 
 def can_retrace(experiment: Experiment, claims: Sequence[Judged]) -> bool:
     """Returns whether a replay can capture messages for the run's violations.
 
-    The result is true if the cluster can record messages and at least one violation refers to operations.
+    A store that is a Python class needs a violation that refers to operations.
     """
-    shows_messages = issubclass(experiment.cluster_class, Tapped | SupervisedCluster)
-    return shows_messages and any(anomaly.ops for _, anomaly in violations(claims)[:SCENES_MAX])
+    has_operations = any(anomaly.ops for _, anomaly in violations(claims)[:SCENES_MAX])
+    kind = experiment.cluster_class
+    return issubclass(kind, SupervisedCluster) or (issubclass(kind, Tapped) and has_operations)
+
+
+def has_diagram(history: History, anomaly: Anomaly) -> bool:
+    """Returns whether the messages during a violation's operations are worth drawing.
+
+    A test command only observes damage that was done earlier, so its own messages explain nothing.
+    """
+    return any(history[row].f != COMMAND for row in invocations_of(history, anomaly))
 
 
 def retrace(
-    experiment: Experiment, history: History, claims: Sequence[Judged], run_id: str, *, limit_s: float
+    experiment: Experiment,
+    history: History,
+    claims: Sequence[Judged],
+    run_id: str,
+    *,
+    limit_s: float,
+    folder: RunFolder | None = None,
 ) -> list[str]:
-    """Replays a run and returns the lines of messages.jsonl for its violations.
+    """Replays a run and returns the lines of messages.jsonl. Writes the exchanges and the capture to `folder`.
 
-    Returns no lines if no violation refers to operations or the cluster cannot record messages. Abandons the replay
-    after `limit_s` seconds of real time.
+    The replay ends after the last violation. It is abandoned after `limit_s` seconds of
+    real time. Returns no lines if there is nothing to record.
     """
-    if not can_retrace(experiment, claims):
+    anomalies = [anomaly for _, anomaly in violations(claims)[:SCENES_MAX]]
+    scenes = [scene for one in anomalies if has_diagram(history, one) and (scene := Scene.of(history, one))]
+    if not can_retrace(experiment, claims) or not (scenes or folder):
         return []
-    scenes = [Scene.of(history, anomaly) for _, anomaly in violations(claims)[:SCENES_MAX]]
-    found = [scene for scene in scenes if scene is not None]
-    if not found:
-        return []
+    end_ns = last_ns = history.column("time")[-1]
+    if anomalies:
+        end_ns = min(last_ns, max(moment_ns(history, one) for one in anomalies) + _AFTER_NS)
     try:
-        again = resolve(experiment.plan)
-        follower = _follower(found, again, limit_s)
-        repeated = follower.follow(history, run_id)
+        follower = _follower(scenes, resolve(experiment.plan), limit_s, end_ns if folder else 0)
+        why = "" if follower.follow(history, run_id) else _DIVERGED
     except TimeoutError:
-        return list(lines([], f"the replay timed out after {limit_s:.0f} s"))
+        why = f"the replay timed out after {limit_s:.0f} s"
     except (SplitbrainError, OSError) as problem:
-        return list(lines([], f"the run could not be replayed: {experiment.confidential.hide(str(problem))}"))
-    if not repeated:
-        return list(lines([], "the replay diverged from the recorded run, so its messages are unknown"))
+        why = f"the run could not be replayed: {experiment.confidential.hide(str(problem))}"
+    if why:
+        if folder:
+            exchanges.write(folder, [], [f"The exchanges are not shown: {why}."])
+        return list(lines([], why))
+    if folder:
+        save_traffic(folder, follower, experiment, last_ns)
     return list(lines(follower.tap.kept()))
+
+
+def record_exchanges(run: RunFolder) -> None:
+    """Replays a stored run to its end, whatever its verdict, and writes its exchanges and its capture.
+
+    Raises `Unsupported` for a run on a real cluster, and `ClusterError` if the replay diverges.
+    """
+    experiment = resolve(plan_file.to_repeat(run))
+    if not issubclass(experiment.cluster_class, Tapped | SupervisedCluster):
+        raise Unsupported(f"exchanges are recorded only in the simulator, not on {experiment.plan.cluster.name}")
+    admit(experiment)
+    if not len(history := History.read(run.history)):
+        raise UsageError(f"{run.path} cannot be replayed: its history is empty")
+    last_ns = history.column("time")[-1]
+    follower = _follower((), experiment, math.inf, last_ns)
+    if not follower.follow(history, run.path.name):
+        raise ClusterError(f"{_DIVERGED}; `splitbrain replay` shows where and why")
+    save_traffic(run, follower, experiment, last_ns)
 
 
 class Follower(Protocol):
@@ -70,8 +122,10 @@ class Follower(Protocol):
         ...
 
 
-def _follower(scenes: Sequence[Scene], experiment: Experiment, limit_s: float) -> Follower:
-    if not issubclass(experiment.cluster_class, SupervisedCluster):
-        tap = Tap(scenes, caller=lambda: None, hide=experiment.confidential.hide)
-        return Listener(tap, max(scene.end_ns for scene in scenes), experiment, limit_s)
-    return Overhearing(scenes, experiment, limit_s)
+def _follower(
+    scenes: Sequence[Scene], experiment: Experiment, limit_s: float, end_ns: int
+) -> Overhearing | Listener[KeepingTap]:
+    if issubclass(experiment.cluster_class, SupervisedCluster):
+        return Overhearing(scenes, experiment, limit_s, end_ns)
+    end_ns = max([end_ns, *(scene.end_ns for scene in scenes)])
+    return Listener(KeepingTap(scenes, end_ns, experiment.confidential.hide), end_ns, experiment, limit_s)

@@ -31,6 +31,7 @@ from splitbrain.harness.running.execution.probes import bound_s
 from splitbrain.harness.running.planning import target_paths
 from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.planning.inputs import Inputs
+from splitbrain.harness.running.planning.masks import rewrite
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised import events, inner_harness, recorded_layout
 from splitbrain.harness.running.supervised.node_files import NodeFiles
@@ -87,7 +88,9 @@ def simulate(
             inputs.write(run)
             began_ns = time.time_ns()
             monitor = Monitor(home, configuration, experiment.plan.quotas_of_run)
-            with Supervisor(home, {**configuration, **settings}) as supervisor:
+            output = home / run.output.name
+            logged = {"output": str(output), "log_files": list(getattr(ready.target, "log_files", ()))}
+            with Supervisor(home, {**configuration, **logged, **settings}) as supervisor:
                 while not supervisor.wait(POLL_S):
                     reader.look()
                     monitor.check()
@@ -96,6 +99,8 @@ def simulate(
                 reader.output = _output(home)
                 report = supervisor.report()
             monitor.finish()
+            with suppress(OSError):  # the timeline then falls back on the logs' own timestamps
+                rewrite(output, run.output, experiment.confidential.hide)
         except BaseException:
             with undisturbed(), suppress(OSError):
                 collect_logs(home, run.logs)

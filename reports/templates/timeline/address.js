@@ -24,10 +24,10 @@ function follow(timeline) {
   section.scrollIntoView();
 }
 
-// Adds a link from each violation's section to its place in the timeline.
+// Adds a link from each violation's section to its place in the lanes.
 function linkViolations(ops) {
   ops.violations.forEach((one, number) => {
     const place = one.anchor && document.getElementById(one.anchor);
-    if (place) place.querySelector("header").append(make("a", { href: `#violation=${number + 1}`, className: "in-timeline", textContent: "See it in the timeline" }));
+    if (place) place.querySelector("header").append(make("a", { href: `#violation=${number + 1}`, className: "in-timeline", textContent: "See it among all operations" }));
   });
 }

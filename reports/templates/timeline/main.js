@@ -221,12 +221,12 @@ class Timeline {
   }
 }
 
+const operationsRead = globalThis.DecompressionStream && readOperations(document.getElementById("operations-block"));
+
 (async () => {
-  const [section, element] = ["timeline", "operations-block"].map((id) => document.getElementById(id));
-  if (!globalThis.DecompressionStream) return;
-  const ops = await readOperations(element);
-  if (!ops.count) return;
-  const timeline = new Timeline(section, ops);
+  const ops = await operationsRead;
+  if (!ops?.count) return;
+  const timeline = new Timeline(document.getElementById("timeline"), ops);
   linkViolations(ops);
   addEventListener("hashchange", () => follow(timeline));
   follow(timeline);

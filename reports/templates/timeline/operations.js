@@ -2,7 +2,7 @@
 const OUTCOMES = { ok: "ok", refused: "refused", fail: "failed", info: "indeterminate", open: "no response" };
 
 // Decodes the format described in `reports/packing.py`.
-async function readOperations(element) {
+async function unpack(element) {
   const text = atob(element.textContent.trim());
   const packed = new Uint8Array(text.length);
   for (let i = 0; i < text.length; i += 1) packed[i] = text.charCodeAt(i);
@@ -10,7 +10,12 @@ async function readOperations(element) {
   const bytes = new Uint8Array(await new Response(stream).arrayBuffer());
   const length = new DataView(bytes.buffer).getUint32(0, true);
   const head = JSON.parse(new TextDecoder().decode(bytes.subarray(4, 4 + length)));
-  const columns = head.columns.map((name, place) => [name, column(bytes, 4 + length + 4 * place * head.ops, head.ops)]);
+  return { head, bytes: bytes.subarray(4 + length) };
+}
+
+async function readOperations(element) {
+  const { head, bytes } = await unpack(element);
+  const columns = head.columns.map((name, place) => [name, column(bytes, 4 * place * head.ops, head.ops)]);
   return new Operations(head, Object.fromEntries(columns));
 }
 

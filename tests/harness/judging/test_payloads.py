@@ -27,11 +27,11 @@ JSON = b"Content-Type: application/json\r\n\r\n"
         (b"$-1\r\n", {"type": "reply", "value": None}),
         (b":3\r\n", {"type": "reply", "value": 3}),
         (b"-ERR no\r\n", {"type": "reply", "value": "ERR no"}),
-        (b"*2\r\n$3\r\nSET\r\n$9\r\na\r\n", {"type": "20 bytes"}),
+        (b"*2\r\n$3\r\nSET\r\n$9\r\nkey-7\r\n", {"type": "key-7", "text": ["key-7"]}),
         (b'{"src":"c1","dest":"n1","body":{"type":"read","key":7}}\n', {"type": "read", "key": 7}),
         (b'["read",7,null]\n', {"type": "JSON", "value": ["read", 7, None]}),
-        (b"\x00\x00\x04\x08" * 300, {"type": "1,200 bytes"}),
-        (b"", {"type": "0 bytes"}),
+        (b"\x00\x00\x04\x08" * 300, {"type": "binary"}),
+        (b"", {"type": "binary"}),
     ],
 )
 def test_payloads_are_read_where_they_can_be(data: bytes, read: dict[str, Any]) -> None:

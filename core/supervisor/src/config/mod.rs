@@ -45,6 +45,9 @@ pub struct Config {
     pub split_input: bool,
     pub trace: Option<String>,
     pub messages: Option<String>,
+    pub output: Option<String>,
+    /// The relative paths of further files whose lines belong in the output log.
+    pub log_files: Vec<String>,
     pub copy: Option<Snapshot>,
     pub cores: Option<Cores>,
 }
@@ -96,6 +99,7 @@ pub struct Program {
     pub directory: String,
     /// The path of the log file. If empty, output goes to the supervisor's own output.
     pub log: String,
+    pub log_name: Option<String>,
     /// The user ID that the program sees.
     pub user: Option<u32>,
     pub group: Option<u32>,
@@ -133,6 +137,8 @@ impl Config {
             split_input: value["split_input"] == true,
             trace: value["trace"].as_str().map(String::from),
             messages: value["messages"].as_str().map(String::from),
+            output: value["output"].as_str().map(String::from),
+            log_files: texts(&value, "log_files")?,
             copy: Snapshot::read(&value["copy"])?,
             cores: value.get("cores").map(Cores::read).transpose()?,
             directory,
@@ -264,7 +270,8 @@ impl Program {
         };
         let (user, group) = (id("user")?, id("group")?);
         let is_maelstrom = value["talks"] == true;
-        Ok(Program { node: required_text(value, "node")?, name, argv, env, directory, log, user, group, is_maelstrom })
+        let (node, log_name) = (required_text(value, "node")?, value["log_name"].as_str().map(String::from));
+        Ok(Program { node, name, argv, env, directory, log, log_name, user, group, is_maelstrom })
     }
 }
 

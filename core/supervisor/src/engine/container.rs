@@ -108,9 +108,10 @@ impl Engine {
     /// Replaces the caller's standard output and standard error with pipes that lead to its log.
     pub(super) fn attach_log(&mut self, c: Caller) -> Answer {
         for number in [1, 2] {
-            let log = File::options().append(true).open(&self.programs[&self.processes[c.process].program].log);
+            let program = &self.programs[&self.processes[c.process].program];
+            let log = File::options().append(true).open(&program.log).map_err(|_| EIO)?;
             let mut pipe = Pipe::new(None);
-            (pipe.log, pipe.readers.open) = (Some(log.map_err(|_| EIO)?), 1);
+            (pipe.log, pipe.readers.open) = (Some((log, program.name.clone())), 1);
             let pipe = self.world.add_pipe(pipe);
             let end = self.world.open_pipe(pipe, false, true, false);
             self.install_descriptor(c, end, Place { number: Some(number), ..Place::default() })?;

@@ -127,6 +127,7 @@ impl Engine {
         (dead.is_alive, dead.status, dead.timers) = (false, status, Default::default());
         let (pid, parent, descriptors) = (dead.pid, dead.parent, std::mem::take(&mut dead.descriptors));
         self.pids.remove(&pid);
+        self.log_exit(process);
         self.free_hint_pages(hints);
         for descriptor in descriptors.values() {
             self.world.release(descriptor.object);

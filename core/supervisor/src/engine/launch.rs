@@ -35,6 +35,7 @@ impl Engine {
             environment: described.env,
             directory: described.directory,
             log: described.log,
+            log_name: described.log_name,
             ids: (!self.is_outside(node)).then_some((user, described.group.unwrap_or(user))),
             is_maelstrom: described.is_maelstrom,
         })
@@ -46,6 +47,7 @@ impl Engine {
         if program.is_maelstrom {
             self.world.add_maelstrom_stdio(program.node);
         }
+        self.log_start(&program);
         self.to_launch.push_back(program.name.clone());
         self.programs.insert(program.name.clone(), program);
         self.retry_call(self.zygote.pid);

@@ -24,6 +24,7 @@ mod inputs;
 mod isolation;
 mod kernel;
 mod launch;
+mod output;
 mod random;
 mod record;
 mod reseed;

@@ -11,6 +11,7 @@ use super::tracer::channel::{Channel, WakingSignal};
 use super::tracer::{watchdog, Tracer};
 use super::world::event_queue::Event;
 use super::world::links::{Latency, Links};
+use super::world::output_log::OutputLog;
 use super::world::{Node, World};
 use super::{isolation, Ending, Engine};
 use crate::config::Config;
@@ -99,6 +100,10 @@ impl Engine {
         if let Some(path) = &engine.config.messages {
             engine.world.messages =
                 Some(BufWriter::new(File::create(path).map_err(text("cannot create the message log"))?));
+        }
+        if let Some(path) = &engine.config.output {
+            let log = OutputLog::create(path, engine.config.epoch_s * 1_000_000_000);
+            engine.world.output = Some(log.map_err(text("cannot create the output log"))?);
         }
         let Config { split_input, seed, .. } = engine.config;
         engine.world.maelstrom.split_input = split_input.then(|| Random::stream(seed, INPUT_STREAM));
@@ -189,6 +194,9 @@ impl Engine {
 
     /// Kills all remaining processes and waits for them to exit.
     pub(super) fn end(mut self) {
+        if let Some(log) = self.world.output.take() {
+            log.close(self.clock.now());
+        }
         // Kill the zygote last: without a PID namespace, its children would outlive it.
         for process in (0..self.processes.len()).rev() {
             if self.processes[process].is_alive {

@@ -220,7 +220,11 @@ do("cut", fault="f", links=[["harness", "n1"]]); link.write(b"lost")
     simulation.run();
     let written = folder.read("messages");
     let all = written.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON"));
-    let (lines, arrivals): (Vec<_>, Vec<_>) = all.partition(|line| line["data"].as_str().is_some());
+    let (mut lines, mut arrivals): (Vec<_>, Vec<_>) = all.partition(|line| line["data"].as_str().is_some());
+    let first_data = lines.iter().position(|line| line["kind"] == "data").expect("data");
+    let handshake: Vec<_> = lines.drain(..first_data).collect();
+    assert_eq!([&handshake[first_data - 2]["kind"], &handshake[first_data - 1]["kind"]], ["open", "accept"]);
+    arrivals.retain(|arrival| handshake.iter().all(|line| line["number"] != arrival["number"]));
     let seen: Vec<_> =
         lines.iter().map(|l| ["from", "to", "fate", "data"].map(|n| l[n].as_str().unwrap_or(""))).collect();
     assert_eq!(seen[0], ["harness", "n1", "sent", "\u{ff}\n"]);

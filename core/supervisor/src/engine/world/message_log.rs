@@ -18,23 +18,26 @@ fn place((ip, port): Address) -> String {
 
 impl World {
     /// Logs the sending of a packet, and returns the packet's number in the log. `fate` is `sent`, `dropped` or
-    /// `rejected`. Logs nothing and returns 0 if the packet carries no data or logging is off.
+    /// `rejected`. Logs nothing and returns 0 if logging is off or the packet's socket is gone.
     pub fn log_message(&mut self, link: Link, packet: &Packet, fate: &str) -> u64 {
-        let (from, to, bytes, ends) = match packet {
-            _ if self.messages.is_none() => return 0,
-            Packet::Data(Segment { from, bytes, is_end, .. }) => match self.find_stream(*from) {
-                Some(stream) => (stream.socket.local, stream.remote, &bytes[..], *is_end),
-                None => return 0,
-            },
-            Packet::Reset { socket } => match self.find_stream(*socket) {
-                Some(stream) => (stream.remote, stream.socket.local, &[][..], true),
-                None => return 0,
-            },
-            Packet::Datagram(Datagram { from, to, bytes, .. }) => (*from, *to, &bytes[..], false),
-            _ => return 0,
+        self.log_packet(link, packet, fate, self.links.messages).unwrap_or(0)
+    }
+
+    fn log_packet(&mut self, link: Link, packet: &Packet, fate: &str, number: u64) -> Option<u64> {
+        self.messages.as_ref()?;
+        let leaving = |socket: &usize| self.find_stream(*socket).map(|stream| (stream.socket.local, stream.remote));
+        let reaching = |socket| leaving(socket).map(|(local, remote)| (remote, local));
+        let (kind, (from, to), bytes, ends) = match packet {
+            Packet::Open { socket, .. } => ("open", leaving(socket)?, &[][..], false),
+            Packet::Opened { socket, .. } => ("accept", reaching(socket)?, &[][..], false),
+            Packet::Refused { socket } => ("refuse", reaching(socket)?, &[][..], true),
+            Packet::Data(Segment { from, bytes, is_end, .. }) => ("data", leaving(from)?, &bytes[..], *is_end),
+            Packet::Reset { socket } => ("reset", reaching(socket)?, &[][..], true),
+            Packet::Datagram(Datagram { from, to, bytes, .. }) => ("datagram", (*from, *to), &bytes[..], false),
+            _ => return None,
         };
-        let Some(file) = &mut self.messages else { return 0 };
-        let number = self.links.messages;
+        // The harness's commands are not traffic between nodes.
+        let file = self.messages.as_mut().filter(|_| from != self.control)?;
         let line = json!({
             "number": number,
             "ns": self.clock.now() - START,
@@ -42,6 +45,7 @@ impl World {
             "to": self.nodes[link.1].name,
             "source": place(from),
             "target": place(to),
+            "kind": kind,
             "fate": fate,
             "end": ends,
             // Encode the bytes as Latin-1, one character each.
@@ -49,11 +53,20 @@ impl World {
         });
         // A failure to write the log must not end the run.
         let _ = writeln!(file, "{line}");
-        number
+        Some(number)
     }
 
     /// Logs the arrival of a packet, and whether its destination socket still exists.
+    ///
+    /// A reset or refusal that a fault has forged was never sent. It is logged now, with the fate `forged`.
     pub fn log_arrival(&mut self, message: &Message) {
+        if message.number == 0 {
+            if let Packet::Reset { socket } | Packet::Refused { socket } = message.packet {
+                let link = self.find_stream(socket).map(|stream| (stream.tcp.remote_node, stream.socket.node));
+                link.and_then(|link| self.log_packet(link, &message.packet, "forged", 0));
+            }
+            return;
+        }
         let is_taken = match message.packet {
             Packet::Data(Segment { to, .. }) => self.find(to).is_some(),
             _ => true,

@@ -21,6 +21,7 @@ mod name_server;
 mod network_files;
 pub mod object;
 pub mod options;
+pub mod output_log;
 pub mod pipe;
 pub mod ports;
 pub mod socket;
@@ -67,6 +68,7 @@ pub struct World {
     /// the sequence number of that thread's wait.
     pub woken: Vec<(i32, u64)>,
     pub messages: Option<message_log::Messages>,
+    pub output: Option<output_log::OutputLog>,
     /// The objects that are inotify instances.
     pub file_watches: Vec<usize>,
     /// The objects that are sides of pseudo-terminals.
@@ -90,6 +92,7 @@ impl World {
             control,
             woken: vec![],
             messages: None,
+            output: None,
             file_watches: vec![],
             terminals: vec![],
             maelstrom: Router::default(),

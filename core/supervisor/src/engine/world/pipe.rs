@@ -32,8 +32,9 @@ pub struct Pipe {
     pub is_line_limited: bool,
     /// The node whose Maelstrom output this pipe carries. The supervisor consumes such data immediately.
     pub output_of: Option<usize>,
-    /// The log to which the pipe leads, if it is the output of a container. The supervisor writes it immediately.
-    pub log: Option<File>,
+    /// The log to which the pipe leads, if it is the output of a container, and the name of the program. The supervisor
+    /// writes the log immediately.
+    pub log: Option<(File, String)>,
 }
 
 impl Pipe {
@@ -172,8 +173,12 @@ impl World {
         if let Some(node) = pipe.output_of {
             return self.handle_output(node, bytes);
         }
-        if let Some(log) = &mut pipe.log {
-            return drop(log.write_all(bytes));
+        if let Some((log, program)) = &mut pipe.log {
+            let (_, program) = (log.write_all(bytes), program.clone());
+            if let Some(output) = &mut self.output {
+                output.write(self.clock.now(), &program, bytes);
+            }
+            return;
         }
         pipe.data.extend(bytes);
         self.notify_ends(object, |end| end.reads);

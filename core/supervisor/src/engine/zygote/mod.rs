@@ -99,6 +99,8 @@ pub struct Program {
     pub directory: String,
     /// The host path of the log file. If empty, output goes to the supervisor's own output.
     pub log: String,
+    /// The name under which the output log records the program's output, if it does.
+    pub log_name: Option<String>,
     /// The user and group IDs that the program sees. If this field is `None`, the program keeps the supervisor's IDs
     /// and privileges.
     pub ids: Option<(u32, u32)>,

@@ -75,7 +75,11 @@ impl Engine {
             _ => self.buffers(c, a[1], a[2]),
         };
         let flags = if c.number == SYS_pwritev2 { a[5] as i32 } else { 0 };
-        self.let_kernel_write(c, &file, Write::of(a[0] as i32, offset, buffers, flags))
+        let outcome = self.let_kernel_write(c, &file, Write::of(a[0] as i32, offset, buffers.clone(), flags))?;
+        if matches!(outcome, Kernel) {
+            self.log_write(c, &file, &buffers);
+        }
+        Ok(outcome)
     }
     /// Prepares a write of at most `length` bytes to `descriptor`. Returns `Kernel` if the write may proceed.
     ///

@@ -212,9 +212,7 @@ impl World {
             self.lose(&message.packet);
             return self.stall(message);
         }
-        if message.number > 0 {
-            self.log_arrival(&message);
-        }
+        self.log_arrival(&message);
         match message.packet {
             Packet::Open { socket, to } => self.open(link, socket, to),
             Packet::Opened { socket, peer } => self.opened(link, socket, peer),

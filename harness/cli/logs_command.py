@@ -1,0 +1,116 @@
+"""The `splitbrain logs` command."""
+
+from __future__ import annotations
+
+import json
+import math
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from splitbrain.harness.cli import output
+from splitbrain.harness.cli.completion import runs
+from splitbrain.harness.cli.options import json_option
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.foreign_text import printable
+from splitbrain.harness.contracts.suggestions import no_such
+from splitbrain.harness.contracts.units import duration_s
+
+if TYPE_CHECKING:
+    from splitbrain.harness.running.timeline.entries import Entry
+
+
+@click.command("logs")
+@click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
+@click.option("--search", "query", default="", help='Words that must all occur: 57 "a phrase" this|that -without.')
+@click.option("--node", "nodes", multiple=True, help="Show only these nodes, separated by commas.")
+@click.option(
+    "--kind",
+    "kinds",
+    multiple=True,
+    help="Show only these kinds: violation, phase, fault, program, assertion, operation, exchange, log.",
+)
+@click.option("--errors", is_flag=True, help="Show only errors, warnings, and failed operations and exchanges.")
+@click.option("--since", metavar="TIME", help="Start at this time, such as 12.5s. The load begins at 0.")
+@click.option("--until", metavar="TIME", help="Stop at this time.")
+@json_option
+def command(
+    run: Path,
+    query: str,
+    nodes: Sequence[str],
+    kinds: Sequence[str],
+    errors: bool,
+    since: str | None,
+    until: str | None,
+    as_json: bool,
+) -> None:
+    """Print the timeline of RUN: faults, exits, operations, assertions, log lines and exchanges, on one clock.
+
+    \b
+    Examples:
+      splitbrain logs RUN --errors
+      splitbrain logs RUN --search order-57
+      splitbrain logs RUN --node api-1,db --kind log,exchange --since 12s --until 13s
+    """
+    from splitbrain.harness.running.run_directory import RunFolder
+    from splitbrain.harness.running.timeline import assembly, search
+    from splitbrain.harness.running.timeline.entries import KINDS, OPERATION
+
+    wanted_kinds = _chosen("kind", kinds, KINDS)
+    start_ns, end_ns = _time_ns(since, -math.inf), _time_ns(until, math.inf)
+    folder = RunFolder.find(run)
+    timeline = assembly.load(folder, clients=not wanted_kinds or OPERATION in wanted_kinds)
+    entries: Iterable[Entry] = timeline.entries
+    if wanted_nodes := _chosen("node", nodes, assembly.node_names(folder, timeline) if nodes else ()):
+        entries = (one for one in entries if not wanted_nodes.isdisjoint((*one.node.split(", "), one.peer)))
+    if wanted_kinds:
+        entries = (one for one in entries if one.kind in wanted_kinds)
+    if since or until:
+        entries = (one for one in entries if one.time_ns is not None and start_ns <= one.time_ns <= end_ns)
+    if query.strip():
+        entries = filter(search.matcher(query), entries)
+    if errors:
+        entries = filter(search.looks_like_error, entries)
+    _write(_as_json(entries, timeline.notes) if as_json else map(_line, entries))
+    for note in () if as_json else timeline.notes:
+        output.echo(f"note: {note}", err=True)
+
+
+def _chosen(noun: str, given: Sequence[str], known: Sequence[str]) -> set[str]:
+    names = [name.strip() for one in given for name in one.split(",") if name.strip()]
+    if unknown := [name for name in names if name not in known]:
+        raise UsageError(no_such(noun, unknown[0], known))
+    return set(names)
+
+
+def _time_ns(text: str | None, default: float) -> float:
+    if text is None:
+        return default
+    return duration_s(text.removeprefix("-")) * (-1e9 if text.startswith("-") else 1e9)
+
+
+def _line(entry: Entry) -> str:
+    time = "?" if entry.time_ns is None else f"{entry.time_ns / 1e9:.6f}"
+    who = f"{entry.node} -> {entry.peer}" if entry.peer else entry.node
+    label = " ".join(filter(None, (who, entry.source and f"[{entry.source}]")))
+    text = (
+        entry.text + (f"  => {entry.reply}" if entry.reply else "") + (f"  ({entry.outcome})" if entry.outcome else "")
+    )
+    return printable(f"{time:>11} {entry.kind:<9} {label}  {text}", keep="\t") + "\n"
+
+
+def _as_json(entries: Iterable[Entry], notes: Sequence[str]) -> Iterator[str]:
+    yield f'{{"notes": {printable(json.dumps(notes))}, "entries": ['
+    for place, entry in enumerate(entries):
+        yield f"{',' if place else ''}\n{printable(json.dumps(entry.to_json()))}"
+    yield "\n]}\n"
+
+
+def _write(parts: Iterator[str]) -> None:
+    while not output.unread() and (text := "".join(islice(parts, 1000))):
+        sys.stdout.write(text)
+    sys.stdout.flush()

@@ -1,0 +1,11 @@
+"""The timeline of a run: everything that happened, on the history's clock. The report and `splitbrain logs` show it.
+
+entries.py          an entry, and the text that shows binary data
+assembly.py         collects and orders the entries of a run directory
+history_entries.py  phases, faults, operations, assertions and violations
+log_lines.py        log lines, and the starts and exits of programs
+search.py           the search syntax, and the recognition of errors
+packets.py          reads the traffic of a replay, and masks its secrets
+exchanges.py        pairs requests with replies, and stores them
+pcapng.py           writes the traffic as a capture
+"""

@@ -1,0 +1,154 @@
+"""The data of a report's timeline, and a summary of the errors in it.
+
+The page embeds a limited number of entries. Above the limit, it keeps the entries nearest to the violations, and the
+first entries of each shape, so that a flood of similar lines does not crowd out a rare one. The clients' operations
+come from `reports.operations`.
+"""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from heapq import nsmallest
+from itertools import groupby
+from urllib.parse import quote
+
+from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.timeline.assembly import assemble
+from splitbrain.harness.running.timeline.entries import EXCHANGE, KINDS, LOG, PROGRAM, VIOLATION, Entry
+from splitbrain.harness.running.timeline.search import looks_like_error, shape
+from splitbrain.reports.data import RunData
+from splitbrain.reports.packing import pack
+from splitbrain.reports.text import clean, count
+
+ENTRIES_MAX = 200_000
+"""The default limit on the log lines and exchanges in a page."""
+
+_PASSING_LOG_BYTES_MAX = 64 << 10
+"""The report of a passing run reads only this much of the logs by default, so that it takes no noticeable time."""
+
+_CHARS_PER_ENTRY = 150
+"""Entries that are longer than this on average lower the limit."""
+
+_TEXT_CHARS_MAX = 4100
+_VIOLATIONS_MAX, _ERRORS_MAX, _VALUES_MAX = 2000, 30, 6
+
+_VALUE = re.compile(r"(?<![\w./-])\w[\w/-]*\d[\w/-]*|(?<![\w./-])\d(?![\w.])")
+
+
+@dataclass(slots=True)
+class ErrorGroup:
+    """Errors of one node that differ only in numbers."""
+
+    first: Entry
+    last: Entry
+    count: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Events:
+    """A timeline, encoded by `reports.packing`. `notes` lists what it omits.
+
+    `errors` holds the rarest groups of errors since the start of the load, out of `error_groups`.
+    """
+
+    text: str
+    notes: Sequence[str]
+    errors: Sequence[ErrorGroup]
+    error_groups: int
+    has_capture: bool
+
+
+def events(run: RunData, entries_max: int | None = None) -> Events:
+    is_brief = entries_max is None and run.verdict is Verdict.PASS
+    timeline = assemble(
+        run.folder,
+        run.history,
+        [(claim.id, anomaly) for claim, anomaly in run.anomalies[:_VIOLATIONS_MAX]],
+        clients=False,
+        log_bytes_max=_PASSING_LOG_BYTES_MAX if is_brief else None,
+    )
+    entries, notes = _selected(timeline.entries, entries_max or ENTRIES_MAX), timeline.notes
+    if len(entries) < len(timeline.entries):
+        omitted = Counter(one.kind for one in timeline.entries) - Counter(one.kind for one in entries)
+        notes.append(
+            f"This page omits {count(omitted[LOG], 'log line')} and {count(omitted[EXCHANGE], 'exchange')}. It has "
+            "those nearest to the violations, and the first of each kind of text. `splitbrain logs` searches them all."
+        )
+    flags = list(map(looks_like_error, entries))
+    groups = _groups([one for one, is_error in zip(entries, flags, strict=True) if is_error])
+    rarest = sorted(nsmallest(_ERRORS_MAX, groups, key=lambda one: one.count), key=lambda one: one.first.time_ns or 0)
+    has_capture = bool(run.folder and run.folder.capture.is_file())
+    return Events(_packed(entries, flags, run.nodes), notes, rarest, len(groups), has_capture)
+
+
+def _selected(entries: list[Entry], limit: int) -> list[Entry]:
+    bulk = [place for place, one in enumerate(entries) if one.kind in (LOG, EXCHANGE)]
+    sample = [entries[place] for place in bulk[:: len(bulk) // 5000 + 1]]
+    chars = sum(min(len(one.text), _TEXT_CHARS_MAX) + len(one.reply) for one in sample) / max(len(sample), 1)
+    limit = max(1, round(limit / max(1, chars / _CHARS_PER_ENTRY)))
+    if len(bulk) <= limit:
+        return entries
+    seen: dict[tuple[str, bytes], int] = {}
+    ranks = []
+    for place in bulk:
+        key = entries[place].node, shape(entries[place].text)
+        ranks.append(rank := seen.get(key, 0))
+        seen[key] = rank + 1
+    kept = set(sorted(range(len(bulk)), key=ranks.__getitem__)[: limit // 2])
+    moments = [bisect_left(bulk, place) for place, one in enumerate(entries) if one.kind == VIOLATION][:3] or [
+        len(bulk)
+    ]
+    for distance in range(len(bulk)):  # a cause precedes its violation, so reach further back than ahead
+        near = [
+            at for moment in moments for at in (moment - 1 - distance, moment + distance // 8) if 0 <= at < len(bulk)
+        ]
+        kept.update(near[: limit - len(kept)])
+        if len(kept) >= limit:
+            break
+    omitted = {place for at, place in enumerate(bulk) if at not in kept}
+    return [one for place, one in enumerate(entries) if place not in omitted]
+
+
+def _groups(errors: Sequence[Entry]) -> list[ErrorGroup]:
+    groups: dict[tuple[object, ...], ErrorGroup] = {}
+    # The lines of one write, such as a stack trace, count as one error.
+    for _, written in groupby(errors, key=lambda one: (one.time_ns, one.kind, one.node, one.peer, one.source)):
+        one, *more = written
+        if more and one.kind == LOG:
+            one = one._replace(text=f"{one.text[:130]} … {more[-1].text}")
+        if one.kind in (LOG, EXCHANGE, PROGRAM) and one.time_ns is not None and one.time_ns >= 0:
+            text = one.text[:12] + one.outcome + one.reply[:24] if one.kind == EXCHANGE else one.text
+            group = groups.setdefault((one.node, one.peer, shape(text)), ErrorGroup(one, one))
+            group.last, group.count = one, group.count + 1
+    return list(groups.values())
+
+
+def _packed(entries: Sequence[Entry], flags: Sequence[bool], nodes: Sequence[str]) -> str:
+    def texts(field: str) -> list[str]:
+        found = (getattr(one, field) for one in entries)
+        return [
+            text if len(text) < _TEXT_CHARS_MAX and text.isprintable() else clean(text, _TEXT_CHARS_MAX)
+            for text in found
+        ]
+
+    columns = {field: texts(field) for field in ("node", "peer", "source", "text", "reply", "outcome")}
+    times = [None if one.time_ns is None else one.time_ns // 1000 for one in entries]
+    kinds = [KINDS.index(one.kind) for one in entries]
+    head = {"kinds": KINDS, "nodes": [clean(node, 80) for node in nodes], "micros": times, "kind": kinds}
+    return pack(head | columns | {"error": list(map(int, flags))}, ())
+
+
+def searches(anomaly: Anomaly) -> list[tuple[str, str]]:
+    """Returns the values in a violation that are worth a search, each with the address of that search."""
+    log = anomaly.details.get("log")
+    quoted = " ".join(map(str, log[-3:])) if isinstance(log, list) else ""
+    is_command = "status" in anomaly.details or bool(quoted)
+    values = _VALUE.findall(quoted[:2000]) if is_command else [] if anomaly.key is None else [anomaly.key[:80]]
+    return [(value, f"#find={quote(value, safe='', errors='replace')}") for value in dict.fromkeys(values)][
+        :_VALUES_MAX
+    ]

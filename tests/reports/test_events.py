@@ -1,0 +1,106 @@
+"""The timeline of a report: what it embeds, and its search, filters and links in a browser."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterable
+from pathlib import Path
+
+import pytest
+
+from splitbrain.harness.running.run_directory import Epoch, RunFolder
+from splitbrain.harness.running.timeline import exchanges
+from splitbrain.harness.running.timeline.entries import Entry
+from splitbrain.reports.data import RunData
+from splitbrain.reports.events import events
+from splitbrain.reports.html import report, save
+from tests.reports.chromium import Chromium
+from tests.reports.markup import parse
+from tests.reports.synthetic import SECOND, failing, passing
+
+HOSTILE = "order 4711 <img src=x onerror=alert(1)></script> \u202e"
+
+
+def with_lines(run: RunData, path: Path, lines: Iterable[tuple[float, str, str]]) -> RunData:
+    """Gives a run the log lines `(seconds, node, text)`, and one exchange."""
+    folder = RunFolder(path)
+    folder.write_epoch(Epoch(0, 0))
+    with folder.output.open("w", encoding="utf-8") as file:
+        file.writelines(f"{round(at_s * SECOND)}\t{node}\tnode.log\t{text}\n" for at_s, node, text in lines)
+    exchange = Entry(2 * SECOND, "exchange", "n2", "port 80 #3", "GET /4711", "n3", "", "no reply", True)
+    exchanges.write(folder, [exchange], [])
+    return dataclasses.replace(run, folder=folder)
+
+
+def chatter(count: int) -> list[tuple[float, str, str]]:
+    return sorted(
+        [(1.0, "n1", HOSTILE), (3.0, "n2", "KeyError: 47110"), *((n / 100, "n4", f"tick {n}") for n in range(count))]
+    )
+
+
+def test_a_flood_is_cut_but_rare_lines_stay(tmp_path: Path) -> None:
+    found = events(with_lines(failing(), tmp_path, chatter(3000)), 100)
+    assert [group.first.text for group in found.errors] == ["GET /4711", "KeyError: 47110"]
+    assert found.notes[-1].startswith("This page omits 2,903 log lines and 0 exchanges.")
+
+
+def test_a_passing_run_reads_only_the_end_of_its_logs(tmp_path: Path) -> None:
+    run = with_lines(passing(), tmp_path, chatter(3000))
+    assert "bytes of the logs are omitted" in events(run).notes[0] and not events(run, 10_000).notes
+
+
+def test_times_from_timestamps_are_marked_as_such(tmp_path: Path) -> None:
+    run = with_lines(failing(), tmp_path, [])
+    for node, text in {"n1": "1970-01-01T00:00:04Z panic\n", "n2": "no time\n"}.items():
+        (tmp_path / "logs" / node).mkdir(parents=True)
+        (tmp_path / "logs" / node / "db.log").write_text(text)
+    page = parse(report(run))
+    dated, undated = (one.text for one in page.one("ul", class_="omissions").all("li"))
+    assert "n1/db.log are read from their own timestamps" in dated and "n2/db.log have no known time" in undated
+    assert "4.000 s" in page.one("details", class_="errors").text
+
+
+@pytest.mark.browser
+def test_search_filters_and_jumps(tmp_path: Path) -> None:
+    page = save(with_lines(failing(), tmp_path, chatter(3000)), tmp_path / "report.html")
+    with Chromium() as browser:
+
+        def rows(selector: str = ".entry:not(.is-fault, .is-violation)") -> list[str]:
+            browser.until("document.querySelector('#events-panel').dataset.ready")
+            found = browser.evaluate(f"[...document.querySelectorAll('{selector}')].map((row) => row.innerText)")
+            return [" ".join(text.split()) for text in found]
+
+        def click(selector: str, text: str) -> None:
+            browser.evaluate(
+                f"[...document.querySelectorAll('{selector}')].find((b) => b.innerText === '{text}').click()"
+            )
+
+        browser.open(page)
+        assert len(rows(".entry")) == 240
+        browser.evaluate("document.querySelector('#events [type=search]').focus()")
+        browser.type("4711")
+        assert rows() == [
+            "1.0000 n1 node.log order 4711 <img src=x onerror=alert(1)></script> \\u202e",
+            "2.0000 n2 → n3 :80 #3 GET /4711 no reply",
+            "59.5102 n4 process 3 write k3 4711 ok after 427 µs",
+        ]
+        assert rows("#events mark") == ["4711"] * 3 and rows(".is-violation")
+        click(".chips button", "n3")
+        assert len(rows()) == 1 and browser.evaluate("location.hash") == "#find=4711&nodes=n3"
+        click(".entry button", "2.0000")
+        assert "GET /4711" in rows(".here")[0] and "2.0100 n4 node.log tick 201" in rows()
+        browser.evaluate("history.back()")
+        browser.until("document.querySelector('#events [type=search]').value === '4711'")
+        click("#events button", "Reset")
+        click(".chips button", "operation")
+        assert rows() and rows() == rows(".is-operation")
+        browser.evaluate("document.querySelector('.leads .unprinted a').click()")
+        browser.until("document.querySelector('.here')")
+        assert browser.evaluate("document.querySelector('.here').parentElement.querySelector('.is-violation') !== null")
+        browser.open(page, "#errors=1&kinds=log")
+        assert rows()[-1] == "3.0000 n2 node.log KeyError: 47110"
+        browser.open(page, "#kinds=log")
+        first = rows()[0]
+        browser.evaluate("document.querySelector('.entries').scrollTop = 1e6")
+        browser.until("document.querySelector('.entry button').innerText !== '0.0000'")
+        assert first.endswith("tick 0") and browser.messages == []
