@@ -18,12 +18,13 @@ BUGS = Path(__file__).parents[2] / "bugs"
     [
         ("etcd-crash-in-defragmentation", "etcd@3.5.6"),
         ("etcd-watch-back-in-time", "etcd@3.6.14"),
-        ("nats-power-loss", "{name: nats, sync: always}"),
+        ("redis-power-loss", "{name: redis, sync: always}"),
     ],
 )
 def test_a_real_fix_is_verified(splitbrain: Splitbrain, bug: str, fixed: str) -> None:
     entry = yaml.safe_load((BUGS / f"{bug}.yaml").read_text(encoding="utf-8"))
-    plan = entry["plan"] | {"packages": [entry["broken"]["package"]], "seed": 1}
+    package = entry["broken"].get("package")
+    plan = entry["plan"] | {"packages": [package] if package else [], "seed": 1}
     (splitbrain.folder / "plan.yaml").write_text(yaml.safe_dump(plan))
     run = splitbrain.json("run", "--plan", "plan.yaml")["run"]
     with splitbrain.started("verify", run, fixed, "--budget", "45m") as verifying:
