@@ -57,7 +57,7 @@ x-splitbrain:
 CHECK = """set -ex
 test "$(cat /shared/word /host/word)" = "original
 changed"
-case $(cat /etc/hosts) in *198.19.253.7*front*alias*) ;; *) exit 1 ;; esac
+case $(getent hosts alias) in 198.19.253.7*) ;; *) exit 1 ;; esac
 test ! -e /tmp/starts
 sleep 0.3
 """
@@ -69,7 +69,7 @@ KILLS = ("--nemesis", "kill", "--interval", "500ms", "--time", "2s", "--settle",
 @pytest.fixture(autouse=True)
 def _project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    images.oci_archive(tmp_path / "image.tar", images.programs("sh", "cat", "sleep"))
+    images.oci_archive(tmp_path / "image.tar", images.programs("sh", "cat", "sleep", "getent"))
     (tmp_path / "host").mkdir()
     (tmp_path / "host" / "word").write_text("original\n")
     (tmp_path / "check.sh").write_text(CHECK)

@@ -50,6 +50,9 @@ def test_a_repeated_option_keeps_both_values_or_is_refused(path):
         elif option.multiple or isinstance(option, CommaList):
             both = str(parsed(path, first, "71", last, "72")[option.name])
             assert ("71" in both and "72" in both) or isinstance(option.type, click.Choice | click.Path), option
+        elif option.nargs == 2:
+            with pytest.raises(click.UsageError, match="conflict"):
+                parsed(path, first, "71", "72", last, "71", "73")
         else:
             with pytest.raises(click.UsageError, match=f"{first} 71 and {last} 72 conflict"):
                 parsed(path, first, "71", f"{last}=72" if last.startswith("--") else f"{last}72")

@@ -80,6 +80,7 @@ async def incarnation(cluster: Any) -> Any:
 
 
 async def wipe(cluster: Any) -> Mapping[str, Evidence]:
+    await ask(cluster, "n1", "store", text=KEPT)
     await cluster.processes.kill(["n1"])
     first, second = await cluster.disks.wipe("n1"), await cluster.disks.wipe("n1")
     assert first.measured["erased_bytes"] > 0 == second.measured["erased_files"]

@@ -161,9 +161,10 @@ def test_variables_come_from_the_environment(tmp_path: Path, monkeypatch: pytest
 
 
 def test_a_short_password_never_enters_the_plan(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("DB_PASSWORD", "abc")
-    with pytest.raises(UsageError, match="too short to redact"):
-        experiment(tmp_path, "command: kv ${DB_PASSWORD}")
+    monkeypatch.setenv("DB_PASSWORD", "xq7")
+    made = experiment(tmp_path, "command: kv ${DB_PASSWORD}")
+    assert daemons(made, "n1")[0].argv == ("kv", "xq7")
+    assert "xq7" not in made.plan.to_yaml()
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import islice, takewhile, tee
 from typing import Protocol
 
 from splitbrain.harness.batch.shrink.ddmin import fewest_of
@@ -109,11 +110,17 @@ class _Shrinking:
 
     def _first(self, plans: Iterable[Plan], loads: int | None = None) -> bool:
         """Keeps the first of `plans` that violates the claim, and returns whether one does. They run in parallel."""
-        found = self._failing(one for plan in plans for one in self._with_other_loads(plan, loads or self._loads))
-        if found is not None:
-            self._plan, self._injected = found
-            self._keep(self._plan)
-        return found is not None
+        tried, started = tee(one for plan in plans for one in self._with_other_loads(plan, loads or self._loads))
+        made = self._limits.made
+        if (found := self._failing(tried)) is None:
+            return False
+        self._plan, self._injected = found
+        self._keep(self._plan)
+        # Plans that were started ahead of this one do not count, so the result is the same on any number of cores.
+        for ahead in takewhile(self._plan.__ne__, reversed(list(islice(started, self._limits.made - made)))):
+            self._limits.made -= 1
+            self._tried.discard(ahead.to_yaml())
+        return True
 
     def _with_other_loads(self, plan: Plan, loads: int) -> Iterator[Plan]:
         """Yields copies of the plan with up to `loads` different load seeds.

@@ -12,7 +12,7 @@ _PACKAGE = Path(splitbrain.__file__).parent
 _HARNESS = _PACKAGE / "harness"
 
 OUTSIDE = ("__init__.py", "__init__.pyi", "old_names.py")
-_MODELS = ("cluster", "dependencies", "operation", "service", "system", "target")
+_MODELS = ("cluster", "dependencies", "operation", "service", "system", "target", "versions")
 CONTRACTS = tuple(f"{name}.py" for name in ("__init__", "errors", "plugins", "renamed", "suggestions", *_MODELS))
 CLUSTERS = ("__init__.py", "damage.py")
 FILES = ("__init__.py", *(f"contracts/{one}" for one in CONTRACTS), *(f"clusters/{one}" for one in CLUSTERS))

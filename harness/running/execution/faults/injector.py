@@ -94,7 +94,7 @@ class FaultInjector:
         self.nemesis = nemesis
         self._cluster = cluster
         leaders = leaders or (lambda: target.primaries(cluster))
-        self._scene = Scene(leaders, nemesis.interval_s, recovery_s, board_of(cluster))
+        self._scene = Scene(leaders, nemesis.interval_s, recovery_s, lambda: board_of(cluster))
         self._account = in_force
         self._faults: dict[str, Fault] = {}
         self.last_number = 0

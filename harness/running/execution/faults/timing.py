@@ -49,7 +49,7 @@ class Scene:
     leaders: Callable[[], Awaitable[Sequence[str]]]
     interval_s: float
     recovery_s: float
-    commands: CommandBoard
+    commands: Callable[[], CommandBoard]
     deposed: Sequence[str] = ()
 
     def patience_s(self, least_s: float = 0) -> float:
@@ -157,7 +157,8 @@ class _InOrder(Timing):
 class _Command(Timing):
     async def wait(self, scene: Scene, draw: dict[str, Any]) -> dict[str, Any]:
         await scene.name_leaders(draw)  # beforehand, because asking may take longer than the command
-        running = await scene.commands.next(min(scene.commands.gap_s, PATIENCE_S_MAX))
+        board = scene.commands()
+        running = await board.next(min(board.gap_s, PATIENCE_S_MAX))
         if running is None:
             return {"timed": "after waiting in vain for an operator command"}
         if "aim" not in draw:  # an aimed fault waits for its own event
