@@ -7,6 +7,7 @@ A failure is not a violation in these cases:
 - An earlier fault belongs to a family that the claim does not cover.
 - A restart failed while another fault may have kept the node from its peers, unless the node exited and never started
   again.
+- A node that a fault runs once more, such as a migration, failed while another fault may have disturbed it.
 
 If a node exits before the system is ready, the run ends with an error. The result is inconclusive if a restarted node
 is still in a crash loop after the load, even though its restart policy covers each exit.
@@ -20,7 +21,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Any
 
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
-from splitbrain.checkers.failures import Failure, failures, never_started, stopping_fault
+from splitbrain.checkers.failures import NOTICE_NS, Failure, failures, never_started, stopping_fault
 from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
@@ -30,6 +31,7 @@ from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART, NO_
 from splitbrain.harness.contracts.option_signatures import Takes, declared, list_of
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.contracts.versions import RERUN
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -77,8 +79,11 @@ class NoCrash:
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks node exits and restarts. `stats` has `failures` (all) and `explained` (those that are acceptable)."""
-        faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
-        found = [(one, self._explanation(one, faults)) for one in failures(history, faults)]
+        recorded = spans(history)
+        faults = [fault for fault in recorded if fault.status is not Status.SKIPPED]
+        failed = failures(history, faults)
+        disturbed = _disturbed_reruns(failed, recorded)
+        found = [(one, self._explanation(one, faults) or disturbed.get(one.event, "")) for one in failed]
         reasons = [reason for _, reason in found if reason]
         stats = {"failures": len(found), "explained": len(reasons)}
         unexplained = [one for one, reason in found if not reason]
@@ -117,6 +122,27 @@ class NoCrash:
                 if _may_isolate(fault, one.attempt_ns):
                     return f"{fault.id} may have kept {one.node} from starting"
         return ""
+
+
+def _disturbed_reruns(failed: Sequence[Failure], faults: Sequence[FaultSpan]) -> dict[int, str]:
+    """Explains, by event, the failed attempts of the nodes that a fault runs once more and repeats until they succeed.
+
+    An attempt begins after that fault's injection and after the node's previous failure.
+    """
+    reruns = [fault for fault in faults if fault.resolved.get(RERUN)]
+    previous_ns: dict[str, int] = {}
+    found = {}
+    for one in failed:
+        if own := [
+            fault for fault in reruns if one.node in fault.resolved[RERUN] and fault.injected_at_ns <= one.at_ns
+        ]:
+            since_ns = max(own[-1].injected_at_ns, previous_ns.get(one.node, 0)) - NOTICE_NS
+            previous_ns[one.node] = one.at_ns
+            for fault in faults:
+                is_other = fault.family != own[-1].family and fault.status is not Status.SKIPPED
+                if is_other and fault.injected_at_ns <= one.at_ns and _may_isolate(fault, since_ns):
+                    found[one.event] = f"{fault.id} may have disturbed {one.node}"
+    return found
 
 
 def _may_isolate(fault: FaultSpan, since_ns: int) -> bool:

@@ -72,7 +72,7 @@ async def start(
         began_ns = cluster.now()
         with suppress(TimeoutError, NodeError):
             async with asyncio.timeout(patience_s):
-                await _ready(cluster, target, _node(cluster, version or target, node))
+                await ready(cluster, target, _node(cluster, version or target, node))
                 return replace(started, measured={**started.measured, "ready_ms": (cluster.now() - began_ns) // 10**6})
         return replace(started, why=f"the node was not ready within {patience_s:g} s")
 
@@ -84,7 +84,8 @@ def _node(cluster: Cluster, target: Target, name: str) -> SystemNode:
     return system_of(target, whole(cluster).nodes).node(name)
 
 
-async def _ready(cluster: Cluster, target: Target, node: SystemNode) -> None:
+async def ready(cluster: Cluster, target: Target, node: SystemNode) -> None:
+    """Waits until a node passes its health check and the target's own check. The caller limits the time."""
     entire = whole(cluster)
     if node.health and isinstance(entire, RunsCommands):
         check = node.health.command

@@ -1,31 +1,28 @@
 """Rolling upgrades: one node at a time stops gracefully, and starts as another version with the same data.
 
 Each fault moves one node, so the cluster runs mixed versions between the faults. Healing starts the node, and does not
-undo the change. A node that runs once, such as a migration, runs again before the first other node moves, if it has
-changed.
+undo the change. A node that runs once, such as a migration, runs again if it has changed. No other node moves until it
+has succeeded.
 """
 
 from __future__ import annotations
 
-import asyncio
 import random as _random
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.cluster import Cluster, whole
-from splitbrain.harness.contracts.errors import NodeError, Unsupported, UsageError
+from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact, TooFewNodes
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.target import Target
-from splitbrain.harness.contracts.versions import HasUpgrade, Successor, SwitchesVersions
+from splitbrain.harness.contracts.versions import RERUN, HasUpgrade, Successor, SwitchesVersions
 from splitbrain.harness.running.execution.faults.schedule import IN_ORDER
 from splitbrain.nemeses import down, graceful
-
-_POLL_S = 0.1
+from splitbrain.nemeses.migrations import Migrations
 
 
 class Upgrade:
@@ -67,7 +64,7 @@ class Upgrade:
         self._patience_s = options.duration(own, "patience", patience, min_s=0.1, max_s=60)
         self.faults_max: int | None = None
         self._upgraded: set[str] = set()
-        self._one_shots: list[str] = []
+        self._migrations: Migrations
         self._movable: Sequence[str] | None = None
         self._target: Target
         self._successor: Successor
@@ -83,8 +80,8 @@ class Upgrade:
         self._successor = successor
         names = getattr(self._target, "node_names", None) or list(successor.labels)
         system = system_of(successor.target, names)
-        self._one_shots = [node for node in successor.labels if system.node(node).one_shot]
-        self._movable = [node for node in successor.labels if node not in self._one_shots]
+        self._migrations = Migrations(self._target, system, successor.labels)
+        self._movable = [node for node in successor.labels if not system.node(node).one_shot]
 
     def check_nodes(self, nodes: Sequence[str]) -> None:
         if not self._changing(nodes):
@@ -105,8 +102,11 @@ class Upgrade:
         resolved: dict[str, Any] = {"nodes": [node], "from": labels[not is_new], "to": labels[is_new]}
         if is_new == (node in self._upgraded):
             return Injection(resolved, {node: Evidence(Status.SKIPPED, why="the node runs that version already")})
-        if self._one_shots:
-            resolved["after_running"] = await self._migrate(whole(cluster))
+        if pending := self._migrations.pending:
+            resolved[RERUN] = list(pending)
+            if failing := await self._migrations.run(whole(cluster), self._patience_s):
+                why = f"the new version of {failing} did not succeed within {self._patience_s:g} s"
+                return Injection(resolved, {node: Evidence(Status.SKIPPED, why=why)})
         stopped = (await graceful.stop(cluster, self._version_of(node), fault.id, [node]))[node]
         if stopped.status is Status.SKIPPED:  # the node is paused or down, which does not keep it from being replaced
             down.want(cluster, fault.id, [node])
@@ -136,18 +136,6 @@ class Upgrade:
 
     def _version_of(self, node: str) -> Target:
         return self._successor.target if node in self._upgraded else self._target
-
-    async def _migrate(self, cluster: Cluster) -> list[str]:
-        """Runs the new version of each changed one-shot node. A failure is reported as that node's exit."""
-        nodes, self._one_shots, processes = self._one_shots, [], down.processes(cluster)
-        with suppress(TimeoutError, NodeError):
-            async with asyncio.timeout(self._patience_s):
-                for node in nodes:
-                    await _switching(cluster).switch(node, is_new=True)
-                    await processes.start([node])
-                    while (await processes.alive())[node]:  # noqa: ASYNC110 - clusters have no such event
-                        await asyncio.sleep(_POLL_S)
-        return nodes
 
 
 def _switching(cluster: Cluster) -> SwitchesVersions:

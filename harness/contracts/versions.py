@@ -10,6 +10,9 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.service import CommandService, Daemon
     from splitbrain.harness.contracts.target import Target
 
+RERUN = "after_running"
+"""The field of a fault's `resolved` that lists the one-shot nodes that the fault runs again, until they succeed."""
+
 
 @dataclass(frozen=True, slots=True)
 class Successor:

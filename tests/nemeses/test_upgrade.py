@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -65,6 +66,27 @@ def test_nodes_move_one_by_one_and_back(tmp_path: Path, cluster: str) -> None:
     cycle = [("db1", True), ("db2", True), ("db1", False), ("db2", False)] * 10
     assert moves(outcome) == cycle[: max(len(outcome.faults), 3 if cluster == "sim" else 1)]
     assert "version 2 found format 1" in (outcome.folder.logs / "db1" / "db.log").read_text()
+
+
+@pytest.mark.system
+@needs_supervisor
+@pytest.mark.parametrize(("script", "verdict"), [(": </dev/tcp/db1/80", Verdict.PASS), ("exit 1", Verdict.FAIL)])
+def test_a_migration_may_fail_only_during_another_fault(tmp_path: Path, script: str, verdict: Verdict) -> None:
+    store = [sys.executable, "-SI", str(Path(__file__).with_name("everyday_store.py")), "{address}", "80", "none"]
+    roles = {
+        "db": {"count": 1, "command": store, "port": 80},
+        "app": {"count": 1, "command": "sleep 600", "port": None, "upgrade": {"command": "sleep 601"}},
+        "migrate": {"command": "true", "one_shot": True, "upgrade": {"command": ["bash", "-c", script]}},
+        "tests": {"idle": True},
+    }
+    (tmp_path / "db.yaml").write_text(json.dumps({"roles": roles, "test": [{"command": "sleep 0.1", "node": "tests"}]}))
+    nemeses = [{"name": "kill", "roles": "db"}, {"name": "upgrade", "patience": 8}]
+    times = {"kill-1": {"at": 0.5, "lasts": 1}, "upgrade-1": {"at": 1, "lasts": 0.1}}
+    outcome = splitbrain.run(str(tmp_path / "db.yaml"), runs=tmp_path, nemeses=nemeses, fault_times=times, **PLAN)
+    [crashes] = [claim for claim in outcome.claims if claim.id.endswith("no-crash")]
+    assert (outcome.verdict, crashes.verdict) == (verdict, verdict), (outcome.problem, outcome.claims)
+    assert crashes.stats["explained"] >= 1, "the first attempt met the kill"
+    assert outcome.faults[-1]["status"] == ("applied" if verdict is Verdict.PASS else "skipped")
 
 
 def compose_file(folder: Path, new: str) -> str:
