@@ -12,10 +12,9 @@ from typing import Any
 from zlib import crc32
 
 from splitbrain.harness.batch import machines
-from splitbrain.harness.batch.campaign import findings, runner
-from splitbrain.harness.batch.campaign.guide import Blind, Guided
-from splitbrain.harness.batch.campaign.random_plan import draw
+from splitbrain.harness.batch.campaign import findings, runner, stored_profiles
 from splitbrain.harness.batch.campaign.record import Recorder
+from splitbrain.harness.batch.campaign.search import Search, draw
 from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.batch.campaign.unchecked import Unplanned
 from splitbrain.harness.batch.gate.judged_run import Keep
@@ -66,19 +65,20 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         from_seed = given["from_seed"] if given["from_seed"] is not None else first
         unplanned = Unplanned(menus, before.runs, len(before.calls))
         recorder.append({"call": {**call, "from_seed": from_seed, "claims": unplanned.required}})
-        done = {run.seed for run in before.runs}
-        choice = Blind(menus) if given["blind"] else Guided(menus, from_seed, done, before.seen)
         try:
             with (
                 CampaignProgress(name, runs_max, budget_s) as progress,
                 runner.running(menus, recorder, settings, progress.watch) as running,
             ):
-                running.search(before.seeds(from_seed), choice, None if given["blind"] else unplanned)
+                profiles = {} if given["blind"] else stored_profiles.completed(menus, recorder, running, first)
+                running.search(before.seeds(from_seed), Search(menus, profiles), unplanned)
         except (KeyboardInterrupt, HarnessError) as stop:
             ending = stop
         record = recorder.read()
     missing = {menu.target.name: menu.missing for menu in menus}
     found = findings.document(name, record, len(record.calls) - 1, time.monotonic() - began, missing)
+    measured = {} if given["blind"] else stored_profiles.stored(menus, record)
+    found["profiles"] = {target: profile.to_json() for target, profile in measured.items()}
     if as_json:
         echo(json.dumps(found))
     else:

@@ -85,9 +85,7 @@ from splitbrain.harness.cli.repeated_options import CommaList
 @bug_option
 @click.option("--from-seed", type=click.IntRange(0), help="First seed.  [default: the last seed used plus 1, or 1]")
 @click.option("--name", help="Name of the campaign, to continue it later.  [default: the names of its targets]")
-@click.option(
-    "--blind", is_flag=True, help="Generate every run at random, instead of mutating runs that found new behaviour."
-)
+@click.option("--blind", is_flag=True, help="Skip the runs that measure the system, and assume usual values.")
 @click.option("--jobs", type=click.IntRange(1), help="Number of parallel runs.  [default: number of cores]")
 @ray_option
 @quota_option
@@ -98,7 +96,7 @@ from splitbrain.harness.cli.repeated_options import CommaList
 @runs_option
 @json_option
 def command(targets: tuple[str, ...], runs_root: Path, as_json: bool, **given: Any) -> int:
-    """Test TARGETs with new seeds and random combinations of workloads and faults.
+    """Measure TARGETs, and search them with workloads and faults that suit what was measured.
 
     The summary lists each distinct failure once, and gives the statistical confidence in each claim. Every run is
     recorded, and failing runs are saved. Running the command again with the same name continues after the last seed.

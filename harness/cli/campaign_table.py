@@ -22,6 +22,8 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
     out = show.console()
     if not out.is_terminal:
         out.width = 200  # wrapped columns would be hard to search in a log
+    for target, profile in found.get("profiles", {}).items():
+        _profile(out, target, profile, is_new=bool(found["measuring"]["runs"]))
     for failure in found["failures"]:
         if failure["here"]:
             _failure(out, failure, runs_root)
@@ -42,6 +44,13 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
     _unchecked(out, found["unchecked"])
     show.never_hit(out, found["never_hit"])
     _sum(out, found)
+
+
+def _profile(out: Console, target: str, profile: dict[str, Any], *, is_new: bool) -> None:
+    out.print(f"[bold]{show.plain(target)}[/], as measured{'' if is_new else ' earlier'}:")
+    for line in (*profile["lines"], *(f"note: {note}" for note in profile["notes"])):
+        out.print(f"  {show.plain(line)}")
+    out.print()
 
 
 def _failure(out: Console, failure: dict[str, Any], runs_root: Path) -> None:

@@ -33,7 +33,9 @@ def test_a_clean_store_passes_leaves_a_line_a_run_and_goes_on(splitbrain: Any, f
     found = splitbrain.json("campaign", "raft", "--seeds", "2", *SHORT)
     assert (found["verdict"], found["runs"], found["total"]["runs"], found["call"]) == ("pass", 2, 5, 1)
     lines = [json.loads(line) for line in (folder / RECORD).read_text().splitlines()]
-    assert sorted(line["run"]["seed"] for line in lines if "run" in line) == [1, 2, 3, 4, 5]
+    assert sorted(runs_in(folder / RECORD)) == [1, 2, 3, 4, 5]
+    assert sum("profile" in line for line in lines) == 1, "the target is measured once"
+    assert "raft, as measured:" in done.stdout and found["profiles"]["raft"]["lines"]
 
 
 @pytest.mark.slow
@@ -44,15 +46,13 @@ def test_the_search_is_the_same_on_more_cores_and_in_more_calls(splitbrain: Any,
             splitbrain.json("campaign", "raft", "--name", name, "--jobs", jobs, "--seeds", str(seeds), *options)
     one, many = (results(folder / "runs/campaigns" / name / "campaign.jsonl") for name in ("one", "many"))
     assert one == many
-    assert any("varied" in run["seen"] for run in one.values())
-    splitbrain.json("campaign", "raft", "--name", "blind", "--blind", "--seeds", "3", *options)
-    assert all("seen" not in run for run in results(folder / "runs/campaigns/blind/campaign.jsonl").values())
+    assert not splitbrain.json("campaign", "raft", "--name", "blind", "--blind", "--seeds", "3", *options)["profiles"]
 
 
 def results(record: Path) -> dict[int, dict[str, Any]]:
     """What a record has of each run, without times and folders."""
     runs = [json.loads(line)["run"] for line in record.read_text().splitlines() if line.startswith('{"run"')]
-    left_out = ("wall_s", "at_s", "folder", "command")
+    left_out = ("cpu_s", "logged", "wall_s", "at_s", "folder", "command")
     return {run["seed"]: {name: value for name, value in run.items() if name not in left_out} for run in runs}
 
 
@@ -110,7 +110,8 @@ def runs_in(record: Path) -> list[int]:
     if not record.exists():
         return []
     lines = [line for line in record.read_bytes().splitlines(keepends=True) if line.endswith(b"\n")]
-    return [json.loads(line)["run"]["seed"] for line in lines if line.startswith(b'{"run"') and line.endswith(b"}}\n")]
+    runs = [json.loads(line)["run"] for line in lines if line.startswith(b'{"run"') and b'"cpu_s"' in line]
+    return [run["seed"] for run in runs if not run.get("is_measuring")]
 
 
 @pytest.mark.parametrize(

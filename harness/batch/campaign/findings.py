@@ -19,6 +19,7 @@ the command. The JSON document contains:
     coverage      workloads {name: runs}, faults {family: {runs, applied}}, nodes {number: runs}, mixes (distinct)
     untried[]     target, family, why
     never_hit[]   assertions and test commands that no run satisfied: target, kind, message, location
+    profiles      added by the command: what was measured of each target (`harness.batch.campaign.profile`)
     log_notes[]   errors that were logged only under faults: target, line, runs, failed, first_seed, nemeses
 
 Verdicts and the exit code cover only the current call, so a bug that has since been fixed does not fail a CI job.

@@ -11,7 +11,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Protocol
 
-from splitbrain.harness.batch.campaign.guide import Blind
 from splitbrain.harness.batch.campaign.log_notes import Examples
 from splitbrain.harness.batch.campaign.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign.reached import Reached
@@ -19,6 +18,7 @@ from splitbrain.harness.batch.campaign.record import Recorder, Run
 from splitbrain.harness.batch.campaign.repeats import Repeats
 from splitbrain.harness.batch.campaign.run_summary import MESSAGE_CHARS_MAX as MESSAGE_CHARS_MAX
 from splitbrain.harness.batch.campaign.run_summary import CampaignStudy, summary
+from splitbrain.harness.batch.campaign.search import Search
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
 from splitbrain.harness.batch.campaign.unchecked import Unplanned
 from splitbrain.harness.batch.gate import judged_run
@@ -114,7 +114,7 @@ def run_campaign(
 ) -> None:
     """Executes runs until a limit is reached (see `Runner.search`). By default, the system is not measured."""
     with running(menus, recorder, settings, watch) as runner:
-        runner.search(seeds, choice or Blind(menus))
+        runner.search(seeds, choice or Search(menus))
 
 
 @contextmanager
@@ -147,11 +147,13 @@ class Runner:
         self._ended: list[Run] = []
         self._deadline = time.monotonic() + settings.budget_s
         self._cpu_left_s = settings.cpu_budget_s
+        self.unfinished = 0
+        """The number of measuring runs that yielded nothing, because of a limit or an error."""
         self._errors = 0
         self._is_stopped = False
 
     @property
-    def is_over(self) -> bool:
+    def _is_over(self) -> bool:
         """Whether a budget is used up, or the campaign has stopped at a violation."""
         return self._is_stopped or self._cpu_left_s <= 0 or time.monotonic() >= self._deadline
 
@@ -169,6 +171,7 @@ class Runner:
         for done in self._results(begin_next):
             self._record(replace(self._summary(done), seed=done.tag.plan.seed, is_measuring=True), done)
             seen[done.tag.seed] = done.result and done.result.seen
+        self.unfinished += seen.count(None)
         return seen
 
     def search(self, seeds: Iterator[int], choice: Choice, unplanned: Unplanned | None = None) -> None:
@@ -227,7 +230,7 @@ class Runner:
         """Starts a run, unless the campaign is over or a run on real nodes would end after the deadline."""
         settings, plan = self._settings, started.plan
         takes_s = 0 if plan.cluster.name == "sim" else plan.time + plan.settle
-        if self.is_over or time.monotonic() + takes_s >= self._deadline:
+        if self._is_over or time.monotonic() + takes_s >= self._deadline:
             return False
         fields = {"value_size": settings.value_size or plan.value_size, "recovery": self._recovery_s(plan)}
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
