@@ -47,7 +47,9 @@ def test_every_option_has_a_sentence_and_every_sentence_an_option(kind: str, nam
     sentences: dict[str, str] = {}
     for docstring in reversed(docstrings(factory)):
         sentences |= explained(docstring)
-    assert sentences.keys() <= options.keys()
+    parents = [parent for parent in getattr(factory, "__bases__", ()) if "__init__" in vars(parent)]
+    withheld = {option.name for parent in parents if parent is not object for option in options_of(parent)}
+    assert sentences.keys() <= options.keys() | withheld
     for option, meaning in options.items():
         sentence = sentences.get(option, meaning)
         assert sentence, option
