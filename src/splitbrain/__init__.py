@@ -11,7 +11,7 @@ from importlib import import_module
 
 from splitbrain.old_names import install as _install_old_names
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 
 _install_old_names()
 
