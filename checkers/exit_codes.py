@@ -16,7 +16,7 @@ from splitbrain.checkers.failures import failures, never_started, stopping_fault
 from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.faults import spans
-from splitbrain.harness.contracts.observations import COMMANDS, EXIT_CODES, commands, markers
+from splitbrain.harness.contracts.observations import COMMANDS, EXIT_CODES, command_requests, commands, markers
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -53,6 +53,11 @@ class ExitCodes:
         if why := _unproven(planned, {name for name, counts in outcomes.items() if counts[OK]}, set(outcomes)):
             return Result(Verdict.INCONCLUSIVE, EXIT_CODES, (), stats, why)
         why = f"{count(total[OK], 'command')} exited with 0"
+        if requests := command_requests(history):
+            sent, served = (sum(one[column] for one in requests) for column in (1, 2))
+            why += f", and the system served {served:,} of {count(sent, 'request')} of the load"
+            if sent and not served:
+                return Result(Verdict.INCONCLUSIVE, EXIT_CODES, (), stats, why)
         if others := total.total() - total[OK]:
             why += f", {others:,} were killed, indeterminate or could not start"
         if unused := [name for name in planned.get("all", ()) if name not in outcomes]:

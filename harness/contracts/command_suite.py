@@ -65,6 +65,15 @@ class HasCommandSuite(Protocol):
 
 
 @runtime_checkable
+class CountsRequests(Protocol):
+    """A network that sees the requests which commands send to other nodes."""
+
+    async def requests(self) -> Sequence[tuple[str, int, int, int]]:
+        """Returns `(node, age_ns, sent, served)` for each short period in which a node's commands sent requests."""
+        ...
+
+
+@runtime_checkable
 class HasCaveats(Protocol):
     """A target that adds notes to the verdict."""
 

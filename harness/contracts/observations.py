@@ -9,6 +9,8 @@ concerned, and its value is one of these JSON objects:
                  "function": "Put", "details": "{...}", "program": "etcd"}
     sdk         {"type": "sdk", "language": "Go", "version": "0.9.0"}, or the type `unreadable` or `truncated`
     commands    {"all": ["a", "b"], "load": ["a"], "final": ["b"]}: the target's test commands, and those of this run
+    requests    {"at_ms": [0, 100], "sent": [3, 5], "served": [3, 0]}: the requests that test commands sent to other
+                nodes, in short periods before the final checks
     health      {"state": "unhealthy", "text": "it keeps exiting", "log": [...], "waited_s": 60.5}: a node after the
                 faults; the other states are `healthy` and `stopped`
     probe       {"f": "add", "at_ns": 9000000000, "served": false, "type": "info", "error": {...}}: an operation that
@@ -35,7 +37,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 EXIT, ASSERTION, SDK, COMMANDS, COMMAND = "exit", "assertion", "sdk", "commands", "command"
-HEALTH, PROBE = "health", "probe"
+HEALTH, PROBE, REQUESTS = "health", "probe", "requests"
 
 NO_CRASH, ASSERTIONS, EXIT_CODES, HEALTHY = "no-crash", "assertions", "exit-codes", "healthy"
 WORKS_AGAIN = "works-again"
@@ -87,6 +89,15 @@ def commands(history: History) -> Iterator[tuple[Operation, Operation | None]]:
         if f == code and kinds[row] == Type.INVOKE:
             completion = history.completion(row)
             yield history[row], None if completion is None else history[completion]
+
+
+def command_requests(history: History) -> list[tuple[int, int, int]]:
+    """Returns `(time_ns, sent, served)` for each period in which test commands were seen to send requests."""
+    return [
+        (at_ms * 1_000_000, sent, served)
+        for op in markers(history, REQUESTS)
+        for at_ms, sent, served in zip(*(op.value.get(name, ()) for name in ("at_ms", "sent", "served")), strict=False)
+    ]
 
 
 def violates(assertion: Mapping[str, Any]) -> bool:

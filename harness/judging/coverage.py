@@ -12,7 +12,7 @@ from __future__ import annotations
 import sys
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import compress
 from typing import Any
 
@@ -23,6 +23,8 @@ from splitbrain.harness.judging.answers import Answers
 
 TRIED = 20
 """If this many operations of one type are attempted and none succeeds, the run is inconclusive."""
+
+_Requests = Sequence[tuple[int, int, int]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +38,8 @@ class FamilyCoverage:
     If a fault restarts nodes, the window is extended to the next fault of the family, because lost data shows only
     after the restart. The same applies if no operation succeeded while a system's only server was paused.
 
-    A test command may last as long as the whole load, so it counts if it overlaps the window.
+    A test command may last as long as the whole load, so it counts if it overlaps the window. If the requests of the
+    commands were observed, `requests` has the numbers of those sent and served in the extended windows.
     """
 
     applied: int
@@ -45,6 +48,7 @@ class FamilyCoverage:
     ops: int
     ok_ops: int
     whys: tuple[str, ...] = ()
+    requests: tuple[int, int] | None = None
 
     def to_json(self) -> dict[str, int]:
         return {
@@ -53,7 +57,7 @@ class FamilyCoverage:
             "indeterminate": self.indeterminate,
             "ops": self.ops,
             "ok_ops": self.ok_ops,
-        }
+        } | dict(zip(("requests", "served"), self.requests or (), strict=False))
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,16 +107,32 @@ class Coverage:
         return {"complete": not why, "why": why, "ops": self.ops, "ok_ops": self.ok_ops, "families": families}
 
 
-def coverage(answers: Answers, spans: Sequence[FaultSpan], families: Collection[str]) -> Coverage:
-    """Computes the coverage of a run for the kinds of fault in `families`. Other faults are ignored."""
+def coverage(
+    answers: Answers, spans: Sequence[FaultSpan], families: Collection[str], requests: _Requests = ()
+) -> Coverage:
+    """Computes the coverage of a run for the kinds of fault in `families`. Other faults are ignored.
+
+    `requests` are those of the test commands (`harness.contracts.observations.command_requests`).
+    """
+    by_family = {family: [span for span in spans if span.family == family] for family in families}
     ok_ops = answers.outcome.count(Type.OK)
     return Coverage(
         len(answers),
         ok_ops,
         answers.outcome.count(Type.FAIL),
-        {family: _family(answers, [span for span in spans if span.family == family]) for family in families},
+        {name: replace(_family(answers, own), requests=_requests(requests, own)) for name, own in by_family.items()},
         _never_served(answers),
     )
+
+
+def _requests(requests: _Requests, spans: Sequence[FaultSpan]) -> tuple[int, int] | None:
+    """Counts the requests from each applied fault to the next fault of its family.
+
+    An application may rightly serve nothing while its only database is faulty, so the recovery counts too.
+    """
+    windows = [(span.start_ns, _next_start(span, spans)) for span in spans if span.applied]
+    inside = [one for one in requests if any(start_ns <= one[0] < end_ns for start_ns, end_ns in windows)]
+    return (sum(one[1] for one in inside), sum(one[2] for one in inside)) if requests else None
 
 
 def _never_served(answers: Answers) -> dict[str, int]:
@@ -180,4 +200,6 @@ def _missing(family: str, one: FamilyCoverage, answered: bool) -> str:
         return f"no client operation was invoked inside a {family} window"
     if answered and not one.ok_ops:
         return f"none of {one.ops} client operations invoked inside {family} windows ended ok before the window closed"
+    if answered and one.requests and not one.requests[1]:
+        return f"the system served none of the {one.requests[0]:,} requests of test commands since the first {family}"
     return ""

@@ -22,6 +22,7 @@ from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, Reads
 from splitbrain.harness.contracts.claims import Claim, Expectation
 from splitbrain.harness.contracts.errors import SplitbrainError, UnknownName, UsageError
 from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.contracts.observations import command_requests
 from splitbrain.harness.contracts.suggestions import did_you_mean
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.contracts.workload import Workload
@@ -149,7 +150,7 @@ class _Scene:
 
     @classmethod
     def of(cls, history: History, families: Collection[str]) -> _Scene:
-        tested = coverage(client_answers(history), spans(history), families)
+        tested = coverage(client_answers(history), spans(history), families, command_requests(history))
         unserved = [*tested.vain, *([] if tested.ok_ops else [None])]
         return cls(history, replace(tested, errors={f: most_common_error(history, f) for f in unserved}))
 

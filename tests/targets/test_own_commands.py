@@ -177,3 +177,22 @@ def test_mistakes_are_reported_before_the_run(tmp_path: Path, more: dict[str, An
     (tmp_path / "c/main/anytime_probe").touch()
     with pytest.raises(UsageError, match=message):
         admit(resolve(plan_of(tmp_path, system() | more, {"a/main/load": "", "b/main/finally_verify": ""})))
+
+
+@needs_supervisor
+@pytest.mark.parametrize(("status", "verdict"), [(200, "pass"), (502, "inconclusive")])
+def test_a_pass_needs_a_request_that_was_served_after_the_fault(tmp_path: Path, status: int, verdict: str) -> None:
+    (tmp_path / "server.py").write_text(
+        "import os, socket\n"
+        f"status = {status} if os.path.exists('started') else 200\n"
+        "open('started', 'w').close()\n"
+        "server = socket.create_server(('', 80))\n"
+        "while link := server.accept()[0]:\n"
+        "    link.recv(100) and link.send(b'HTTP/1.1 %d X' % status)\n"
+    )
+    target = system("./load", db=f"{sys.executable} -IS {tmp_path}/server.py")
+    scripts = {"load": "bash -c 'exec 3<>/dev/tcp/db/80; echo GET >&3; read -rn1 <&3'; true"}
+    outcome = run(tmp_path, target, scripts, time=3, **fault("kill", 1.5, 0.2))
+    [claim] = outcome.claims
+    assert claim.verdict.value == verdict and claim.coverage["families"]["kill"]["requests"] > 0
+    assert ("served none of the" if status == 502 else "the system served") in claim.why

@@ -36,6 +36,10 @@ class Dependencies:
         links = self._control.ask("dependencies", recent_ms=_RECENT_MS)
         return sorted((_named(caller), callee) for caller, callee in links if callee != HARNESS)
 
+    async def requests(self) -> Sequence[tuple[str, int, int, int]]:
+        """See `harness.contracts.command_suite.CountsRequests`."""
+        return [(node, age_ns, sent, served) for node, age_ns, sent, served in self._control.ask("requests")]
+
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
         check_nodes(self._nodes, [node for link in links for node in link])
         found = self._control.ask(

@@ -6,10 +6,16 @@ import asyncio
 from collections.abc import Sequence
 
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
-from splitbrain.harness.contracts.command_suite import WORKLOAD, CommandSuite, HasCommandSuite, ReadsSdkOutput
+from splitbrain.harness.contracts.command_suite import (
+    WORKLOAD,
+    CommandSuite,
+    CountsRequests,
+    HasCommandSuite,
+    ReadsSdkOutput,
+)
 from splitbrain.harness.contracts.errors import NodeError, Unsupported
 from splitbrain.harness.contracts.generators import Generator, concat, nemesis, sleep, synchronize, time_limit
-from splitbrain.harness.contracts.observations import COMMANDS, HEALTHY
+from splitbrain.harness.contracts.observations import COMMANDS, HEALTHY, REQUESTS
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.system import SystemNode
 from splitbrain.harness.contracts.target import optional
@@ -44,6 +50,7 @@ class SelfChecks:
     def __init__(self, experiment: Experiment, cluster: Cluster, journal: Journal, spawn: Spawn, epoch_ns: int) -> None:
         self._plan = plan = experiment.plan
         self._journal = journal
+        self._network: object = cluster.network
         self._spawn = spawn
         target = experiment.target
         self._suite = target.command_suite(plan.node_names) if isinstance(target, HasCommandSuite) else CommandSuite()
@@ -129,6 +136,16 @@ class SelfChecks:
             self._runner.start_load(self._plan.time)
         elif op.value == "heal":
             self._runner.end_load()
+        elif op.value == "final" and self._is_workload and isinstance(self._network, CountsRequests):
+            self._record_requests(await self._network.requests())
+
+    def _record_requests(self, periods: Sequence[tuple[str, int, int, int]]) -> None:
+        nodes, now_ns = {node for one in self._selection.load for node in one.nodes}, self._journal.now()
+        rows = sorted(((now_ns - age_ns) // 1_000_000, *counts) for node, age_ns, *counts in periods if node in nodes)
+        if rows := [row for row in rows if row[0] >= 0]:
+            self._journal.mark(
+                REQUESTS, dict(zip(("at_ms", "sent", "served"), map(list, zip(*rows, strict=True)), strict=True))
+            )
 
     async def _finish(self) -> None:
         health = self._spawn(self._health.check()) if self._health.nodes else None

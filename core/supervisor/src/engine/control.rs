@@ -45,7 +45,7 @@ impl Engine {
             }
             "shape" => self.break_links(command, Effect::Shape(shape(command)?)),
             "mend" => self.mend(command),
-            "dependencies" | "disrupt" | "restore" | "intercept" | "intercepted" | "release" => {
+            "dependencies" | "requests" | "disrupt" | "restore" | "intercept" | "intercepted" | "release" => {
                 let links = if command["links"].is_null() { vec![] } else { self.links(command)? };
                 self.world.dependency_command(command, &links)
             }

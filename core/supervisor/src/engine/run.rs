@@ -208,7 +208,7 @@ impl Engine {
             return false;
         }
         self.set_costs(tid);
-        self.world.enter_thread(tid);
+        self.world.enter_thread(tid, self.processes[process].program.starts_with(super::control::COMMAND));
         let outcome = match state {
             State::Held => {
                 self.mark_running(tid);

@@ -52,32 +52,42 @@ struct Statistics {
 pub struct Calls {
     /// The thread whose system call is being handled.
     pub thread: i32,
+    /// Whether that thread belongs to a command, not to one of a node's own programs.
+    is_command: bool,
     /// For each thread, the socket of a call that it has begun and not yet waited for.
     unawaited: BTreeMap<i32, usize>,
     statistics: BTreeMap<Link, Statistics>,
 }
 
 impl World {
-    pub fn enter_thread(&mut self, tid: i32) {
+    pub fn enter_thread(&mut self, tid: i32, is_command: bool) {
         self.dependencies.calls.thread = tid;
+        self.dependencies.calls.is_command = is_command;
     }
 
     /// Notes that the client of `flow` has written something.
     pub(super) fn begin_call(&mut self, flow: Flow) {
-        let now = self.clock.now();
+        let (now, is_command) = (self.clock.now(), self.dependencies.calls.is_command);
         let Some(client) = self.stream(flow.client) else { return };
         let is_new = client.tcp.call_began.is_none();
         client.tcp.call_began.get_or_insert(now);
+        client.tcp.is_of_command = is_command;
+        if is_new && is_command {
+            self.dependencies.requests.sent(flow.link.0, now);
+        }
         let calls = &mut self.dependencies.calls;
         calls.statistics.entry(flow.link).or_default().calls += u64::from(is_new);
         calls.unawaited.insert(calls.thread, flow.client);
     }
 
-    /// Ends the call on `socket`, if any, because a reply has arrived or the socket is being closed.
-    pub(in crate::engine::world) fn end_call(&mut self, socket: usize, is_closed: bool) {
-        let (now, has_given_up) = (self.clock.now(), is_closed && self.is_silenced(socket));
+    /// Ends the call on `socket`, if any, because `reply` has arrived or, without one, the socket is being closed.
+    pub(in crate::engine::world) fn end_call(&mut self, socket: usize, reply: Option<&[u8]>) {
+        let (now, has_given_up) = (self.clock.now(), reply.is_none() && self.is_silenced(socket));
         let Some(tcp) = self.stream(socket).map(|stream| &mut stream.tcp) else { return };
         let (Some(flow), Some(began), false) = (tcp.flow, tcp.call_began.take(), tcp.is_aborted) else { return };
+        if let Some(reply) = reply.filter(|_| tcp.is_of_command) {
+            self.dependencies.requests.answered(flow.link.0, began, reply);
+        }
         let statistics = self.dependencies.calls.statistics.entry(flow.link).or_default();
         statistics.longest = statistics.longest.max(now - began);
         if has_given_up {

@@ -53,6 +53,10 @@ impl World {
                 }
                 links.into_iter().map(|link| json!(self.names_of(link))).collect()
             }
+            "requests" => {
+                let steps = self.dependencies.requests.steps();
+                steps.map(|(node, at, sent, served)| json!([self.nodes[node].name, now - at, sent, served])).collect()
+            }
             "disrupt" => {
                 self.start_disruption(fault()?, links, disruption(command)?);
                 self.describe_hits(fault()?)

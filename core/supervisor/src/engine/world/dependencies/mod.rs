@@ -4,6 +4,7 @@
 mod calls;
 mod commands;
 pub mod exchanges;
+mod requests;
 
 use super::event_queue::Event;
 use super::links::{Fate, Link, Message, Packet, LOCAL_DELAY};
@@ -60,6 +61,7 @@ pub struct Dependencies {
     faults: BTreeMap<String, Fault>,
     exchanges: exchanges::Exchanges,
     calls: calls::Calls,
+    requests: requests::Requests,
 }
 
 impl Fault {

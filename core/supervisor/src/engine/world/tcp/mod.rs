@@ -49,6 +49,8 @@ pub struct Connection {
     pub(super) turn: Turn,
     /// The time of a client's first write since it last received something.
     pub(super) call_began: Option<u64>,
+    /// Whether a command made that write.
+    pub(super) is_of_command: bool,
 }
 
 /// A TCP segment. `is_end` marks the end of the stream, in which case `bytes` may be empty.
@@ -166,9 +168,9 @@ impl World {
             Some(receiver) => {
                 receiver.tcp.bytes_received += bytes.len() as u64;
                 (receiver.tcp.last_heard, receiver.tcp.probes) = (now, 0);
-                receiver.received.extend(bytes);
+                receiver.received.extend(&bytes);
                 receiver.is_ended |= is_end;
-                self.end_call(to, false);
+                self.end_call(to, Some(&bytes));
                 self.notify(to);
             }
             None if is_unknown => {
@@ -222,7 +224,7 @@ impl World {
     }
 
     pub(super) fn close_tcp(&mut self, object: usize) {
-        self.end_call(object, true);
+        self.end_call(object, None);
         let Some(stream) = self.find_stream(object) else { return };
         let link = (stream.socket.node, stream.tcp.remote_node);
         let resets = !stream.received.is_empty() || stream.socket.options.linger == (true, 0);
