@@ -10,6 +10,7 @@ from typing import Any, ClassVar
 from splitbrain.harness.contracts.generators import Generator, stagger
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import integer, number, weights
+from splitbrain.harness.contracts.workload import FINAL_CHECKERS, LOSS_WINDOW
 from splitbrain.workloads.final_reads import final_reads
 from splitbrain.workloads.stateless import Drawn
 
@@ -78,5 +79,7 @@ class BaseWorkload:
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
         """Returns the checker options. The `linearizable` checker gets the name of the workload's data model."""
+        if expectation == LOSS_WINDOW and expectation in self.expectations:
+            return {"of": next(name for name in FINAL_CHECKERS if name in self.expectations)}
         judged = expectation == "linearizable" and expectation in self.expectations
         return {"model": self.model} if judged else {}

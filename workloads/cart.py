@@ -41,6 +41,8 @@ class Cart(BaseWorkload):
         "replicas-agree",
         "converges",
         "catches_up",
+        "loss-window",
+        "fresh-reads",
     )
 
     def __init__(

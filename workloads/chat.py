@@ -34,4 +34,6 @@ class Chat(Feeds):
         "replicas-agree",
         "converges",
         "catches_up",
+        "loss-window",
+        "fresh-reads",
     )

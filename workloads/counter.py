@@ -41,6 +41,7 @@ class Counter(BaseWorkload):
         "recovers",
         "replicas-agree",
         "converges",
+        "loss-window",
     )
 
     def __init__(

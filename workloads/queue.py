@@ -44,6 +44,7 @@ class Queue(BaseWorkload):
         "availability",
         "recovers",
         "replicas-agree",
+        "loss-window",
     )
     revealing: ClassVar[Sequence[Mapping[str, Any]]] = ({"mix": {"enqueue": 1, "dequeue": 0}},)
     """The options with which campaigns try to expose lost elements. These options postpone all dequeues until the end.

@@ -66,6 +66,7 @@ class Register(BaseWorkload):
         "catches_up",
         "staleness",
         "lost_writes",
+        "loss-window",
     )
 
     def __init__(

@@ -43,6 +43,8 @@ class Set(BaseWorkload):
         "replicas-agree",
         "converges",
         "catches_up",
+        "loss-window",
+        "fresh-reads",
     )
 
     def __init__(

@@ -35,4 +35,6 @@ class Timeline(Feeds):
         "replicas-agree",
         "converges",
         "catches_up",
+        "loss-window",
+        "fresh-reads",
     )

@@ -43,7 +43,8 @@ class Expectation:
                 return cls(inner.name, inner.options, not inner.negated)
             if isinstance(name, str) and isinstance(options, Mapping):
                 return cls(name, dict(options))
-            if isinstance(name, str) and isinstance(options, int | float) and not isinstance(options, bool):
+            is_number = isinstance(options, int | float) and not isinstance(options, bool)
+            if isinstance(name, str) and (is_number or (isinstance(options, str) and options[:1].isdigit())):
                 return cls(name, {"max": options})
         raise UsageError(
             f"invalid expectation {raw!r}; expected a name such as linearizable, or one name with options such as "

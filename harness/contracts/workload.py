@@ -14,6 +14,10 @@ STALE_READS, LOST_WRITES = "stale-reads", "lost-writes"
 A campaign prefers such a workload for the fault schedules that tend to cause the symptom.
 """
 
+LOSS_WINDOW = "loss-window"
+FINAL_CHECKERS = ("set-final", "total-queue", "cart", "counter-final", "lost_writes", "no_lost_message", "no_lost_post")
+"""The checkers of lost writes on which the claim `LOSS_WINDOW` can build."""
+
 
 class Workload(Protocol):
     """A plugin that generates client operations, registered in the entry-point group `splitbrain.workloads`.

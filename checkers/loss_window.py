@@ -1,0 +1,99 @@
+"""A loss window: a fault loses at most the writes of the last few seconds.
+
+Stores that sync or replicate in the background make this promise. The writes that were acknowledged within the window
+of a fault are treated as indeterminate, and the workload's own checker of lost writes then judges the history.
+
+    {ok, add, 7} at 1 s   {ok, add, 8} at 4.5 s   a power loss at 5 s   {ok, read, []}    with 1 s, only 7 is lost
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from itertools import accumulate
+from typing import Annotated
+
+from splitbrain.checkers.collection import count
+from splitbrain.harness._core import Recorder
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, spans
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.contracts.option_signatures import DURATION, Takes, declared, one_of
+from splitbrain.harness.contracts.units import duration_s, format_duration
+from splitbrain.harness.contracts.workload import FINAL_CHECKERS, LOSS_WINDOW
+
+_READS = ("read", "dequeue", "drain")
+
+
+class LossWindow:
+    """A loss window: a fault loses at most the writes of the last few seconds.
+
+    Args:
+        max: how long before a fault a lost write may have been acknowledged; `{loss-window: 1s}` is short for it. If
+            the fault stops no node, as in a partition, the write may also have been acknowledged this long after it
+            began.
+        of: the checker that finds lost writes. A workload sets it.
+    """
+
+    judges_final_reads = True
+
+    @declared(LOSS_WINDOW)
+    def __init__(
+        self,
+        *,
+        max: Annotated[float | str, Takes(DURATION)] = "1s",
+        of: Annotated[str, Takes(one_of(*FINAL_CHECKERS))] = "set-final",
+    ) -> None:
+        self._window_s = duration_s(max)
+        options = {"redelivery": True} if of == "total-queue" else {}  # a fault may also undo a dequeue
+        self._checker: Checker = plugins.load("checkers", of)(**options)
+
+    def check(self, history: History, *, budget: Budget) -> Result:
+        """Checks the writes outside the windows. `stats` has `inside_window`, and those of the checker `of`."""
+        windows = _Windows(spans(history), round(self._window_s * 1e9))
+        inside = {
+            history.invocation(row)
+            for row, op in enumerate(history)
+            if op.type is Type.OK and (op.process or 0) >= 0 and op.f not in _READS and op.time in windows
+        }
+        result = self._checker.check(_with_indeterminate(history, inside), budget=budget)
+        indices = history.column("index")
+        anomalies = [replace(one, ops=tuple(indices[row] for row in one.ops)) for one in result.anomalies]
+        allowed = f"{count(len(inside), 'write')} within {format_duration(self._window_s)} of a fault may be lost"
+        stats = {**result.stats, "inside_window": len(inside)}
+        return Result(result.verdict, LOSS_WINDOW, anomalies, stats, f"{allowed}; of the others: {result.why}")
+
+
+def _with_indeterminate(history: History, invocations: Collection[int | None]) -> History:
+    """Returns a copy in which the operations with these rows are indeterminate. Each gets a process of its own."""
+    recorder, unused = Recorder(), max(history.column("process"), default=0) + 1
+    for row, op in enumerate(history):
+        process = op.process or 0
+        if op.type is Type.INVOKE:
+            recorder.invoke(op.time, unused + row if row in invocations else process, op.f, op.key, op.value, op.node)
+        elif (invoked := history.invocation(row)) is None:
+            recorder.event(op.time, process, op.type, op.f, op.key, op.value, op.node)
+        else:
+            recorder.complete(invoked, op.time, Type.INFO if invoked in invocations else op.type, op.value, op.error)
+    return History(recorder.history())
+
+
+class _Windows:
+    """The times at which an acknowledged write may be lost."""
+
+    def __init__(self, faults: Iterable[FaultSpan], window_ns: int) -> None:
+        # A fault takes effect at some time between its invocation and its confirmation.
+        periods = sorted(
+            (one.injected_at_ns - window_ns, one.start_ns + (0 if one.has(Effect.RESTARTS) else window_ns))
+            for one in faults
+            if one.status is not Status.SKIPPED
+        )
+        self._starts_ns = [start for start, _ in periods]
+        self._ends_ns = list(accumulate((end for _, end in periods), max))
+
+    def __contains__(self, time_ns: int) -> bool:
+        begun = bisect_right(self._starts_ns, time_ns)
+        return bool(begun) and time_ns <= self._ends_ns[begun - 1]

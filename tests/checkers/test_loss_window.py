@@ -1,0 +1,60 @@
+"""A fault may lose only the writes that were acknowledged shortly before it."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from splitbrain.checkers.loss_window import LossWindow
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.claims import Expectation
+from splitbrain.harness.contracts.verdict import Verdict
+from tests.histories import Script
+
+
+def check(script: Script, **options: Any) -> Result:
+    return LossWindow(**options).check(script.history(), budget=Budget())
+
+
+@given(st.sets(st.integers(1, 19)), st.sampled_from(["power", "partition"]), st.integers(1, 5))
+def test_only_writes_within_the_window_may_be_lost(lost: set[int], family: str, window_s: int) -> None:
+    script = Script().fault(f"{family}-1", 10.5, 11, ["n1"]).phase("final", 30)
+    for second in range(20):
+        script.op(second, f="add", value=second, process=0)
+    script.op(31, value=[second for second in range(20) if second not in lost])
+    allowed = range(11 - window_s, 11 + (window_s if family == "partition" else 0))
+    result = check(script, max=window_s)
+    assert result.verdict is (Verdict.PASS if lost <= set(allowed) else Verdict.FAIL)
+    assert (result.stats["inside_window"], result.stats["lost"]) == (len(allowed), len(lost - set(allowed)))
+
+
+def test_a_run_whose_writes_may_all_be_lost_proves_nothing() -> None:
+    script = Script().op(1, f="add", value=1).fault("kill-1", 1.5, 2, ["n1"]).phase("final", 3).op(4, value=[])
+    assert check(script).verdict is Verdict.INCONCLUSIVE
+
+
+@pytest.mark.parametrize(
+    ("workload", "f", "read", "old", "recent"),
+    [
+        ("register", "write", "read", None, 1),
+        ("counter", "add", "read", 0, 1),
+        ("queue", "enqueue", "drain", [], [1]),
+        ("cart", "add", "read", [], [1]),
+        ("chat", "send", "read", [], [1]),
+        ("timeline", "post", "read", [], [1]),
+    ],
+)
+def test_each_workload_chooses_its_checker(workload: str, f: str, read: str, old: Any, recent: Any) -> None:
+    options = plugins.load("workloads", workload)().checker_options("loss-window")
+    for remaining, verdict in ((recent, Verdict.PASS), (old, Verdict.FAIL)):
+        script = Script().op(1, f=f, value=1, process=0).op(4.5, f=f, value=2, process=0).fault("power-1", 5, 6, ["n1"])
+        script.phase("final", 8).op(9, f=read, value=remaining, process=0)
+        assert check(script, **options).verdict is verdict
+
+
+def test_the_window_can_be_written_alone() -> None:
+    assert Expectation.parse({"loss-window": "2s"}).options == {"max": "2s"}
