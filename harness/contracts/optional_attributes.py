@@ -54,6 +54,9 @@ class OfTarget(_View):
     variants: Sequence[Mapping[str, Any]] = ()
     """Sets of target options under which the claims are the same. Campaigns test each."""
 
+    replica_nodes: Sequence[str] = ()
+    """The roles or nodes whose replicas are compared. By default, those that serve clients."""
+
     large_values: Sequence[str] = ()
     """The workloads whose clients accept the payloads of `harness.contracts.payloads`."""
 

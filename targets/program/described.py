@@ -38,7 +38,9 @@ from splitbrain.targets.program.node_fields import Peers
 from splitbrain.targets.program.operating import DescribedMembership, described_command
 from splitbrain.targets.program.operations import DELETING, OPERATIONS
 from splitbrain.targets.program.placeholders import Placeholders
+from splitbrain.targets.program.replicas import copy_of
 from splitbrain.targets.program.result_paths import text_at
+from splitbrain.targets.program.trial_fields import trial_of
 from splitbrain.targets.request_errors import Unanswered
 from splitbrain.workloads.register import Register
 
@@ -79,7 +81,11 @@ class Described:
         self.workloads: Sequence[str] = (*fields.client.served * has_client, *[WORKLOAD] * (has_load or not has_client))
         self.dropped_claims = fields.drop_claims
         self.claims: Sequence[Claim] = _distinct(one for promise in self._promises() for one in self._claims(promise))
-        self.trials: Sequence[Trial] = ()
+        self.trials: Sequence[Trial] = [trial_of(one, self.workloads) for one in fields.trials]
+        self.recovery_s = fields.recovery_time
+        if fields.replica:  # only a target that has this attribute is `Replicated`
+            self.replica = partial(copy_of, self, fields.replica)
+            self.replica_nodes = fields.replica.nodes
         self.bugs: Sequence[Bug] = ()
         self.membership = DescribedMembership(self, fields.membership) if fields.membership else None
         self.operator_commands = {name: described_command(self, entry) for name, entry in fields.operator.items()}
@@ -264,7 +270,8 @@ class Described:
             )
         return Requests(partial(cluster.dial, node, port), f"{node}:{port}")
 
-    async def _ask(self, cluster: Cluster, node: str, path: str, port: int | None = None) -> Answer | None:
+    async def ask(self, cluster: Cluster, node: str, path: str, port: int | None = None) -> Answer | None:
+        """Sends a GET request. Returns None if the node does not answer within `ANSWER_S_MAX`."""
         connection = self._connection(cluster, node, port)
         try:
             async with asyncio.timeout(ANSWER_S_MAX):
@@ -307,13 +314,13 @@ class Described:
         )
 
     async def _get(self, cluster: Cluster, node: str, path: str) -> str | None:
-        if (answer := await self._ask(cluster, node, path)) is None:
+        if (answer := await self.ask(cluster, node, path)) is None:
             return ""
         return None if answer.status == 200 else f"{answer.status} {str(answer.body)[:100]}"
 
     async def _leader(self, cluster: Cluster, node: str, question: Leader) -> str | None:
         """Asks `node` for the leader. Returns the leader's name or address, or None if the request fails."""
-        answer = await self._ask(cluster, node, question.request.removeprefix("GET "), question.port)
+        answer = await self.ask(cluster, node, question.request.removeprefix("GET "), question.port)
         reported = text_at(answer, question.value) if answer and answer.status == 200 else None
         if question.equals is not None:
             return node if reported == question.equals else None

@@ -46,6 +46,7 @@ from splitbrain.targets.program.node_fields import Peers as Peers
 from splitbrain.targets.program.operations import DELETING, OPERATIONS
 from splitbrain.targets.program.operator_fields import LEADERSHIP, MembershipFields, OperatorEntries
 from splitbrain.targets.program.suite_fields import DroppedClaims, SuiteEntries
+from splitbrain.targets.program.trial_fields import TrialFields
 
 PORT = 8080
 
@@ -303,6 +304,24 @@ class Step(Strict):
     retry: bool = True
 
 
+class Replica(Strict):
+    """The `replica` field: a command or a request that returns a node's own copy of the data.
+
+    The result is a JSON object or list, or lines of a key and a value. `nodes` lists the roles or nodes to compare.
+    """
+
+    command: NodeWords | None = None
+    request: Annotated[str, Field(pattern=r"^GET /\S*$")] | None = None
+    value: Annotated[str, AfterValidator(_result)] = "body"
+    nodes: Names = []
+
+    @model_validator(mode="after")
+    def _one_kind(self) -> Replica:
+        if (self.command is None) == (self.request is None):
+            raise ValueError("set exactly one of command and request")
+        return self
+
+
 def _spared(raw: object) -> object:
     """Expands one role, or a list of roles and nodes, to a mapping that exempts each name from all faults."""
     names = [raw] if isinstance(raw, str) else raw
@@ -341,6 +360,9 @@ class TestFields(Strict):
     test_timeout: Seconds | None = None
     operator: OperatorEntries = {}
     membership: MembershipFields | None = None
+    replica: Annotated[Replica | None, BeforeValidator(_step)] = None
+    recovery_time: Seconds | None = None
+    trials: list[TrialFields] = []
 
     @model_validator(mode="after")
     def _lists_exist(self) -> Self:
@@ -361,6 +383,7 @@ class TestFields(Strict):
         yield from ((("membership", "node"), one.node) for one in [self.membership] if one and one.node)
         yield from ((("test", place, "service"), one.service) for place, one in enumerate(self.test) if one.service)
         yield from ((("ready", "nodes"), name) for name in (self.ready.nodes if self.ready else ()))
+        yield from ((("replica", "nodes"), name) for name in (self.replica.nodes if self.replica else ()))
         yield from ((("lists", key, "nodes"), name) for key, one in self.lists.items() for name in one.nodes)
 
     def check_names(self, known: Collection[str]) -> None:
@@ -383,6 +406,9 @@ class Fields(TestFields, NodeFields):
     packages: list[str] = []
     image: str | None = None
     dockerfile: FileBeside | None = None
+    standalone: bool = False
+    variants: dict[RoleName, Override] = {}
+    variant: str | None = None
 
     @model_validator(mode="after")
     def _is_consistent(self, info: ValidationInfo) -> Fields:
@@ -391,6 +417,10 @@ class Fields(TestFields, NodeFields):
         for place, entry in enumerate(self.test):
             if entry.service is not None:
                 raise invalid(("test", place, "service"), "only a compose file has services: write `command`")
+        if self.variant is not None and self.variant not in self.variants:
+            raise invalid(("variant",), no_such("variant", self.variant, self.variants))
+        if self.standalone and (self.count or self.roles):
+            raise invalid(("standalone",), "not allowed with `count` or `roles`, which fix the number of nodes")
         check_nodes(self)
         nodes = nodes_of(self)
         known = [*self.roles, *(node.name for node in nodes)]

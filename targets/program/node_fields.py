@@ -170,12 +170,13 @@ class Member:
 def nodes_of(fields: Fields, names: Sequence[str] | None = None) -> list[Member]:
     """Returns the nodes of a target file. For a file without roles, `names` gives the node names; the default is `n1`
     to `nCOUNT`."""
+    variant = fields.variants.get(fields.variant or "")
     if not fields.roles:
         names = names or [f"n{number}" for number in range(1, (fields.count or NODES_MAX) + 1)]
         port = {"port": fields.port} if fields.command and not fields.one_shot else {}
-        return [Member(name, "", _merged(port, fields, fields.overrides.get(name)), ()) for name in names]
+        return [Member(name, "", _merged(port, fields, fields.overrides.get(name), variant), ()) for name in names]
     return [
-        Member(name, role, _merged({}, fields, one, one.overrides.get(name)), ("roles", role))
+        Member(name, role, _merged({}, fields, one, one.overrides.get(name), variant), ("roles", role))
         for role, one in fields.roles.items()
         for name in _names(role, one)
     ]

@@ -47,6 +47,8 @@ class Program(Described):
         self._systems: dict[tuple[str, ...], System] = {}
         self.node_names = list(self._members) if file.roles or file.count else []
         self.nodes_needed = len(self.node_names)
+        self.standalone = file.standalone
+        self.variants = [{"variant": name} for name in file.variants if file.variant is None]
         commands = list(dict.fromkeys(self._commands()))
         has_own_path = any("PATH" in node.fields.environment for node in self._members.values())
         programs = (words[0] for words in commands if not {"/", "{"} & set(words[0]) and not has_own_path)
@@ -90,7 +92,7 @@ class Program(Described):
             yield from (changes.members, changes.leave, changes.join)
         yield from (entry.command for entry in self._file.test if entry.command)
         yield from ((f"{entry.templates}/{path}",) for entry in self._file.test for path in entry.files if "/" in path)
-        yield from filter(None, [self._file.ready and self._file.ready.command])
+        yield from filter(None, (one and one.command for one in (self._file.ready, self._file.replica)))
 
     def _files(self, commands: Sequence[Sequence[str]]) -> tuple[str, ...]:
         """Returns the files to copy into a Docker image.

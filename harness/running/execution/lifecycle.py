@@ -21,6 +21,7 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, phases, sleep
 from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.service import has_system
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
@@ -228,8 +229,9 @@ class _Life:
     async def _mark(self, op: Operation) -> Any:
         if op.f == REPLICAS:
             assert isinstance(self.experiment.target, Replicated), "only scheduled for replicated targets"
-            may_extend = self.experiment.plan.extend > 0
-            return await compare_replicas(self.experiment.target, self.cluster, may_extend=may_extend)
+            target, system = self.experiment.target, self.experiment.system
+            nodes = system.select(OfTarget(target).replica_nodes) or system.serving
+            return await compare_replicas(target, self.cluster, may_extend=self.experiment.plan.extend > 0, nodes=nodes)
         if op.f == PHASE:
             self._report_phase(op.value)
         if op.value == "heal":

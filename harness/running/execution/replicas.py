@@ -40,16 +40,18 @@ Copies = Mapping[str, Mapping[str, str] | None]
 """The replica of each node, or None for a node that did not respond."""
 
 
-async def compare_replicas(target: Replicated, cluster: Cluster, *, may_extend: bool = False) -> dict[str, Any]:
-    """Compares the replicas, and returns the last comparison as a value for the history.
+async def compare_replicas(
+    target: Replicated, cluster: Cluster, *, may_extend: bool = False, nodes: Sequence[str] = ()
+) -> dict[str, Any]:
+    """Compares the replicas of `nodes`, or of all nodes, and returns the last comparison as a value for the history.
 
     If `may_extend` is true, replicas that differ get more time to converge.
     """
-    clock = asyncio.get_running_loop()
+    clock, nodes = asyncio.get_running_loop(), nodes or cluster.nodes
     until_s = clock.time() + LAG_S_MAX
     for tries in count(1):
-        held = await asyncio.gather(*(target.replica(cluster, node) for node in cluster.nodes))
-        copies = dict(zip(cluster.nodes, map(_without_payloads, held), strict=True))
+        held = await asyncio.gather(*(target.replica(cluster, node) for node in nodes))
+        copies = dict(zip(nodes, map(_without_payloads, held), strict=True))
         compared = comparison(copies)
         is_pending = compared["different"] or (compared["unanswered"] and tries < TRIES)
         if not is_pending or (clock.time() >= until_s if may_extend else tries == TRIES):

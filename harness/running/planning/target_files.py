@@ -42,6 +42,9 @@ SUFFIXES = (".yaml", ".yml")
 
 _COMPOSED = re.compile(r"""^["']?(services|compose|x-splitbrain)["']?[ \t]*:""", re.MULTILINE)
 
+_VARIANT = "variant"
+"""The option with which a campaign selects one of a target file's `variants`."""
+
 
 def expanded(target: Any, folder: Path, document: Document | None = None, location: Location = ()) -> Any:
     """Returns a plan's `target`, replacing the name of a target file with the file's contents.
@@ -80,9 +83,10 @@ def definition(options: Mapping[str, Any]) -> str | None:
 def make(name: str, options: Mapping[str, Any]) -> Any:
     """Creates a target from the description in the option `program` or `compose`. Raises `UsageError`."""
     kind = definition(options) or PROGRAM
-    if others := [option for option in options if option != kind]:
+    if others := [option for option in options if option not in (kind, _VARIANT)]:
         raise UsageError(f"{name} has no option {others[0]!r}: it is configured by its target file")
-    return plugins.load("definitions", kind)(name, options[kind])
+    chosen = {_VARIANT: options[_VARIANT]} if _VARIANT in options else {}
+    return plugins.load("definitions", kind)(name, {**options[kind], **chosen} if chosen else options[kind])
 
 
 def plan_defaults(target: Any) -> dict[str, Any]:
