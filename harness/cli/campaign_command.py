@@ -63,7 +63,7 @@ from splitbrain.harness.cli.repeated_options import CommaList
     shell_complete=names("clusters"),
     help="Where the nodes run: sim, process or docker.",
 )
-@click.option("--nodes", type=click.IntRange(1, 100), help="Number of nodes.  [default: 3 or 5 at random]")
+@click.option("--nodes", type=click.IntRange(1, 100), help="Number of nodes.  [default: 1 to 5, as suits each plan]")
 @click.option(
     "--time",
     "time_text",

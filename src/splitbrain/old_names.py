@@ -29,10 +29,15 @@ MOVED = {
     "harness.answers": "harness.judging.answers",
     "harness.batch.campaign.conduct": "harness.batch.campaign.runner",
     "harness.batch.campaign.draw": "harness.batch.campaign.random_plan",
-    "harness.batch.campaign.heard": "harness.batch.campaign.message_counts",
+    "harness.batch.campaign.features": "harness.batch.campaign.guided.features",
+    "harness.batch.campaign.guide": "harness.batch.campaign.guided.guide",
+    "harness.batch.campaign.message_counts": "harness.batch.campaign.guided.message_counts",
+    "harness.batch.campaign.mutate": "harness.batch.campaign.guided.mutate",
+    "harness.batch.campaign.observations": "harness.batch.campaign.guided.observations",
+    "harness.batch.campaign.heard": "harness.batch.campaign.guided.message_counts",
     "harness.batch.campaign.menu": "harness.batch.campaign.search_space",
-    "harness.batch.campaign.seen": "harness.batch.campaign.observations",
-    "harness.batch.campaign.vary": "harness.batch.campaign.mutate",
+    "harness.batch.campaign.seen": "harness.batch.campaign.guided.observations",
+    "harness.batch.campaign.vary": "harness.batch.campaign.guided.mutate",
     "harness.batch.gate.docket": "harness.batch.gate.gate_scheduler",
     "harness.batch.gate.standing": "harness.batch.gate.case_status",
     "harness.batch.gate.trial": "harness.batch.gate.judged_run",
@@ -216,10 +221,12 @@ RENAMED: dict[str, dict[str, str]] = {
     "checkers.log_files": {"TOLD_MAX": "checkers.log_files:MATCHES_MAX"},
     "checkers.rw_register": {"AXIOMATIC": "released:AXIOMATIC"},
     "harness.batch.campaign.findings": {"Promise": "harness.batch.campaign.findings:ClaimSummary"},
-    "harness.batch.campaign.message_counts": {"Heard": "harness.batch.campaign.message_counts:MessageCounts"},
-    "harness.batch.campaign.observations": {
-        "Seen": "harness.batch.campaign.observations:Observations",
-        "Varied": "harness.batch.campaign.observations:Derivation",
+    "harness.batch.campaign.guided.message_counts": {
+        "Heard": "harness.batch.campaign.guided.message_counts:MessageCounts"
+    },
+    "harness.batch.campaign.guided.observations": {
+        "Seen": "harness.batch.campaign.guided.observations:Observations",
+        "Varied": "harness.batch.campaign.guided.observations:Derivation",
     },
     "harness.batch.campaign.runner": {
         "Begun": "harness.batch.campaign.runner:StartedRun",

@@ -53,7 +53,6 @@ SMOKE = [
     smoke("faults docker", *FAULTS, "datagrams per second, 100 ms delay #", marks=(pytest.mark.docker,)),
     smoke("faults ssh", *FAULTS, f"agent call over SSH {LATENCY}", marks=(pytest.mark.ssh,)),
     smoke("gate", "pass multi-leader-loses", "claims: 1, runs: #, wall time: # s"),
-    smoke("guided", "cache renews-stale >?1 >?1 #", "lowest blind / guided: #"),
     smoke("interpreter", "One repeated read 100 # #", "with four nemeses 1,024 # #"),
     smoke("killed", "runs: 1, nothing left behind", marks=(pytest.mark.alone,)),  # it examines all of /dev/shm
     smoke("maelstrom", r"5 nodes, grid: # s; [23]\.\d\d messages per operation", marks=(needs("go"),)),

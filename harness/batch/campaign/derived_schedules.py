@@ -117,7 +117,9 @@ def _application(menu: SearchSpace, profile: Profile, depth: int, random: Random
     ]
     length_s = menu.bounds.time_s or min(_SCRIPT_S_PER_NODE * len(system.nodes), profile.load_s or _SCRIPT_S_MAX)
     scripts = {"slow-and-broken-connections": [*slow, *broken], "crashes-and-late-replies": [*crashes, *late]}
-    runs = [[_scripted(name, part) for part in _split(script, max(length_s - 4, 1))] for name, script in scripts.items()]
+    runs = [
+        [_scripted(name, part) for part in _split(script, max(length_s - 4, 1))] for name, script in scripts.items()
+    ]
     if not dependencies:  # each fault picks a dependency that is in use
         runs.append([Schedule("dependencies", [[fault("dependency")]], others=0, paces=(1, 2), is_harsh=True)])
     return [one for schedules in runs for one in schedules]

@@ -6,11 +6,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from splitbrain.harness.batch.campaign.derived_schedules import probe
+from splitbrain.harness.batch.campaign.derived_schedules import groups_of, probe
 from splitbrain.harness.batch.campaign.drafts import Draft, draft_of
 from splitbrain.harness.batch.campaign.profile import Profile
 from splitbrain.harness.batch.campaign.readings import Instruments, profile_of
-from splitbrain.harness.batch.campaign.scheduled_plan import CLIENTS, plan_of
+from splitbrain.harness.batch.campaign.scheduled_plan import CLIENTS, LARGE_VALUES, plan_of
 from splitbrain.harness.batch.campaign.schedules import RATES, Schedule
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
 from splitbrain.harness.batch.gate.judged_run import Observe
@@ -31,14 +31,27 @@ _SYNCS = {"sync_ms_min": 0.5, "sync_ms_max": 2}
 _QUIET = Schedule("no-faults", (), crowds=0, rates=RATES[:1], patience=0, variants=0, is_harsh=False)
 
 
-def measure(menu: SearchSpace, first_seed: int, execute: Execute) -> Profile:
-    """Runs each workload without faults, and then one probe with faults. Returns what these runs showed."""
+def measure(menu: SearchSpace, first_seed: int, execute: Execute, try_out: Execute | None = None) -> Profile:
+    """Runs each workload without faults, and then one probe with faults. Returns what these runs showed.
+
+    `try_out` runs plans whose failure is no finding, because the target may not accept their requests.
+    """
     quiet = [_without_faults(menu, workload, first_seed) for workload in menu.regimes]
     readings = list(filter(None, execute(quiet, Instruments)))
     profile = profile_of(readings, first_seed)
     if readings and (probing := _probing(menu, profile)):
         profile = profile_of([*readings, *filter(None, execute([probing], Instruments))], first_seed)
+    if readings and try_out and menu.runs_programs and not groups_of(menu, profile):
+        large = [_with_large_values(plan) for plan in quiet if plan.workload.name in menu.large_values]
+        seen = zip(large, try_out(large, Instruments), strict=True)
+        working = tuple(plan.workload.name for plan, one in seen if one and one.is_flawless)
+        profile = profile.model_copy(update={"large_values": working})
     return profile
+
+
+def _with_large_values(plan: Plan) -> Plan:
+    size = Plan.build({"target": "none", "value_size": LARGE_VALUES[-1]}).value_size
+    return plan.model_copy(update={"value_size": size, "time": 1.0, "extend": 2.0})
 
 
 def _without_faults(menu: SearchSpace, workload: str, seed: int) -> Plan:

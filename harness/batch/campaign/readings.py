@@ -6,6 +6,7 @@ import json
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import compress
 from typing import Any
 
 from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
@@ -14,6 +15,7 @@ from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.dependencies import DisruptsDependencies
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, phases, spans
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.answers import Answers, client_answers
@@ -39,7 +41,7 @@ class Readings:
     """What one run showed. `links` and `disks` have the form of the supervisor's report, and are None if unknown."""
 
     system: System
-    has_passed: bool
+    is_flawless: bool
     wall_s: float
     links: Sequence[Mapping[str, Any]] | None = None
     disks: Mapping[str, Mapping[str, int]] | None = None
@@ -70,13 +72,19 @@ class Instruments:
         report = json.loads(file.read_text(encoding="utf-8")) if file.exists() else {}
         return Readings(
             self.experiment.system,
-            outcome.verdict is Verdict.PASS,
+            outcome.verdict is Verdict.PASS and _is_all_served(outcome.history),
             outcome.stats.get("wall_s", 0.0),
             report.get("dependencies", self._links),
             report.get("disks") or None,
             dict(self._timers_s),
             _durations_s(self.experiment, outcome.history),
         )
+
+
+def _is_all_served(history: History) -> bool:
+    """Returns whether no operation is indeterminate, and each kind of operation was served."""
+    answers = client_answers(history)
+    return Type.INFO not in answers.outcome and len(set(compress(answers.f, answers.served))) == len(answers.fs)
 
 
 def _durations_s(experiment: Experiment, history: History) -> dict[str, float]:

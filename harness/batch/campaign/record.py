@@ -22,7 +22,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, BinaryIO, Self
 
-from splitbrain.harness.batch.campaign.observations import KEPT, Observations
+from splitbrain.harness.batch.campaign.guided.observations import KEPT, Observations
 from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import RecordingError, UsageError

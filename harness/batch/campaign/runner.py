@@ -11,8 +11,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Protocol
 
+from splitbrain.harness.batch.campaign.guided.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign.log_notes import Examples
-from splitbrain.harness.batch.campaign.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign.reached import Reached
 from splitbrain.harness.batch.campaign.record import Recorder, Run
 from splitbrain.harness.batch.campaign.repeats import Repeats
@@ -159,20 +159,24 @@ class Runner:
 
     def measure(self, plans: Sequence[Plan], observe: Observe) -> list[Any]:
         """Executes plans that use up no seed. Returns what `observe` saw of each, or None if the run did not end."""
-        waiting = deque(enumerate(plans))
         seen: list[Any] = [None] * len(plans)
-
-        def begin_next() -> bool:
-            if not waiting:
-                return False
-            place, plan = waiting.popleft()
-            return self._begin(StartedRun(place, plan, None), observe)
-
-        for done in self._results(begin_next):
+        for done in self._each(plans, observe, self._settings):
             self._record(replace(self._summary(done), seed=done.tag.plan.seed, is_measuring=True), done)
             seen[done.tag.seed] = done.result and done.result.seen
         self.unfinished += seen.count(None)
         return seen
+
+    def try_out(self, plans: Sequence[Plan], observe: Observe) -> list[Any]:
+        """Like `measure`, but the runs are neither recorded nor saved, and do not wait for a recovery."""
+        seen: list[Any] = [None] * len(plans)
+        for done in self._each(plans, observe, replace(self._settings, keeping=Keep.NONE, recovery_s=0)):
+            self._cpu_left_s -= done.result.cpu_s if done.result else 0
+            seen[done.tag.seed] = done.result and done.result.seen
+        return seen
+
+    def _each(self, plans: Sequence[Plan], observe: Observe, settings: Settings) -> Iterator[Done]:
+        waiting = deque(StartedRun(place, plan, None) for place, plan in enumerate(plans))
+        return self._results(lambda: bool(waiting) and self._begin(waiting.popleft(), observe, settings))
 
     def search(self, seeds: Iterator[int], choice: Choice, unplanned: Unplanned | None = None) -> None:
         """Executes the plans of `choice`, one for each seed. The last runs check the claims left in `unplanned`."""
@@ -188,7 +192,7 @@ class Runner:
                 started = StartedRun(upcoming[0], unplanned.plan(upcoming[0]), None, is_searched=False)
             else:
                 started = self._choose(choice, upcoming, seeds)
-            if not self._begin(started, choice.observe):
+            if not self._begin(started, choice.observe, self._settings):
                 return False
             if unplanned:
                 unplanned.started(started.plan)
@@ -226,13 +230,14 @@ class Runner:
             or self._cpu_left_s < _CLOSING_SHARE * settings.cpu_budget_s
         )
 
-    def _begin(self, started: StartedRun, observe: Observe | None) -> bool:
+    def _begin(self, started: StartedRun, observe: Observe | None, settings: Settings) -> bool:
         """Starts a run, unless the campaign is over or a run on real nodes would end after the deadline."""
-        settings, plan = self._settings, started.plan
+        plan = started.plan
         takes_s = 0 if plan.cluster.name == "sim" else plan.time + plan.settle
         if self._is_over or time.monotonic() + takes_s >= self._deadline:
             return False
-        fields = {"value_size": settings.value_size or plan.value_size, "recovery": self._recovery_s(plan)}
+        recovery_s = self._recovery_s(plan) if settings.recovery_s is None else settings.recovery_s
+        fields = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
         study = CampaignStudy(None if settings.stop_on_violation else self._known)
         arguments = plan, (), settings.runs_root, settings.keeping, observe, study
@@ -240,8 +245,6 @@ class Runner:
         return True
 
     def _recovery_s(self, plan: Plan) -> float:
-        if self._settings.recovery_s is not None:
-            return self._settings.recovery_s
         declared_s = max((one.recovery_s or 0 for one in self._menus if one.target.name == plan.target.name), default=0)
         return plan.recovery or max(RECOVERY_S, _RECOVERIES * declared_s, 2 * plan.settle)
 

@@ -22,6 +22,7 @@ from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import Target, Trial, optional
+from splitbrain.harness.running.planning import large_values
 from splitbrain.harness.running.planning.aiming import aimed
 from splitbrain.harness.running.planning.experiment import cluster_class, make
 from splitbrain.harness.running.planning.nemesis_packages import ALL, PACKAGES
@@ -88,6 +89,7 @@ class SearchSpace:
     detects: Mapping[str, Collection[str]] = field(default_factory=dict)
     claims: Sequence[Claim] = ()
     is_standalone: bool = False
+    large_values: Sequence[str] = ()
     can_inject: Callable[[PluginSpec, int], bool] = field(default=lambda fault, nodes: True)
 
     @property
@@ -169,6 +171,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         detects={workload: detected(workload) for workload in regimes},
         claims=[claim for name in regimes for claim in claims[name]],
         is_standalone=bool(optional(target, "standalone")) and not bounds.nodes,
+        large_values=[name for name in large_values.workloads_of(target) if name in regimes],
         can_inject=_Injectable(target, cluster.probe()),
     )
 

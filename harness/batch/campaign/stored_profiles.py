@@ -27,7 +27,7 @@ def completed(menus: Sequence[SearchSpace], recorder: Recorder, runner: Runner, 
     profiles = stored(menus, recorder.read())
     for menu in (one for one in menus if one.target.name not in profiles):
         unfinished = runner.unfinished
-        profiles[menu.target.name] = profile = measure(menu, first_seed, runner.measure)
+        profiles[menu.target.name] = profile = measure(menu, first_seed, runner.measure, runner.try_out)
         if runner.unfinished == unfinished:
             line = {"target": menu.target.name, "bounds": menu.bounds.to_json(), "measured": profile.to_json()}
             recorder.append({"profile": line})

@@ -41,12 +41,13 @@ class Keep(StrEnum):
     ALL = "all"
     TELLING = "telling"
     FAILURES = "failures"
+    NONE = "none"
 
     def wants(self, outcome: Outcome, judged: Sequence[Judged]) -> bool:
         """Returns whether a run's directory should be kept under this policy."""
         match self:
-            case Keep.ALL:
-                return True
+            case Keep.ALL | Keep.NONE:
+                return self is Keep.ALL
             case Keep.TELLING:
                 kept = any(one.sightings or one.verdict is not Verdict.PASS for one in judged)
             case Keep.FAILURES:

@@ -15,8 +15,14 @@ from pathlib import Path
 from typing import Any
 from zlib import crc32
 
-from splitbrain.harness.batch.campaign.message_counts import MessageCounts
-from splitbrain.harness.batch.campaign.observations import FAULTS_MAX, MOMENTS_MAX, TIME_MS_MAX, FaultAt, Observations
+from splitbrain.harness.batch.campaign.guided.message_counts import MessageCounts
+from splitbrain.harness.batch.campaign.guided.observations import (
+    FAULTS_MAX,
+    MOMENTS_MAX,
+    TIME_MS_MAX,
+    FaultAt,
+    Observations,
+)
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.faults import Status, family_of, phases
 from splitbrain.harness.contracts.faults.description import STOPPING, installed_description

@@ -12,9 +12,9 @@ from collections.abc import Container, Mapping, Sequence
 from random import Random
 from typing import Protocol
 
-from splitbrain.harness.batch.campaign.features import Features
-from splitbrain.harness.batch.campaign.mutate import Parent, again, made_of, vary
-from splitbrain.harness.batch.campaign.observations import REMEMBERED, Derivation, Observations
+from splitbrain.harness.batch.campaign.guided.features import Features
+from splitbrain.harness.batch.campaign.guided.mutate import Parent, again, made_of, vary
+from splitbrain.harness.batch.campaign.guided.observations import REMEMBERED, Derivation, Observations
 from splitbrain.harness.batch.campaign.random_plan import draw, draw_or_try, round_of_trials
 from splitbrain.harness.batch.campaign.schedules import SCHEDULES
 from splitbrain.harness.batch.campaign.search_space import SearchSpace

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from random import Random
 
-from splitbrain.harness.batch.campaign.observations import FAULTS_MAX, Derivation, FaultAt, Observations
+from splitbrain.harness.batch.campaign.guided.observations import FAULTS_MAX, Derivation, FaultAt, Observations
 from splitbrain.harness.batch.campaign.random_plan import draw_or_try
 from splitbrain.harness.batch.campaign.search_space import SearchSpace, nodes_min
 from splitbrain.harness.contracts.faults import family_of

@@ -9,8 +9,8 @@ from zlib import crc32
 
 import pytest
 
-from splitbrain.harness.batch.campaign.guide import UNGUIDED, Blind, Guided, distance
-from splitbrain.harness.batch.campaign.observations import Derivation, Observations
+from splitbrain.harness.batch.campaign.guided.guide import UNGUIDED, Blind, Guided, distance
+from splitbrain.harness.batch.campaign.guided.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign.random_plan import draw, draw_or_try
 from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.running.planning.experiment import resolve

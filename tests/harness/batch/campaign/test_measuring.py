@@ -21,6 +21,7 @@ from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.supervised import needs_supervisor
+from tests.targets.test_program_runs import SERVER
 
 CALLS = """
 import select, socket, socketserver, sys, threading, time
@@ -133,3 +134,16 @@ def test_a_lease_expires_while_its_holder_is_delayed(tmp_path: Path, fences: boo
 @pytest.mark.parametrize("raw", [None, [], {"first_seed": -1}, {"timers_s": [1e99]}, {"dependencies": [{"caller": 1}]}])
 def test_a_damaged_profile_is_not_used(raw: Any) -> None:
     assert Profile.from_json(raw) is None
+
+
+@needs_supervisor
+@pytest.mark.system
+@pytest.mark.parametrize(("more", "expected"), [([], ("read-write",)), (["deaf"], ())])
+def test_large_values_are_used_if_a_server_accepts_them(tmp_path: Path, more: list[str], expected: tuple) -> None:
+    def execute(plans: list[Plan], to: Any) -> list[Any]:
+        return [run_and_judge(one, [], tmp_path, Keep.NONE, to).seen for one in plans]
+
+    offered = described(tmp_path, count=1, command=[sys.executable, str(SERVER), "{address}", "{port}", *more])
+    profile = measure(offered, 1, execute, execute)  # the deaf server fails on a value that is not a number
+    assert profile.large_values == expected
+    assert any(plan.value_size for plan in first_plans(offered, profile, 20)) == bool(expected)
