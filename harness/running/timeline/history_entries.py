@@ -11,8 +11,8 @@ from splitbrain.harness.contracts import faults, observations, operation
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.witness import invocations_of
-from splitbrain.harness.running.results.affected_nodes import affected, describe
 from splitbrain.harness.running.timeline import entries
+from splitbrain.harness.running.timeline.affected_nodes import affected, describe
 from splitbrain.harness.running.timeline.entries import Entry, duration, seconds
 
 if TYPE_CHECKING:
