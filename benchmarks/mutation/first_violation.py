@@ -6,7 +6,7 @@ import shutil
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -33,7 +33,7 @@ class Search:
         if not self.found:
             return text
         last = self.runs[-1]
-        return f"{text}; {last.failures[0].anomaly} in {last.workload} under {'+'.join(last.nemeses)}"
+        return f"{text}; {last.failures[0].anomaly} in {last.workload} under {'+'.join(last.nemeses) or 'no fault'}"
 
 
 def search(
@@ -44,12 +44,13 @@ def search(
     runs_max: int,
     env: Mapping[str, str] | None = None,
     is_sought: Callable[[record.Run], bool] = lambda run: bool(run.failures),
+    splitbrain: Sequence[str] = SPLITBRAIN,
 ) -> Search:
     """Runs a campaign from the seed `first` until `is_sought` accepts a run. Overwrites the directory `runs`."""
     shutil.rmtree(runs, ignore_errors=True)
     runs.mkdir(parents=True)
     options = ["--name", "search", "--runs", str(runs), "--jobs", "1", "--from-seed", str(first)]
-    words = [*SPLITBRAIN, "campaign", target, *options, "--seeds", str(runs_max)]
+    words = [*splitbrain, "campaign", target, *options, "--seeds", str(runs_max)]
     output = runs / "output.txt"
     with output.open("w") as log, subprocess.Popen(words, cwd=runs, env=env, stdout=log, stderr=log) as process:
         meter = CpuMeter(process.pid)

@@ -1,0 +1,1 @@
+"""Systems that are not bundled, on which `benchmarks.search` measures the default campaign."""
