@@ -202,6 +202,7 @@ RENAMED: dict[str, dict[str, str]] = {
     "targets.compose.project": {"interpolated": "targets.compose.environment:interpolated"},
     "harness.clusters.supervised.configuration": {"MODULES_CHARS": "released:MODULES_CHARS"},
     "harness.running.supervised.inner_harness": {"BEGIN_S": "released:BEGIN_S"},
+    "harness.batch.campaign.scheduled_plan": {"GRUDGE_NODES": "released:GRUDGE_NODES"},
     "harness.batch.campaign.random_plan": {
         "RECOVERIES": "harness.batch.campaign.schedules:RECOVERIES",
         "STAYS": "released:STAYS",

@@ -47,7 +47,7 @@ TIMES_S = (20.0, 30.0)
 CUTS, SHAPES, SCARCITIES = frozenset({"partition"}), frozenset({"packet"}), frozenset({"limits"})
 RESTARTS = frozenset({"kill", "power", "corruption"})
 STOPS = RESTARTS | {"pause", "membership"}
-STAYS = 3
+STAYS = GRUDGE_NODES = 3
 NODES_MIN = {"membership": 4, "pause": 2, "partition": 2, "packet": 2}
 NOT_CLAIMED = ("corruption",)
 CLOCK_FAMILY = "clock"

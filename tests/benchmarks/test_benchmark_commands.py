@@ -74,6 +74,7 @@ SMOKE = [
     smoke("recorder", "memory # # # 0", "file # # # [1-9]", "read # # # [1-9]"),
     smoke("timeline", "2,000 log lines: # MB", "opened in # s", marks=(pytest.mark.browser,)),
     smoke("report", "5,000 operations: # MB", "generated in # s", "opened in # s", marks=(pytest.mark.browser,)),
+    smoke("search", "nsq-1 this (found|missed) # runs # s", "this: [01] of 1 found", marks=(pytest.mark.network,)),
     smoke("seeds", "verdicts: {'pass': 1}", "wall: median # s"),
     smoke("serve", f"before indexing {LATENCY}", f"two concurrent searches {LATENCY}"),
     smoke("simulator", r"[1-9]\d* ok ops", "median #x real time"),

@@ -20,7 +20,7 @@ LOSSY = ("crdt", "--bug", "forgets-removals", "--workload", "cart", "--nemesis",
 
 
 def test_a_failure_is_shrunk_and_its_report_alone_reproduces_it(splitbrain: Any) -> None:
-    [failure] = splitbrain.json("campaign", *LOSSY, "--nodes", "3", "--seeds", "2", "--jobs", "1")["failures"]
+    [failure] = splitbrain.json("campaign", *LOSSY, "--nodes", "3", "--seeds", "2", "--blind")["failures"]
     [finding] = splitbrain.json("findings", "--tries", "4")["findings"]
     assert finding["fingerprint"] == failure["fingerprint"]
     assert finding["run"] != f"runs/{failure['run']}"

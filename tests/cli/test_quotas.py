@@ -76,7 +76,9 @@ def test_a_real_node_exceeds_a_quota(splitbrain: Splitbrain, cluster: str, case:
 
 def test_a_campaign_continues_and_a_gate_does_not_pass(splitbrain: Splitbrain) -> None:
     small = ("--quota", "disk=1B", "--jobs", "1")
-    done = splitbrain("campaign", "raft", "--seeds", "6", "--nemesis", "none", "--time", "1s", *small, "--json")
+    done = splitbrain(
+        "campaign", "raft", "--seeds", "6", "--blind", "--nemesis", "none", "--time", "1s", *small, "--json"
+    )
     assert "in a row" not in done.stderr and done.returncode == 4, done.stderr
     saved = [json.loads(file.read_text()) for file in splitbrain.folder.glob("runs/raft/*/verdict.json")]
     assert [one["stats"]["quota"]["name"] for one in saved] == ["disk"] * 6

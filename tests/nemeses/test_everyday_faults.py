@@ -176,7 +176,7 @@ def test_campaigns_interrupt_the_commands_of_a_target_file(tmp_path: Path) -> No
     space = menu(plan.target, Bounds())
     nemeses = [part for seed in range(1, 30) for part in draw(space, seed).nemeses]
     assert any(part.options.get("when") == "command" for part in nemeses)
-    assert not {part.name for part in nemeses} & {"restart", "wipe"}
+    assert {part.name for part in nemeses} & {"restart", "wipe"} == {"restart"}, "no claim covers a wipe"
 
 
 @pytest.mark.parametrize(

@@ -3,6 +3,7 @@
     {"format": 1, "campaign": "nightly"}                 the first line
     {"call": {"at", "targets", "from_seed", "bounds"}}   the start of an invocation; `claims` lists what it must check
     {"run": {"seed", "target", ...}}                     a finished run
+    {"measuring": {"seed", "target", ...}}               a measuring run without a violation or an error
     {"profile": {"target", "bounds", "measured"}}        what the measuring runs showed of a target
 
 Each line is appended with a single system call and synced to disk. A killed controller therefore loses only the runs in
@@ -222,6 +223,8 @@ class Record:
                     seen[run.seed] = noted
                 if len(seen) > KEPT:
                     del seen[next(iter(seen))]
+            elif len(runs) < RUNS_MAX and (run := Run.from_json(value.get("measuring"), max(len(calls) - 1, 0))):
+                runs.append(run)
             elif isinstance(value.get("profile"), dict):
                 profiles.append(value["profile"])
             elif line.strip():

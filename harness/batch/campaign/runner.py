@@ -263,7 +263,8 @@ class Runner:
         return replace(run, properties=news, logged=self._examples.news(run.logged), skipped=done.tag.skipped)
 
     def _record(self, run: Run, done: Done, more: Mapping[str, Any] | None = None) -> None:
-        self._recorder.append({"run": {**run.to_json(), **(more or {})}})
+        is_evidence = not run.is_measuring or run.verdict in (Verdict.FAIL, Verdict.ERROR)
+        self._recorder.append({"run" if is_evidence else "measuring": {**run.to_json(), **(more or {})}})
         self._ended.append(run)
         self._repeats.learn(run)
         self._known |= {one.fingerprint for one in run.failures}
