@@ -89,11 +89,11 @@ def ray_cluster(workers: int) -> Iterator[RayCluster]:
 
 
 def runs(folder: Path, name: str) -> list[dict[str, Any]]:
-    """The recorded runs, by their seeds."""
+    """The recorded runs of the search, by their seeds."""
     record = folder / "runs" / "campaigns" / name / "campaign.jsonl"
     lines = record.read_bytes().splitlines(keepends=True) if record.exists() else []
     found = [json.loads(line).get("run") for line in lines if line.endswith(b"\n")]
-    return sorted(filter(None, found), key=lambda run: int(run["seed"]))
+    return sorted((run for run in found if run and not run.get("is_measuring")), key=lambda run: int(run["seed"]))
 
 
 def without_times(found: list[dict[str, Any]]) -> list[dict[str, Any]]:
@@ -101,6 +101,7 @@ def without_times(found: list[dict[str, Any]]) -> list[dict[str, Any]]:
     return [
         run
         | {field: bool(run[field]) for field in ("folder", "at_s", "wall_s")}
+        | {"cpu_s": None, "logged": None}
         | {"command": run["command"].replace(run["folder"], "")}
         for run in found
     ]

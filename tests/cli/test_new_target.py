@@ -31,7 +31,7 @@ SLOW = pytest.mark.slow
 def test_a_template_builds_runs_and_gets_a_verdict(splitbrain: Splitbrain, language: str, client: str) -> None:
     made = splitbrain("new", "target", "kv", "--language", language, "--client", client)
     assert made.returncode == 0, made.stderr
-    _, *builds, run = (line.strip() for line in made.stdout.splitlines() if line.startswith("  "))
+    _, *builds, run = map(str.strip, made.stdout.partition("next steps:")[2].strip().splitlines())
     splitbrain.folder /= "kv"
     for build in builds:
         subprocess.run(shlex.split(build), cwd=splitbrain.folder, check=True)

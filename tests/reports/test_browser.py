@@ -209,17 +209,16 @@ def test_the_keyboard_reaches_everything_in_order(browser: Chromium, pages: dict
     focused = """(({tagName, className, textContent}) =>
         `${tagName} ${className} ${textContent.trim().slice(0, 24)}`)(document.activeElement)"""
     stops = []
-    for _ in range(15):
+    for _ in range(17):
         browser.press("Tab", 9)
         stops.append(browser.evaluate(focused))
         assert browser.evaluate("getComputedStyle(document.activeElement).outlineStyle") == "solid"
     assert stops[0] == "A skip Skip to the verdict"
-    assert [stop.split()[-1] for stop in stops[1:10]] == [
-        "Verdict", "Violation", "Claims", "time", "Timeline", "Faults", "Nodes", "Operations", "Run",
+    assert [stop.split()[-1] for stop in stops[1:11]] == [
+        "Verdict", "Violation", "Timeline", "Claims", "time", "Clients", "Faults", "Nodes", "Operations", "Run",
     ]  # fmt: skip
-    assert stops[10].startswith("BUTTON theme") and stops[11].startswith("BUTTON copy Copy")
-    assert stops[12].startswith("A in-timeline See it in the")
-    assert stops[13].endswith("partition-2") and stops[14].startswith("DIV scroll")
+    assert stops[11].startswith("BUTTON theme") and stops[12].startswith("BUTTON copy Copy")
+    assert not stops[13:], stops[13:]
 
 
 @pytest.mark.slow

@@ -16,16 +16,32 @@ _RECENT = 200
 _ONE_IN = 5
 """One in this many of the plans that are expected to fail is still executed, because it may hold another failure."""
 
+_LAG_MIN, _LAG_MAX = 8, 256
+
 
 @dataclass(slots=True)
 class Repeats:
-    """The recent runs of one invocation. Earlier invocations do not count, because a bug may have been fixed since."""
+    """The recent runs of one invocation. Earlier invocations do not count, because a bug may have been fixed since.
+
+    A run counts only after `settled` says so, which makes the choice of plans independent of the number of workers.
+    """
 
     _runs: deque[Run] = field(default_factory=lambda: deque(maxlen=_RECENT))
+    _waiting: dict[int, Run] = field(default_factory=dict)
     _expected: int = 0
 
-    def learn(self, run: Run) -> None:
-        self._runs.append(run)
+    def learn(self, place: int, run: Run) -> None:
+        """Notes the result of the search's run number `place`."""
+        self._waiting[place] = run
+
+    @staticmethod
+    def settled(place: int) -> int:
+        """Returns the number of runs that must have ended before run number `place` is chosen."""
+        return place - min(max(_LAG_MIN, place // 4), _LAG_MAX)
+
+    def advance(self, place: int) -> None:
+        """Begins to count the runs that are settled for run number `place`."""
+        self._runs.extend(self._waiting.pop(one) for one in sorted(self._waiting) if one < self.settled(place))
 
     def is_due(self) -> bool:
         """Counts a plan that is expected to fail, and returns whether to execute it all the same."""
@@ -35,6 +51,8 @@ class Repeats:
     def expects_failure(self, plan: Plan) -> bool:
         """Returns whether a plan has the workload and the faults under which a failure has nearly always occurred."""
         runs = [run for run in self._runs if (run.target, run.workload) == (plan.target.name, plan.workload.name)]
+        if not any(set(run.nemeses) == set(plan.families) for run in runs):
+            return False  # a new combination of faults may hold another failure
         failing = [(run, {one.fingerprint for one in run.failures}) for run in runs if run.failures]
         times = Counter(one for _, fingerprints in failing for one in fingerprints)
         for fingerprint in (one for one, number in times.items() if number >= _TIMES_MIN):

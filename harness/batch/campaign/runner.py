@@ -102,6 +102,7 @@ class StartedRun:
     is_searched: bool = True
     """False if the plan is not from the search, which therefore does not learn from the run."""
     skipped: tuple[int, ...] = ()
+    place: int = 0
 
 
 def run_campaign(
@@ -188,11 +189,14 @@ class Runner:
                 return False
             if any(one.seed < choice.needs(upcoming[0]) for one in self._workers.tags):
                 return False
+            if any(one.place < Repeats.settled(begun) for one in self._workers.tags):
+                return False
+            self._repeats.advance(begun)
             if unplanned and self._is_closing(runs_left, len(unplanned)):
                 started = StartedRun(upcoming[0], unplanned.plan(upcoming[0]), None, is_searched=False)
             else:
                 started = self._choose(choice, upcoming, seeds)
-            if not self._begin(started, choice.observe, self._settings):
+            if not self._begin(replace(started, place=begun), choice.observe, self._settings):
                 return False
             if unplanned:
                 unplanned.started(started.plan)
@@ -206,7 +210,9 @@ class Runner:
             started: StartedRun = done.tag
             seen = done.result.seen.of(started.varied) if done.result and done.result.seen else None
             seen = seen if started.is_searched else None
-            self._record(self._summary(done), done, {"seen": seen.to_json()} if seen else None)
+            run = self._summary(done)
+            self._record(run, done, {"seen": seen.to_json()} if seen else None)
+            self._repeats.learn(started.place, run)
             choice.learn(started.seed, seen)
 
     def _choose(self, choice: Choice, upcoming: deque[int], seeds: Iterator[int]) -> StartedRun:
@@ -266,7 +272,6 @@ class Runner:
         is_evidence = not run.is_measuring or run.verdict in (Verdict.FAIL, Verdict.ERROR)
         self._recorder.append({"run" if is_evidence else "measuring": {**run.to_json(), **(more or {})}})
         self._ended.append(run)
-        self._repeats.learn(run)
         self._known |= {one.fingerprint for one in run.failures}
         self._cpu_left_s -= run.cpu_s
         self._is_stopped = self._settings.stop_on_violation and bool(run.failures)

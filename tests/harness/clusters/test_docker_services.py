@@ -81,7 +81,7 @@ def test_an_image_without_a_shell_runs_with_its_user_names_and_volumes(tmp_path:
         await eventually(lambda: exited(1))
         script = "id -u; id -G; echo $A; pwd; cat /etc/hostname /data/seed; echo new >/data/new"
         assert await output("my_db", script) == "70\n71 9\n1\n/made/here\nstore\nfrom the image\n"
-        assert "198.19.254.1\tprimary" in await output("app", "cat /etc/hosts /data/new; echo new >/all/sub/conf")
+        assert "198.19.254.3\tapp" in await output("app", "cat /etc/hosts /data/new; echo new >/all/sub/conf")
         assert await output("my_db", "cat /conf; ! (: >/conf) 2>/dev/null") == "new\n"
         assert await made.execute("app", Command(("sleep", "1000"), timeout_s=0.5)) == Finished(137, timed_out=True)
         assert (await made.execute("app", Command(("nowhere",)))).status == 127

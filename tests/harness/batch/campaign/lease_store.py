@@ -50,6 +50,6 @@ class Counter(Node):
 
 
 def store(*, fences: bool = True) -> Toy:
-    claim = Claim.of("counts", "counter", workload="counter", nemeses=("partition", "pause", "packet", "clock"))
+    claim = Claim.of("counts", "counter-final", workload="counter", nemeses=("partition", "pause", "packet", "clock"))
     service = NodeService(f"{__name__}:Counter", options={"fences": fences})
     return Toy("lease", service, claims=[claim], workloads=("counter",))
