@@ -20,7 +20,7 @@ common() {
     s replace-hosts 'mv /etc/hosts /etc/hosts.old 2>/dev/null'
     s host-name 'test "$(cat /etc/hostname)" = "$(hostname)" && hostname'
     s name-server 'grep nameserver /etc/resolv.conf'
-    s routes 'head -c 20 /proc/net/route; head -c 20 /proc/net/tcp; ls /sys/class/net'
+    s routes 'head -c 20 /proc/net/route; head -c 20 /proc/net/tcp; echo /sys/class/net/*'
     s mac-address 'grep -c : /sys/class/net/eth0/address'
     s memory 'cat /sys/fs/cgroup/memory.max 2>/dev/null || cat /sys/fs/cgroup/memory/memory.limit_in_bytes'
     s limits 'ulimit -Sn; ulimit -Hn; ulimit -n 8192; ulimit -n; ulimit -c unlimited'

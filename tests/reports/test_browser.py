@@ -209,7 +209,7 @@ def test_the_keyboard_reaches_everything_in_order(browser: Chromium, pages: dict
     focused = """(({tagName, className, textContent}) =>
         `${tagName} ${className} ${textContent.trim().slice(0, 24)}`)(document.activeElement)"""
     stops = []
-    for _ in range(17):
+    for _ in range(15):
         browser.press("Tab", 9)
         stops.append(browser.evaluate(focused))
         assert browser.evaluate("getComputedStyle(document.activeElement).outlineStyle") == "solid"
@@ -218,7 +218,7 @@ def test_the_keyboard_reaches_everything_in_order(browser: Chromium, pages: dict
         "Verdict", "Violation", "Timeline", "Claims", "time", "Clients", "Faults", "Nodes", "Operations", "Run",
     ]  # fmt: skip
     assert stops[11].startswith("BUTTON theme") and stops[12].startswith("BUTTON copy Copy")
-    assert not stops[13:], stops[13:]
+    assert stops[13].startswith("A in-timeline See it among all") and stops[14].endswith("partition-2")
 
 
 @pytest.mark.slow

@@ -246,7 +246,7 @@ def run(script):
     time.sleep(1)
     return do("power", node="n1", loses="all")
 run("echo new >synced; sync synced; echo new >>written; echo new >replaced; rm removed; mv renamed x; echo new >>x")
-print(run("grep . *; echo new >/dev/shm/file")["names"], *output())
+print(run("grep . * | grep -v -e ^host -e ^resolv; echo new >/dev/shm/file")["names"], *output())
 "#;
     let script = format!("{HELPERS}\n{script}");
     let simulation = Simulation { programs: vec![], ..Simulation::of(&folder, 1, &[]) };

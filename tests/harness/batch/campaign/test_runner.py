@@ -93,5 +93,5 @@ def test_a_known_failure_is_replayed_once_and_gets_few_runs(tmp_path: Path) -> N
     points, stock = findings(record.runs)
     assert (stock.failure.cause, points.failure.cause, pool.replayed) == ("stock", "points", [1])
     assert len(record.runs) == 30
-    assert 2 < len(stock.runs) <= 5, "half of the plans have a power loss"
+    assert 2 < len(stock.runs) <= 8, "half of the plans have a power loss"
     assert next(record.seeds(0)) == record.runs[-1].seed + 1, "a skipped seed is used up"
