@@ -74,7 +74,7 @@ for policy in ("everysec", "always"):
     link = connect()
     call("CONFIG", "SET", "appendfsync", policy)
     for _ in range(700): call("INCR", policy)
-    do("power", node="n1"); do("start", name="redis"); time.sleep(1); link = connect()
+    do("power", node="n1", loses="all"); do("start", name="redis"); time.sleep(1); link = connect()
     print(policy, int(call("GET", policy)) < 700)
 "#;
     let folder = Folder::new("stores-redis");
