@@ -27,4 +27,3 @@ repaired:
   package: {go: go.etcd.io/etcd/server/v3, version: 3.5.21, name: etcd}
 seeds: 1
 seconds: 27
-control: {passed: 2}
