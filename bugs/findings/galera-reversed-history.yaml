@@ -6,4 +6,4 @@ fault_times: {partition-1: {at: 1s, lasts: 9s}, power-1: {at: 9s, lasts: 2s}}
 nodes: 3
 time: 12s
 settle: 30s
-seed: 2
+seed: 1

@@ -1,5 +1,6 @@
 # A checkpoint passes a page that was written during an fdatasync, and the server does not recover from a power loss.
 target: mariadb
+cluster: {name: sim, file_system: unordered}
 workload: {name: set, rate: 200}
 nemeses: [{name: power, loses: all}]
 fault_times: {power-1: {at: 400ms, lasts: 200ms}}

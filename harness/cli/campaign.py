@@ -87,7 +87,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     if ending is not None:
         if found["verdict"] != "fail":
             raise ending
-        echo(f"splitbrain: stopped early: {ending or 'interrupted'}", err=True)
+        echo(f"splitbrain: stopped early: {str(ending) or 'interrupted'}", err=True)
     return int(found["exit_code"])
 
 
