@@ -35,7 +35,7 @@ _CHARS_PER_ENTRY = 150
 """Entries that are longer than this on average lower the limit."""
 
 _TEXT_CHARS_MAX = 4100
-_VIOLATIONS_MAX, _ERRORS_MAX, _VALUES_MAX = 2000, 30, 6
+_VIOLATIONS_MAX, _ERRORS_MAX, _LATEST_MAX, _VALUES_MAX = 2000, 30, 10, 6
 
 _VALUE = re.compile(r"(?<![\w./-])\w[\w/-]*\d[\w/-]*|(?<![\w./-])\d(?![\w.])")
 
@@ -53,7 +53,7 @@ class ErrorGroup:
 class Events:
     """A timeline, encoded by `reports.packing`. `notes` lists what it omits.
 
-    `errors` holds the rarest groups of errors since the start of the load, out of `error_groups`.
+    `errors` holds the latest and the rarest groups of errors since the start of the load, out of `error_groups`.
     """
 
     text: str
@@ -81,9 +81,12 @@ def events(run: RunData, entries_max: int | None = None) -> Events:
         )
     flags = list(map(looks_like_error, entries))
     groups = _groups([one for one, is_error in zip(entries, flags, strict=True) if is_error])
-    rarest = sorted(nsmallest(_ERRORS_MAX, groups, key=lambda one: one.count), key=lambda one: one.first.time_ns or 0)
+    # An error that outlasts the faults often names the cause, however frequent it is.
+    by_end = sorted(groups, key=lambda one: -(one.last.time_ns or 0))
+    rarest = nsmallest(_ERRORS_MAX - _LATEST_MAX, by_end[_LATEST_MAX:], key=lambda one: one.count)
+    shown = sorted([*by_end[:_LATEST_MAX], *rarest], key=lambda one: one.first.time_ns or 0)
     has_capture = bool(run.folder and run.folder.capture.is_file())
-    return Events(_packed(entries, flags, run.nodes), notes, rarest, len(groups), has_capture)
+    return Events(_packed(entries, flags, run.nodes), notes, shown, len(groups), has_capture)
 
 
 def _selected(entries: list[Entry], limit: int) -> list[Entry]:
