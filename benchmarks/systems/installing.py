@@ -67,7 +67,7 @@ def _install_restate(prefix: Path) -> None:
     packages = ("@restatedev/restate-server@1.7.12", "@restatedev/restate-sdk@1.17.2")
     _run(prefix, "npm", "install", "--prefix", ".", "--ignore-scripts", "--no-audit", *packages)
     shutil.copy(next(prefix.glob("node_modules/@restatedev/restate-server-*/bin/restate-server")), prefix / "bin")
-    shutil.copy(Path(__file__).with_name("restate") / "restate-service", prefix / "bin")
+    shutil.copy(Path(__file__).with_name("restate") / "service.js", prefix / "bin" / "restate-service")
 
 
 def _run(folder: Path, *words: str) -> None:
