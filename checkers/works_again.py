@@ -3,7 +3,8 @@
 `harness.running.execution.probes` tries the operations. The claim is violated in two cases:
 
 - No node serves a kind of operation.
-- A node does not answer a kind that it served before. An error is an answer, because the node may have a new role.
+- A node does not answer a kind that it served before, for all keys or for one. An error is an answer, because the node
+  may have a new role.
 
 The attempts must have failed `PROBES_MIN` times, and still after the bound. A clock that was set back is no excuse.
 Nothing has to work after files were corrupted, or after a fault that the claim does not cover.
@@ -49,6 +50,8 @@ class _Attempt(NamedTuple):
     is_served: bool
     is_silence: bool
     error: Any
+    key: str | None = None
+    """The key, if the probe returned to it on purpose."""
 
 
 class WorksAgain:
@@ -109,9 +112,13 @@ class WorksAgain:
                 yield self._anomaly("no-service", f"no node served {f}", failed, {})
                 continue
             for node in sorted(node for node, kind in worked if kind == f):
-                own = (one for one in by_kind[f] if one.node == node)
-                if self._is_overdue(silent := list(takewhile(lambda one: one.is_silence, own))):
-                    yield self._anomaly("no-answer", f"{node} did not answer {f}", silent, {"node": node})
+                own = [one for one in by_kind[f] if one.node == node]
+                for key in dict.fromkeys([None, *(one.key for one in own)]):
+                    tried = (one for one in own if key in (None, one.key))
+                    if self._is_overdue(silent := list(takewhile(lambda one: one.is_silence, tried))):
+                        what = f"{node} did not answer {f}" + ("" if key is None else f" of key {key}")
+                        yield self._anomaly("no-answer", what, silent, {"node": node})
+                        break
 
     def _is_overdue(self, failed: Sequence[_Attempt]) -> bool:
         return len(failed) >= PROBES_MIN and failed[-1].after_s >= self._within_s
@@ -138,4 +145,5 @@ def _attempts(history: History, answers: Answers, healed_ns: int) -> Iterator[_A
     for op in markers(history, PROBE):
         f, error, after_s = str(op.value.get("f")), op.value.get("error"), (op.value.get("at_ns", 0) - healed_ns) / 1e9
         is_silent = is_silence(Type.INFO if op.value.get("type") == Type.INFO.label else Type.FAIL, error)
-        yield _Attempt(after_s, op.index, str(op.node), f, bool(op.value.get("served")), is_silent, error)
+        key = str(op.value["key"]) if "key" in op.value else None
+        yield _Attempt(after_s, op.index, str(op.node), f, bool(op.value.get("served")), is_silent, error, key)

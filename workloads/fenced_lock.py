@@ -41,6 +41,7 @@ class FencedLock(BaseWorkload):
     """
 
     name: ClassVar[str] = "fenced-lock"
+    blocking: ClassVar[Sequence[str]] = ("acquire",)
     model: ClassVar[str] = "fencing"
     expectations: ClassVar[Sequence[str]] = ("fencing", "availability", "recovers", "replicas-agree")
 

@@ -38,6 +38,7 @@ class Lock(BaseWorkload):
     """
 
     name: ClassVar[str] = "lock"
+    blocking: ClassVar[Sequence[str]] = ("acquire",)
     model: ClassVar[str] = "mutex"
     expectations: ClassVar[Sequence[str]] = ("linearizable", "availability", "recovers", "replicas-agree")
 

@@ -36,6 +36,7 @@ class Queue(BaseWorkload):
     """
 
     name: ClassVar[str] = "queue"
+    blocking: ClassVar[Sequence[str]] = ("dequeue",)
     model: ClassVar[str] = "queue"
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = (

@@ -85,6 +85,8 @@ class OfWorkload(_View):
     keys_to_write: int = 0
     """The number of keys that need a successful write. The plan's `extend` prolongs the load until they have one."""
 
+    blocking: Sequence[str] = ()
+    """The operations that may wait for another client indefinitely, so that a key on which they hang is no failure."""
     detects: Sequence[str] = ()
     """The symptoms that the workload detects well: `STALE_READS` or `LOST_WRITES` of `harness.contracts.workload`."""
 

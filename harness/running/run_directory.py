@@ -205,6 +205,13 @@ class RunFolder:
         except (OSError, ValueError, KeyError, TypeError) as problem:
             raise UsageError(f"{self.simulation} is not a valid simulator report: {problem}") from None
 
+    def simulated_cpu_s(self) -> float:
+        """Returns the CPU time of the simulated programs, which the kernel charges to no parent process."""
+        try:
+            return float(sum(one["cpu_s"] for one in json.loads(self.simulation.read_bytes())["programs"]))
+        except (OSError, ValueError, KeyError, TypeError):
+            return 0.0
+
     def write_verdict(self, verdict: Mapping[str, Any]) -> None:
         """Writes verdict.json, the object that `run --json` prints."""
         self.write(self.verdict, json.dumps(verdict, indent=1, ensure_ascii=False) + "\n")

@@ -164,12 +164,14 @@ def run_and_judge(
         plan_file.write(folder, experiment.plan)
         observer = observe(experiment) if observe else None
         outcome = attempt(observer.experiment if observer else experiment, folder)
-        seen = observer.seen(outcome) if observer else None
+        seen, nodes_cpu_s = observer.seen(outcome) if observer else None, folder.simulated_cpu_s()
         judged = tuple(_judged(claim, negated.get(claim.id, False), outcome) for claim in outcome.claims)
         kept = keeping.wants(outcome, judged)
         logged = study.logged(outcome) if study else {}
         if kept:
-            outcome = _saved(outcome, replays=study is None or study.wants_replay(plan, judged))
+            replays = study is None or study.wants_replay(plan, judged)
+            nodes_cpu_s *= 2 if replays and needs_replay(outcome) else 1
+            outcome = _saved(outcome, replays=replays)
         else:
             shutil.rmtree(folder.path, ignore_errors=True)
     except BaseException:  # an interrupt can also arrive during checking or removal
@@ -188,7 +190,7 @@ def run_and_judge(
         seen=seen,
         properties=tuple(properties(outcome.history)) if outcome.history else (),
         has_exceeded_quota="quota" in outcome.stats,
-        cpu_s=_cpu_s() - began_cpu_s,
+        cpu_s=_cpu_s() - began_cpu_s + nodes_cpu_s,
         logged=logged,
     )
 

@@ -1,17 +1,18 @@
 """Tries each kind of operation on each node again after the faults. The `works-again` checker reads the results.
 
 The probes continue the workload, and follow all other checks, because a write could hide a loss from the final reads.
-They are recorded as markers and not as operations, so no other checker sees them.
+They are recorded as markers and not as operations, so no other checker sees them. A success on one key does not show
+that the others work, so the probes also return to the keys on which an operation was last left unanswered.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 from itertools import compress
-from typing import Any
+from typing import Any, NamedTuple
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
@@ -28,9 +29,10 @@ from splitbrain.harness.contracts.observations import (
     is_silence,
 )
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.contracts.target import optional
 from splitbrain.harness.contracts.units import duration_s
-from splitbrain.harness.judging.answers import client_answers, refused
+from splitbrain.harness.judging.answers import Answers, client_answers, refused
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.commands.generators import Until
 from splitbrain.harness.running.execution.interpreter import interpret
@@ -40,8 +42,11 @@ from splitbrain.harness.running.planning.experiment import Experiment
 _START = "probes"
 """The name (`f`) of the operation that starts the probes."""
 
-_DRAWS = 30
-"""How often the workload is asked for a kind of operation that is still needed, before another kind is accepted."""
+_DRAWS = 200
+"""How often the workload is asked for an operation that is still needed, before another is accepted."""
+
+_SUSPECTS_MAX = 3
+"""The number of unanswered keys that are tried for each node and kind of operation."""
 
 _DETOURS_MAX = 10
 """The number of other operations after which a node gives up on the kinds that the workload does not offer it."""
@@ -101,7 +106,8 @@ class Probes:
         plan, history = self._experiment.plan, History(self._journal.recorder.history())
         answers, nodes = client_answers(history), self._experiment.system.serving
         served = compress(zip(answers.node, answers.f, strict=True), answers.served)
-        needs = _Needs({(answers.nodes[at], answers.fs[f]) for at, f in set(served) if at >= 0}, self._journal)
+        pairs = {(answers.nodes[at], answers.fs[f]) for at, f in set(served) if at >= 0}
+        needs = _Needs(pairs, _suspects(answers, OfWorkload(self._experiment.workload).blocking), self._journal)
         deadline_ns = phases(history)["settle"].time + round(self._bound_s * 1e9)
         first = (max(history.column("process")) // plan.concurrency + 1) * plan.concurrency
         await interpret(
@@ -116,6 +122,20 @@ class Probes:
             processes=range(first, first + plan.concurrency),
             on_event=needs.take,
         )
+
+
+def _suspects(answers: Answers, blocking: Collection[str]) -> dict[tuple[str, str], list[str]]:
+    """Returns, for each node and kind of operation, the latest keys that once worked and were last left unanswered."""
+    unanswered: dict[tuple[int, int, int], None] = {}
+    worked = set(compress(zip(answers.f, answers.key, strict=True), answers.served))
+    for at, f, key, outcome in zip(answers.node, answers.f, answers.key, answers.outcome, strict=True):
+        unanswered.pop((at, f, key), None)
+        if outcome in (Type.INFO, Type.INVOKE) and min(at, key) >= 0 and (f, key) in worked:
+            unanswered[at, f, key] = None
+    found: dict[tuple[str, str], list[str]] = {}
+    for at, f, key in unanswered:
+        found.setdefault((answers.nodes[at], answers.fs[f]), []).append(answers.keys[key])
+    return {pair: keys[-_SUSPECTS_MAX:] for pair, keys in found.items() if pair[1] not in blocking}
 
 
 @dataclass(slots=True)
@@ -146,18 +166,35 @@ class _Remembering(Generator):
         return self if child is self.child else _Remembering(self.load, child)
 
 
-class _Needs:
-    """The pairs of a node and a kind of operation that have yet to work again. Records each probe."""
+class _Goal(NamedTuple):
+    """An operation that a node has yet to answer. If `key` is None, any key will do."""
 
-    def __init__(self, pairs: set[tuple[str, str]], journal: Journal) -> None:
-        self.pairs = pairs
+    node: str
+    f: str
+    key: str | None = None
+
+    def is_tried_by(self, at: str, op: Operation) -> bool:
+        return (self.node, self.f) == (at, op.f) and self.key in (None, str(op.key))
+
+
+class _Needs:
+    """The pairs of a node and a kind of operation that have yet to work again. Records each probe.
+
+    A pair that works is then tried with its `suspects`, from the last key to the first.
+    """
+
+    def __init__(
+        self, pairs: set[tuple[str, str]], suspects: dict[tuple[str, str], list[str]], journal: Journal
+    ) -> None:
+        self._pairs = pairs
+        self._suspects = {pair: keys for pair, keys in suspects.items() if pair in pairs}
         self.due_ns: dict[str, int] = {}
         self.asking: dict[str, Operation] = {}
         self._journal = journal
         self._working: set[str] = set()
         self._answered: set[tuple[str, str]] = set()
-        self._tries = Counter[tuple[str, str]]()
-        self._tried_ns: dict[tuple[str, str], int] = {}
+        self._tries = Counter[_Goal]()
+        self._tried_ns: dict[_Goal, int] = {}
         self._failures = Counter[str]()
         self._detours = Counter[str]()
 
@@ -168,11 +205,14 @@ class _Needs:
             return
         invoked = self.asking.pop(at)
         is_served = event.type is Type.OK or refused(event.error)
+        goal = next((one for one in self._goals() if one.is_tried_by(at, invoked)), None)
         value = {"f": event.f, "at_ns": invoked.time, "served": is_served}
+        value |= {"key": goal.key} if goal and goal.key is not None else {}
         self._journal.mark(PROBE, value | ({} if is_served else {"type": event.type.label, "error": event.error}), at)
-        self._tries[pair] += 1
-        self._tried_ns[pair] = invoked.time
-        self._detours[at] = 0 if pair in self.pairs else self._detours[at] + 1
+        if goal:
+            self._tries[goal] += 1
+            self._tried_ns[goal] = invoked.time
+        self._detours[at] = 0 if goal else self._detours[at] + 1
         if is_served:
             self._working.add(event.f)
         else:
@@ -180,15 +220,21 @@ class _Needs:
             self._failures[at] += 1
         if is_served or not is_silence(event.type, event.error):
             self._answered.add(pair)
-        self.pairs -= {one for one in self._answered if one[1] in self._working}
+            self._suspects[pair] = [key for key in self._suspects.get(pair, ()) if key != str(invoked.key)]
+        self._pairs -= {one for one in self._answered if one[1] in self._working}
 
-    def nodes(self, deadline_ns: int) -> set[str]:
-        """Returns the nodes that need another probe."""
-        return {at for at, f in self.pairs if self._detours[at] < _DETOURS_MAX and self.wants(at, f, deadline_ns)}
+    def wanted(self, deadline_ns: int) -> list[_Goal]:
+        """Returns the goals that need another probe."""
+        return [
+            goal
+            for goal in self._goals()
+            if self._detours[goal.node] < _DETOURS_MAX
+            and (self._tries[goal] < PROBES_MIN or self._tried_ns[goal] < deadline_ns)
+        ]
 
-    def wants(self, at: str, f: str, deadline_ns: int) -> bool:
-        is_overdue = self._tries[at, f] >= PROBES_MIN and self._tried_ns[at, f] >= deadline_ns
-        return (at, f) in self.pairs and not is_overdue
+    def _goals(self) -> list[_Goal]:
+        keyed = [_Goal(*pair, keys[-1]) for pair, keys in self._suspects.items() if keys and pair not in self._pairs]
+        return [*(_Goal(*pair) for pair in self._pairs), *keyed]
 
 
 @node
@@ -209,13 +255,13 @@ class _Probing(Generator):
         load, needs = self.load, self.needs
         for invoked in self.abandoned:
             load = load.update(ctx, invoked._replace(type=Type.INFO))
-        if not (needy := needs.nodes(self.deadline_ns)):
+        if not (goals := needs.wanted(self.deadline_ns)):
             return None, None
-        idle = needy - needs.asking.keys()
+        idle = {one.node for one in goals} - needs.asking.keys()
         waiting = {at: due_ns for at in idle if (due_ns := needs.due_ns.get(at, 0)) > ctx.time}
         free = sum(1 << one for one in range(ctx.crew.concurrency) if self._node(one) in idle - waiting.keys())
         view = Context(ctx.time, ctx.free & free, ctx.threads, ctx.random, ctx.crew)
-        op, rest = self._draw(load, view) if view.free else (PENDING, load)
+        op, rest = self._draw(load, view, goals) if view.free else (PENDING, load)
         if isinstance(op, Pending):
             op = Pending(min([op.until, ctx.time + _PAUSE_NS_MAX, *waiting.values()]))
         return op, None if rest is None else _Probing(needs, self.nodes, self.deadline_ns, rest)
@@ -223,13 +269,14 @@ class _Probing(Generator):
     def update(self, ctx: Context, event: Operation) -> Generator:
         return _Probing(self.needs, self.nodes, self.deadline_ns, self.load.update(ctx, event), self.abandoned)
 
-    def _draw(self, load: Generator, ctx: Context) -> Answer:
+    def _draw(self, load: Generator, ctx: Context, goals: Sequence[_Goal]) -> Answer:
         for _ in range(_DRAWS):
             op, rest = load.op(ctx)
             if not isinstance(op, Operation) or op.type is not Type.INVOKE:
                 break
             op = ctx.assign(op)
-            if self.needs.wants(self._node(ctx.thread(op.process or 0)), op.f, self.deadline_ns):
+            at = self._node(ctx.thread(op.process or 0))
+            if any(one.is_tried_by(at, op) for one in goals):
                 break
         return op, rest
 

@@ -23,6 +23,7 @@ from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.targets.toy import Toy
+from splitbrain.workloads.set import Set
 
 KILL = {"nemeses": [{"name": "kill", "targets": ["n2"]}], "fault_times": {"kill-1": {"at": 1, "lasts": 0.3}}}
 SHARED: list[int] = []
@@ -44,11 +45,11 @@ class Ailing(Node):
         return {"type": "read_ok", "value": None}
 
     def on_txn(self, source: str, body: dict[str, Any]) -> dict[str, Any] | None:
-        [[f, _, value]] = body["steps"]
+        [[f, key, value]] = body["steps"]
         ailment = self.ails if self.clock.monotonic() < self.until_ns else None
         if f == "r":
             return {"type": "txn_ok", "results": [[] if ailment == "lags" else list(SHARED)]}
-        if ailment == "hangs":
+        if ailment in ("hangs", f"hangs on {key}"):
             return None
         if ailment == "refuses":
             raise RpcError(11, "read-only")
@@ -108,6 +109,23 @@ def test_writes_that_hang_on_one_node_fail_although_reads_and_the_other_node_wor
     [anomaly] = claim(run(tmp_path, "hangs", 3600), "works-again").anomalies
     assert (anomaly.type, anomaly.details) == ("no-answer", {"node": "n2", "operation": "add"})
     assert "n2 did not answer add from 1 s to " in anomaly.message
+
+
+@pytest.mark.parametrize(("blocking", "expected"), [((), Verdict.FAIL), (("add",), Verdict.PASS)])
+def test_a_hang_of_one_key_fails_unless_the_operation_may_block(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, blocking: tuple[str, ...], expected: Verdict
+) -> None:
+    monkeypatch.setattr(Set, "blocking", blocking, raising=False)
+    outcome = run(tmp_path, "hangs on 3", 3600, workload={"name": "set", "rate": 200, "keys": 8}, time=4)
+    checked = claim(outcome, "works-again")
+    assert checked.verdict is expected
+    assert all(one.message.startswith("n2 did not answer add of key 3 from") for one in checked.anomalies)
+
+
+def test_a_key_that_recovers_within_the_bound_passes(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "hangs on 3", 45, workload={"name": "set", "rate": 200, "keys": 8}, time=4)
+    assert claim(outcome, "works-again").verdict is Verdict.PASS
+    assert outcome.history and [op.value["served"] for op in markers(outcome.history, PROBE) if "key" in op.value][-1]
 
 
 def test_writes_that_every_node_refuses_fail(tmp_path: Path) -> None:
