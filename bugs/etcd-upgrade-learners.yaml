@@ -3,14 +3,16 @@ title: The upgrade to 3.6 fails if learners were promoted before
 found_by: the Kubernetes developers, 2025
 links:
   - https://github.com/etcd-io/etcd/issues/19557
+  - https://github.com/etcd-io/etcd/pull/20026
 story: >-
   etcd 3.5 records the promotion of a learner in only one of its two stores, and etcd 3.6 reads the other. After two
-  promotions, an upgraded server finds more learners than it allows, and exits.
+  promotions, an upgraded server finds more learners than it allows, and exits. The plan promotes two different
+  nodes, because 3.6.0 has another defect if a promoted member is removed again.
 plan:
   target: {name: etcd, learners: true}
   workload: {name: register, rate: 10}
   concurrency: 5
-  nemeses: [{name: membership, targets: [n3, n4]}, {name: upgrade, to: 3.6.0}]
+  nemeses: [{name: membership, turns: [{targets: [n3]}, {targets: [n4]}]}, {name: upgrade, to: 3.6.0}]
   fault_times:
     membership-1: {at: 6s, lasts: 6s}
     membership-2: {at: 20s, lasts: 6s}
@@ -26,4 +28,5 @@ repaired:
   version: 3.5.21
   package: {go: go.etcd.io/etcd/server/v3, version: 3.5.21, name: etcd}
 seeds: 1
-seconds: 27
+seconds: 22
+control: {passed: 6}

@@ -48,6 +48,9 @@ class OfTarget(_View):
     standalone: bool = False
     """Whether the target also works as a single node."""
 
+    reuse_disks: bool = False
+    """Whether a planned stop and a second start keep all effects of the setup, so that campaigns can skip it."""
+
     recovery_s: float | None = None
     """The approximate time that the system needs to recover from a fault."""
 

@@ -33,6 +33,11 @@ class Replicated(Database):
     standalone: ClassVar[bool] = True
 
     @property
+    def reuse_disks(self) -> bool:
+        """False with failover, because the first node would give up its role when it starts again."""
+        return not self.replication.failover
+
+    @property
     def claims(self) -> Sequence[Claim]:
         """The guarantees that PostgreSQL is expected to keep with these replication options.
 

@@ -407,6 +407,7 @@ class Fields(TestFields, NodeFields):
     image: str | None = None
     dockerfile: FileBeside | None = None
     standalone: bool = False
+    reuse_disks: bool = False
     variants: dict[RoleName, Override] = {}
     variant: str | None = None
 

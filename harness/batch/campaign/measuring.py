@@ -36,7 +36,10 @@ def measure(menu: SearchSpace, first_seed: int, execute: Execute, try_out: Execu
 
     `try_out` runs plans whose failure is no finding, because the target may not accept their requests.
     """
-    quiet = [_without_faults(menu, workload, first_seed) for workload in menu.regimes]
+    quiet = [
+        _without_faults(menu, workload, first_seed).model_copy(update={"reuse_disks": menu.reuses_disks and place > 0})
+        for place, workload in enumerate(menu.regimes)
+    ]
     readings = list(filter(None, execute(quiet, Instruments)))
     profile = profile_of(readings, first_seed)
     if readings and (probing := _probing(menu, profile)):

@@ -66,6 +66,9 @@ SYNCED_SETUPS = 0.75
 Many systems do not sync those files. If that broke every run, it would hide all other defects.
 """
 
+_FIRST_STARTS = 0.25
+"""The share of the runs that test the first start of a target whose disks can be reused."""
+
 LARGE_VALUES = ("4KB", "64KB", "300KB")
 """The value sizes for a third of the runs of a server that accepts large values."""
 
@@ -106,6 +109,7 @@ def plan_of(menu: SearchSpace, profile: Profile, draft: Draft, seed: int, depth:
         "skip": [claim.id for claim in draft.skipped],
         "infer_leader": menu.bounds.cluster == "sim",
         "timeout": _timeout_s(menu, profile, draft, conditions, random),
+        "reuse_disks": menu.reuses_disks and Streams(seed).stream("disks").random() >= _FIRST_STARTS,
         "seed": seed,
     }
     fields |= _waits(menu, profile, draft, time_s) | _faults(menu, draft, scale_s, time_s, random)

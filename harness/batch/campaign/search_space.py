@@ -18,6 +18,7 @@ from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults.description import Effect, covered, installed_description
 from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
@@ -89,6 +90,7 @@ class SearchSpace:
     detects: Mapping[str, Collection[str]] = field(default_factory=dict)
     claims: Sequence[Claim] = ()
     is_standalone: bool = False
+    reuses_disks: bool = False
     large_values: Sequence[str] = ()
     can_inject: Callable[[PluginSpec, int], bool] = field(default=lambda fault, nodes: True)
 
@@ -171,6 +173,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         detects={workload: detected(workload) for workload in regimes},
         claims=[claim for name in regimes for claim in claims[name]],
         is_standalone=bool(optional(target, "standalone")) and not bounds.nodes,
+        reuses_disks=OfTarget(target).reuse_disks and issubclass(cluster, SupervisedCluster),
         large_values=[name for name in large_values.workloads_of(target) if name in regimes],
         can_inject=_Injectable(target, cluster.probe()),
     )

@@ -12,12 +12,12 @@ import asyncio
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Protocol
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import payloads
-from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, phases, sleep
 from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
@@ -129,6 +129,8 @@ class _Life:
     async def live(self) -> None:
         """Creates the cluster, executes the run and removes the cluster."""
         target, system = self.experiment.target, self.experiment.system
+        if self.experiment.plan.reuse_disks and isinstance(self.cluster, SupervisedCluster):
+            system = replace(system, setup=())
         in_force = InForce(self.cluster.nodes, keep_quorum=self.experiment.plan.keep_quorum, roles=system.roles)
         restarts = Restarts(self.cluster, system, in_force)
         injectors = injectors_of(self.experiment, self.cluster, in_force)

@@ -150,6 +150,7 @@ class Plan(_Strict):
       disables waiting.
     - `extend`: the longest time by which the load is extended while the run lacks the coverage for a pass.
     - `infer_leader`: infers the leader from the traffic between nodes if the target reports none.
+    - `reuse_disks`: simulated programs begin with the disks of an earlier start and setup, and skip the setup steps.
     - `faults`: if not empty, the only faults to inject, such as `partition-2`. The other faults keep their time slots.
     - `fault_times`: explicit start times and durations of faults. If a family appears in this mapping, only the listed
       faults of that family are injected.
@@ -187,6 +188,7 @@ class Plan(_Strict):
     await_recovery: Duration = 0.0
     extend: Duration = 0.0
     infer_leader: bool = False
+    reuse_disks: bool = False
     packages: list[Annotated[Package, PlainSerializer(Package.plain)]] = []
 
     @model_validator(mode="before")

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 
 from splitbrain.harness.contracts.errors import SplitbrainError
+from splitbrain.harness.running.execution.first_start import set_up_and_stop
 from splitbrain.harness.running.execution.gc_tuning import collect_rarely, keep_the_rest
 from splitbrain.harness.running.execution.lifecycle import run_on_cluster
 from splitbrain.harness.running.execution.streaming import ending
@@ -17,12 +19,19 @@ PLAN = Path("plan.yaml")
 RUN = Path("run")
 """The paths of the plan and the run directory, relative to this program's working directory."""
 
+FIRST_START = "first-start"
+"""The argument with which the system is only set up and stopped."""
+
 
 def main() -> None:
     with Path(events.FILE).open("w", encoding="utf-8") as file:
         writer = events.Writer(file)
         try:
             experiment = resolve(load(PLAN))
+            if FIRST_START in sys.argv:
+                set_up_and_stop(experiment, RUN.name)
+                writer.end(None)
+                return
             watched = ending(experiment) if experiment.plan.stop_on_violation else {}
             writer.end(run_on_cluster(experiment, RunFolder(RUN), writer, watched))
         except SplitbrainError as problem:

@@ -9,7 +9,7 @@ import shutil
 import sys
 import time
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
@@ -29,13 +29,15 @@ from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.execution.live_checks import Stop
 from splitbrain.harness.running.execution.probes import bound_s
 from splitbrain.harness.running.planning import target_paths
-from splitbrain.harness.running.planning.experiment import Experiment
+from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.planning.masks import rewrite
+from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised import events, inner_harness, recorded_layout
 from splitbrain.harness.running.supervised.node_files import NodeFiles
 from splitbrain.harness.running.supervised.quotas import Monitor
+from splitbrain.harness.running.supervised.reused_disks import Disks, disks_for
 
 POLL_S = 0.05
 
@@ -77,7 +79,9 @@ def simulate(
     Returns the reader of the run's events and the supervisor's report, and records the run's inputs. An exception from
     `progress` ends the simulation, and leaves the nodes' files unrecorded.
     """
-    with termination_as_interrupt(), installed(experiment) as ready, folders.taken() as home:
+    with termination_as_interrupt(), installed(experiment) as ready, ExitStack() as stack:
+        disks = disks_for(ready, _images(ready), _first_start) if experiment.plan.reuse_disks else None
+        home = stack.enter_context(folders.taken())
         (home / inner_harness.PLAN).write_text(experiment.plan.to_yaml(), encoding="utf-8")
         (home / inner_harness.RUN).symlink_to(run.path.resolve(), target_is_directory=True)
         reader = events.Reader(home / events.FILE, progress)
@@ -86,6 +90,7 @@ def simulate(
             inputs = Inputs.read(run) or target_paths.inputs_of(experiment.plan.model_dump())
             inputs = inputs.model_copy(update={"layout": layout, "images": _images(ready)})
             inputs.write(run)
+            settings |= disks.install(home) if disks else {}
             began_ns = time.time_ns()
             monitor = Monitor(home, configuration, experiment.plan.quotas_of_run)
             output = home / run.output.name
@@ -110,9 +115,33 @@ def simulate(
         used, paths = NodeFiles(inputs, [str(home), str(run.path.resolve())], began_ns), report.pop("paths")
         for node in configuration["nodes"]:
             used.add(node, paths.get(node["name"], {}))
+            used.add(node, disks.paths.get(node["name"], {}) if disks else {})
         used.add({}, dict.fromkeys(_prerequisites(ready), "examined"))
         used.inputs().write(run)
     return reader, report
+
+
+def _first_start(plan: Plan) -> Disks:
+    """Simulates the first start and a planned stop of a system, and returns its disks."""
+    experiment = resolve(plan)
+    with folders.taken() as home:
+        (home / inner_harness.PLAN).write_text(plan.to_yaml(), encoding="utf-8")
+        reader = events.Reader(home / events.FILE, None)
+        configuration, _ = recorded_layout.settle(_configuration(experiment, home, inner_harness.FIRST_START), home)
+        monitor, began_ns = (
+            Monitor(home, configuration, plan.quotas_of_run),
+            (home / inner_harness.PLAN).stat().st_mtime_ns,
+        )
+        with Supervisor(home, configuration) as supervisor:
+            while not supervisor.wait(POLL_S):
+                monitor.check()
+            report = supervisor.report()
+        monitor.finish()
+        reader.look()
+        reader.check()
+        if not reader.ended:
+            raise ClusterError(f"the simulation ended before the first start finished: {_end(report)}")
+        return Disks.of(home, configuration, report, began_ns)
 
 
 def _images(experiment: Experiment) -> dict[str, str]:
@@ -127,7 +156,7 @@ def _prerequisites(experiment: Experiment) -> list[str]:
     return [*programs, *(str(place / COMPLETE) for entry in entries for place in (entry, *entry.parents))]
 
 
-def _configuration(experiment: Experiment, home: Path) -> Mapping[str, Any]:
+def _configuration(experiment: Experiment, home: Path, *arguments: str) -> Mapping[str, Any]:
     plan = experiment.plan
     recovery_s = 2 * plan.recovery + bound_s(experiment)  # the final reads, the health checks and the probes
     cluster = experiment.cluster(inner_harness.RUN.name)
@@ -135,7 +164,7 @@ def _configuration(experiment: Experiment, home: Path) -> Mapping[str, Any]:
     return cluster.configuration(
         home,
         experiment.target,
-        [sys.executable, "-P", "-m", inner_harness.__name__],
+        [sys.executable, "-P", "-m", inner_harness.__name__, *arguments],
         seed=experiment.load_streams.seed,
         limit_s=plan.time + plan.extend + plan.settle + recovery_s + _commands_s(experiment) + SPARE_S,
         needs=frozenset().union(*(nemesis.needs for nemesis in experiment.nemeses)),
