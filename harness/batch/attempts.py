@@ -42,6 +42,8 @@ class Attempt:
     patterns: frozenset[str] = field(default_factory=frozenset)
     is_valid: bool = True
     """False if the plan was refused before it ran."""
+    is_covered: bool = True
+    """False if the run tested too little to have passed, had it not failed."""
 
     @property
     def passed(self) -> bool:
@@ -63,7 +65,8 @@ def try_plan(plan: Plan, failure: KnownFailure | None = None, with_patterns: boo
             return Attempt(plan, Verdict.ERROR, why=str(problem), is_valid=False)
         patterns = frozenset(log_patterns.of_run(outcome.folder, outcome.history) if with_patterns else ())
     failed = failure.occurs_in(outcome.claims) if failure else outcome.verdict is Verdict.FAIL and not outcome.problem
-    return Attempt(plan, outcome.verdict, failed, _why(outcome), outcome.faults, patterns)
+    is_covered = all(claim.coverage.get("complete", True) for claim in outcome.claims)
+    return Attempt(plan, outcome.verdict, failed, _why(outcome), outcome.faults, patterns, is_covered=is_covered)
 
 
 def _why(outcome: Outcome) -> str:

@@ -92,7 +92,7 @@ class Verification:
         [smallest] = pool.of([self._shrunk(pool, budget_s)])
         plan = timed(smallest.plan, smallest.faults)
         pilot = list(pool.of(variation(plan, number) for number in range(_PILOT))) if smallest.failed else []
-        failed, passed = sum(one.failed for one in pilot), sum(one.passed for one in pilot)
+        failed, passed = sum(one.failed and one.is_covered for one in pilot), sum(one.passed for one in pilot)
         if failed >= 2 and failed + passed >= _PILOT - 1:
             return plan
         recorded = [span.to_json() for span in spans(History.read(self.folder.history))]
