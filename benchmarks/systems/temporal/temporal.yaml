@@ -3,7 +3,7 @@ name: temporal
 roles:
   server:
     command: >-
-      temporal server start-dev --headless --ip {address} --http-port {port} --db-filename {data}/db --log-level warn
+      temporal server start-dev --headless --ip 0.0.0.0 --http-port {port} --db-filename {data}/db --log-level warn
       --dynamic-config-value frontend.enableServerVersionCheck=false
     environment: {TEMPORAL_VERSION_CHECK_DISABLED: "true"}
     port: 8080
