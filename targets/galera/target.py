@@ -6,9 +6,10 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any
+from typing import Any, ClassVar
 
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.observations import WORKS_AGAIN
 from splitbrain.harness.contracts.options import flag
 from splitbrain.harness.contracts.target import CommandService, Daemon
 from splitbrain.targets.galera.daemons import member
@@ -29,6 +30,9 @@ NAME = "galera"
 
 @dataclass(frozen=True, slots=True)
 class Galera(Database):
+    dropped_claims: ClassVar[Sequence[str]] = (WORKS_AGAIN,)
+    """A cluster that has lost its quorum may need an operator; see "Resetting the Quorum" in Galera's manual."""
+
     async def primary(self, cluster: Cluster, node: str) -> Session:
         """Connects to `node`, since every Galera node accepts writes."""
         return await self.session(cluster, node)

@@ -29,7 +29,7 @@ failed. An empty cell means that the control was run only a few times.
 
 _CURRENT = """## Default campaigns
 
-The table counts the results of `splitbrain campaign ARGUMENTS --seeds RUNS` in the simulator. `fail` means that a claim was violated, and `error` that a run could not be completed. A run is inconclusive if too little happened during one of its faults ([coverage](checkers.md#coverage)). Another build of a system gives different runs. Systems without a version in `ARGUMENTS` were tested as installed or bundled, which is not always the newest release. The other bundled systems have [results of 0.2.0](../benchmarks/results/search-0.2.0.md).
+The table counts the results of `splitbrain campaign ARGUMENTS --seeds RUNS` in the simulator. `fail` means that a claim was violated, and `error` that a run could not be completed. A run is inconclusive if too little happened during one of its faults ([coverage](checkers.md#coverage)). Another build of a system gives different runs. Systems without a version in `ARGUMENTS` were tested as installed or bundled, which is not always the newest release.
 """  # noqa: E501
 
 

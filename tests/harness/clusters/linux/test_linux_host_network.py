@@ -342,7 +342,7 @@ def test_with_a_network_beside_each_node_all_act_together(rooms: dict[str, Names
     assert not any(log.steps for log in logs.values())
     for log in logs.values():
         log.close()
-    with pytest.raises(UsageError, match="this agent serves n1, not n2"):
+    with pytest.raises(UsageError, match="a request for n2 reached the agent of n1"):
         run(beside["n1"].cut("x", {"n2": ["n1"]}))
 
 
