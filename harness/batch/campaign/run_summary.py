@@ -25,18 +25,15 @@ MESSAGE_CHARS_MAX = 1_000
 
 @dataclass(frozen=True, slots=True)
 class CampaignStudy:
-    """The `Study` of a campaign's run. It replays a run that shows a failure whose fingerprint is not `known`.
+    """The `Study` of a campaign's run. It replays a run that shows a failure whose fingerprint is not `known`."""
 
-    If `known` is None, no run is replayed.
-    """
-
-    known: frozenset[str] | None
+    known: frozenset[str]
 
     def logged(self, outcome: Outcome) -> Mapping[str, str]:
         return logged_errors(outcome.folder.logs, has_faults=bool(outcome.experiment.nemeses))
 
     def wants_replay(self, plan: Plan, judged: Sequence[Judged]) -> bool:
-        return self.known is not None and any(one.fingerprint not in self.known for one in _failures(plan, judged))
+        return any(one.fingerprint not in self.known for one in _failures(plan, judged))
 
 
 def summary(seed: int, plan: Plan, done: Done, runs_root: Path) -> Run:

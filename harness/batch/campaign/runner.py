@@ -245,7 +245,7 @@ class Runner:
         recovery_s = self._recovery_s(plan) if settings.recovery_s is None else settings.recovery_s
         fields = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
-        study = CampaignStudy(None if settings.stop_on_violation else self._known)
+        study = CampaignStudy(self._known)
         arguments = plan, (), settings.runs_root, settings.keeping, observe, study
         self._workers.begin(replace(started, plan=plan), judged_run.run_and_judge, *arguments)
         return True

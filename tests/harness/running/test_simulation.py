@@ -28,7 +28,7 @@ from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.replay import replay_until
 from splitbrain.harness.running.run import Outcome, attempt, conclude, explain, keep
 from splitbrain.harness.running.run_directory import RunFolder
-from tests.cli.conftest import wait_until
+from tests.harness.clusters.waiting import until
 from tests.supervised import needs_supervisor
 from tests.targets.runs import fault
 from tests.tiers import needs, sampled
@@ -218,7 +218,7 @@ def test_nothing_outlives_the_controller(
     command = [sys.executable, "-m", "splitbrain", "run", "--plan", "plan.yaml"]
     controller = subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
-        wait_until(lambda: any(file.stat().st_size for file in tmp_path.glob("runs/raft/*/history.arrow")))
+        until(lambda: any(file.stat().st_size for file in tmp_path.glob("runs/raft/*/history.arrow")))
         living = _below(controller.pid, at_least=5)
         [record] = [one for one in ledger.records() if one.identity.pid == controller.pid]
         os.kill(controller.pid, number)
