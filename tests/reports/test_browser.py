@@ -192,6 +192,7 @@ def test_light_and_dark_follow_the_system_and_the_button(
 @pytest.mark.slow
 def test_charts_are_drawn_in_colour(browser: Chromium, pages: dict[str, Path], tmp_path: Path) -> None:
     browser.open(pages["failing"])
+    browser.until("document.querySelector('#events-panel').dataset.ready")  # the timeline moves the chart
     box = browser.evaluate(
         "(({x, y, width, height}) => [x, y + scrollY, width, height])"
         "(document.querySelector('#figure-throughput svg.chart').getBoundingClientRect())"

@@ -118,11 +118,11 @@ class Node:
 
     def transact(self, steps: list[list[Any]], reply: Callable[..., None]) -> None:
         with nullcontext() if MISTAKE == "mixes writes" else self.lock:
-            done = []
+            done, own = [], {}
             for f, key, value in steps:
                 if f == "w":
-                    self.registers[key] = value
-                done.append([f, key, self.registers.get(key)])
+                    self.registers[key] = own[key] = value
+                done.append([f, key, own.get(key, self.registers.get(key))])
                 time.sleep(0.001)
             reply(txn=done)
 
