@@ -245,15 +245,16 @@ def _stragglers(menu: SearchSpace, profile: Profile, random: Random) -> Schedule
 def _clock_steps(menu: SearchSpace, profile: Profile, direction: str, depth: int, random: Random) -> Schedule:
     """Returns a schedule whose clock steps are never undone. A step is followed by a restart, which reads old times.
 
-    No restart follows the last step, because it would revive a node that waits for the old time.
+    In a store or a single server, a step also comes last, because the restart revives a node that waits for the old
+    time. An application has other nodes that keep running.
     """
     offset = random.choice(_STEPS[direction]) if depth else _STEPS[direction][0]
     victims = {"together": True} if not depth or random.randrange(2) else {"targets": ["one", "primaries"]}
     step = fault("clock", kinds="step", offset=offset, direction=direction, **victims)
     steps = Episode(step, 2, after_s=1 + min(profile.restart_s or 0, 1))
-    if len(menu.system_with(3).roles) > 1:
+    if len(menu.system_with(3).roles) > 1 and menu.exposed("kill") != 1:
         stateful = [role for role in profile.syncing or () if role in menu.system_with(3).roles]
-        script = [steps, Episode(fault("kill", targets="one", roles=stateful), 1, after_s=3), steps]
+        script = [steps, Episode(fault("kill", targets="one", roles=stateful), 1, after_s=3)]
     else:
         crash = Episode(fault("kill", targets="one"), 0.5)
         script = [crash, steps, crash, steps]

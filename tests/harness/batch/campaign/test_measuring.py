@@ -147,3 +147,11 @@ def test_large_values_are_used_if_a_server_accepts_them(tmp_path: Path, more: li
     profile = measure(offered, 1, execute, execute)  # the deaf server fails on a value that is not a number
     assert profile.large_values == expected
     assert any(plan.value_size for plan in first_plans(offered, profile, 20)) == bool(expected)
+
+
+@needs_supervisor
+def test_no_restart_follows_the_last_clock_step_of_a_server_with_test_commands(tmp_path: Path) -> None:
+    roles = {"server": {"command": "sleep 600"}, "tests": {"idle": True}}
+    offered = described(tmp_path, roles=roles, test=[{"command": "true", "node": "tests"}])
+    times = next(plan.fault_times for plan in first_plans(offered, Profile()) if "clock-1" in plan.fault_times)
+    assert max(times, key=lambda id: times[id].at) == "clock-2"
