@@ -22,7 +22,7 @@ splitbrain bugs reproduce {example}
 ```
 
 `seeds` and `seconds` give the cost of finding the bug on two cores, excluding the download. `control` is the number \
-of runs of the fixed version or setting that passed with `--clean-seeds 30`. The rest were inconclusive, and none \
+of runs of the fixed version or setting that passed (`--clean-seeds`). The rest were inconclusive, and none \
 failed. An empty cell means that the control was run only a few times.
 """
 

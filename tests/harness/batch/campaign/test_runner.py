@@ -81,9 +81,9 @@ def test_no_run_starts_once_the_cpu_budget_is_used(tmp_path: Path) -> None:
     assert {plan.recovery for plan in pool.plans} == {60}
 
 
-def test_it_stops_at_the_first_violation_without_a_replay(tmp_path: Path) -> None:
+def test_it_stops_at_the_first_violation_and_replays_it_for_the_report(tmp_path: Path) -> None:
     record, pool = campaign(tmp_path / "searching", runs_max=50, stop_on_violation=True)
-    assert ([run.seed for run in record.runs], pool.replayed) == ([0, 1], [])
+    assert ([run.seed for run in record.runs], pool.replayed) == ([0, 1], [1])
     record, _ = campaign(tmp_path / "measuring", measured=(1, 0), runs_max=50, stop_on_violation=True)
     assert [run.is_measuring for run in record.runs] == [True]
 
