@@ -77,7 +77,7 @@ def _programs(target: Target) -> tuple[str, ...]:
         case CommandService() as service:
             return (*service.programs, *service.files)
         case LineService() as service:
-            return tuple(word for word in service.argv if shutil.which(word) or Path(word).is_file())
+            return tuple(word for word in service.argv if shutil.which(word) or os.path.isfile(word))  # noqa: PTH113
         case _:
             return ()
 

@@ -200,7 +200,7 @@ def _yaml(**fields: object) -> str:
 
 def _from(folder: Path, command: str) -> str:
     """Rewrites the file paths in a command so that they are relative to `folder`."""
-    return " ".join(os.path.relpath(word, folder) if Path(word).is_file() else word for word in command.split(" "))
+    return " ".join(os.path.relpath(word, folder) if os.path.isfile(word) else word for word in command.split(" "))  # noqa: PTH113
 
 
 def _steps(folder: Path, builds: list[str], run: str) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -78,7 +79,8 @@ def _words(raw: object, info: ValidationInfo) -> object:
     ]
     if words and words[0].startswith("."):
         beside(folder, words[0])
-    return [str(folder / word) if word and (folder / word).is_file() else word for word in words]
+    # Unlike `Path.is_file`, this accepts a word that is too long for a file name, such as a script.
+    return [str(folder / word) if word and os.path.isfile(folder / word) else word for word in words]  # noqa: PTH113
 
 
 def _node_words(words: tuple[str, ...]) -> tuple[str, ...]:

@@ -17,7 +17,7 @@ from splitbrain.harness.contracts.faults.description import STARTING
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.common_errors import error_text
-from splitbrain.harness.judging.start_errors import failed_starts
+from splitbrain.harness.judging.start_errors import FailedStart, failed_starts
 from splitbrain.harness.running.execution.watchdog import CRASH, RESTART
 
 RELAPSE_NS = 5_000_000_000
@@ -42,7 +42,8 @@ def heal_failures(history: History, crashed: Collection[str] = ()) -> list[str]:
     faults = spans(history)
     events = [op for op in nemesis_ops(history) if op.type is not Type.INVOKE and isinstance(op.value, Mapping)]
     starts = list(failed_starts(history, faults))
-    reported = {one.event for one in starts} - {one.event for one in starts if one.node not in crashed}
+    unexplained = (one for one in starts if one.node not in crashed and not _was_postponed(one, faults))
+    reported = {one.event for one in starts} - {one.event for one in unexplained}
     events = [op for op in events if op.index not in reported and str(op.value.get("node")) not in crashed]
     distinct: dict[str, str] = {}
     for message in (*_unhealed(events, faults, crashed), *_stayed_down(events, faults)):
@@ -50,6 +51,17 @@ def heal_failures(history: History, crashed: Collection[str] = ()) -> list[str]:
     found = list(distinct.values())
     more = len(found) - SHOWN_MAX
     return found[:SHOWN_MAX] + ([f"{more} more failures to heal"] if more > 0 else [])
+
+
+def _was_postponed(start: FailedStart, faults: Sequence[FaultSpan]) -> bool:
+    """Returns whether a start failed while another fault allowed the node to exit, and a later heal succeeded."""
+    return (start.fault.healed_at_ns or 0) > start.end_ns and any(
+        fault.has(Effect.EXCUSES_EXIT)
+        and start.node in fault.nodes
+        and fault.injected_at_ns <= start.end_ns
+        and (fault.healed_at_ns is None or fault.healed_at_ns >= start.begin_ns)
+        for fault in faults
+    )
 
 
 def _unhealed(events: Sequence[Operation], faults: Sequence[FaultSpan], crashed: Collection[str]) -> Iterator[str]:
