@@ -19,6 +19,9 @@ from typing import Any
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults.description import covers
 
+TIMED = frozenset({"availability", "contained", "recovers", "converges", "catches-up", "staleness", "stale-reads"})
+"""The checkers whose verdict depends on how fast the system is."""
+
 
 @dataclass(frozen=True, slots=True)
 class Expectation:
@@ -50,6 +53,11 @@ class Expectation:
             f"invalid expectation {raw!r}; expected a name such as linearizable, or one name with options such as "
             "{availability: {min: 0.99}}, {not: linearizable} or {lost_writes: 0}"
         )
+
+    @property
+    def measures_time(self) -> bool:
+        """Whether the verdict depends on how fast the system responds or recovers."""
+        return self.name.replace("_", "-") in TIMED
 
     def to_json(self) -> Any:
         """Returns the expectation in the syntax of a claims file."""

@@ -13,8 +13,10 @@ import logging
 import time
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import reduce
+from operator import getitem
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from splitbrain.harness.clusters.supervised import refusals
 from splitbrain.harness.contracts import faults, plugins
@@ -48,6 +50,7 @@ The limit is `REPEATING_SHARE` times the run's duration, but at least `REPEATING
 the cost of recording messages and for a busier machine.
 """
 
+_T = TypeVar("_T")
 _log = logging.getLogger("splitbrain")
 
 
@@ -110,13 +113,19 @@ def attempt(
     stats |= {"wall_s": round(time.monotonic() - started, 3)}
     stats |= {"stopped": stop.to_json()} if stop else {}
     outcome = assess(experiment, folder, problem=problem, stats=stats, unhealed=unhealed)
-    return _without_passes(outcome) if "quota" in stats else outcome
+    return _cut_short(outcome) if "quota" in stats else outcome
 
 
-def _without_passes(outcome: Outcome) -> Outcome:
-    """Makes the claims that held inconclusive, because a quota cut the run short."""
-    unproven: dict[str, Any] = {"verdict": Verdict.INCONCLUSIVE, "why": "a quota ended the run"}
-    claims = [replace(claim, **unproven) if claim.verdict is Verdict.PASS else claim for claim in outcome.claims]
+def _cut_short(outcome: Outcome) -> Outcome:
+    """Makes the claims inconclusive that a run which a quota ended cannot decide.
+
+    The run proves no claim, and refutes none about time, because its last requests had no chance to be answered.
+    """
+    timed = {claim.id for claim in outcome.experiment.claims if claim.expect.measures_time}
+    undecided: dict[str, Any] = {"verdict": Verdict.INCONCLUSIVE, "why": "a quota ended the run", "anomalies": ()}
+    claims = [
+        replace(one, **undecided) if one.verdict is Verdict.PASS or one.id in timed else one for one in outcome.claims
+    ]
     return replace(outcome, claims=claims)
 
 
@@ -184,19 +193,23 @@ def conclude(experiment: Experiment, folder: RunFolder) -> Outcome:
 
     Raises `HistoryError` if the history is invalid, and `UsageError` if the verdict changes without a masked secret.
     """
-    outcome, confidential = assess(experiment, folder, problem=_stored(folder, "problem")), experiment.confidential
-    is_changed = _stored(folder, "verdict") not in (None, outcome.verdict.value)
+    outcome = assess(experiment, folder, problem=_stored(folder, str, "problem"))
+    if quota := _stored(folder, dict, "stats", "quota"):
+        outcome = _cut_short(replace(outcome, stats={**outcome.stats, "quota": quota}))
+    confidential = experiment.confidential
+    is_changed = _stored(folder, str, "verdict") not in (None, outcome.verdict.value)
     if is_changed and outcome.history and unmasked.needs(confidential.absent.values(), outcome.history, folder.logs):
         confidential.require()
     return keep(outcome)
 
 
-def _stored(folder: RunFolder, field: str) -> str | None:
+def _stored(folder: RunFolder, kind: type[_T], *path: str) -> _T | None:
+    """Returns a field of the stored verdict, or None if it is absent or has another type."""
     try:
-        text = json.loads(folder.verdict.read_text(encoding="utf-8"))[field]
+        value = reduce(getitem, path, json.loads(folder.verdict.read_text(encoding="utf-8")))
     except (OSError, ValueError, KeyError, TypeError):
         return None
-    return text if isinstance(text, str) else None
+    return value if isinstance(value, kind) else None
 
 
 def _joined(problem: str | None, *more: str) -> str | None:

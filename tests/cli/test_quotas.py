@@ -18,7 +18,10 @@ from splitbrain.harness.clusters.sim.file import Change
 from splitbrain.harness.contracts.errors import QuotaExceeded
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.randomness import Streams
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.run import conclude, decide
 from splitbrain.harness.running.supervised.events import Reader, Writer
 from tests.cli.conftest import Splitbrain
 from tests.supervised import needs_supervisor
@@ -102,6 +105,18 @@ def test_python_code_that_never_yields_is_interrupted(quota: dict[str, Any], gro
 
     with pytest.raises(QuotaExceeded, match="n1 stored .* in journal" if grows else "stood still.* in .*endless"):
         cluster.run(endless)
+
+
+@pytest.mark.parametrize("interval_ms", range(2, 42, 5))
+def test_a_run_ends_with_an_error_wherever_a_quota_interrupts_it(
+    interval_ms: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("splitbrain.harness.clusters.sim.quotas._INTERVAL_S", interval_ms / 1000)
+    experiment = resolve(Plan.build({"target": "raft", "nemeses": [], "time": "5s", "quotas": {"disk": "1B"}}))
+    outcome = decide(experiment, tmp_path)
+    for one in (outcome, conclude(experiment, outcome.folder)):
+        assert one.verdict is Verdict.ERROR and one.stats["quota"]["name"] == "disk"
+        assert {claim.verdict for claim in one.claims} <= {Verdict.INCONCLUSIVE}
 
 
 def test_only_cpu_time_beyond_the_pace_of_virtual_time_counts_as_spinning() -> None:

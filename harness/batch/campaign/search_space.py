@@ -13,6 +13,7 @@ from typing import Any
 
 from splitbrain.harness.batch.campaign.loads import detected, loads, revealing
 from splitbrain.harness.batch.campaign.schedules import SCHEDULES, SWARM, Schedule
+from splitbrain.harness.contracts.claims import TIMED as TIMED
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
@@ -28,9 +29,6 @@ from splitbrain.harness.running.planning.aiming import aimed
 from splitbrain.harness.running.planning.experiment import cluster_class, make
 from splitbrain.harness.running.planning.nemesis_packages import ALL, PACKAGES
 from splitbrain.harness.running.planning.plan import PluginSpec
-
-TIMED = frozenset({"availability", "contained", "recovers", "converges", "catches-up", "staleness", "stale-reads"})
-"""The checkers whose verdict depends on how fast the system is."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -215,7 +213,7 @@ def numbered(nodes: int) -> list[str]:
 
 def measures_time(claim: Claim) -> bool:
     """Returns whether the claim's verdict depends on how fast the system responds or recovers."""
-    return claim.expect.name.replace("_", "-") in TIMED
+    return claim.expect.measures_time
 
 
 def is_timed(claim: Claim) -> bool:

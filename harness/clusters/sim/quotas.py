@@ -12,7 +12,7 @@ from types import FrameType
 from splitbrain.harness.clusters import quotas as enforcement
 from splitbrain.harness.clusters.linux.usage import Usage
 from splitbrain.harness.clusters.sim.cpu_watchdog import Stuck
-from splitbrain.harness.clusters.sim.loop import SECOND_NS, SimLoop
+from splitbrain.harness.clusters.sim.loop import SECOND_NS, SimLoop, Timer
 from splitbrain.harness.clusters.sim.machine import Machine
 from splitbrain.harness.contracts.errors import QuotaExceeded
 from splitbrain.harness.contracts.quotas import Quotas
@@ -24,24 +24,37 @@ _HARNESS = "the harness"
 
 
 class _Interruption(Stuck):
-    """Carries the error out of the node's code, past any `except Exception`."""
+    """Leaves the simulation, past any `except Exception`."""
 
 
 @contextmanager
 def enforced(quotas: Quotas, loop: SimLoop, machines: Mapping[str, Machine]) -> Iterator[None]:
     """Raises `QuotaExceeded` if a node exceeds a quota while the block runs.
 
+    The simulation stops between two callbacks, because an exception at any other point could make a task miss its
+    wake-up. Only code that does not yield within another interval is interrupted where it is.
+
     Outside the main thread, or if SIGPROF already has a handler, the quotas are checked only when the block ends.
     """
     account, before_s = enforcement.CpuAccount(), time.thread_time()
+    errors: list[QuotaExceeded] = []
+
+    def interrupt() -> None:
+        signal.setitimer(signal.ITIMER_PROF, 0)
+        raise _Interruption
+
+    stop = Timer(interrupt, (), loop, None)
 
     def look(_number: int, frame: FrameType | None) -> None:
         nonlocal before_s
+        if errors:
+            interrupt()
         running = (name for name, one in machines.items() if one.process and one.process.loop is loop.active)
         node, now_s = next(running, _HARNESS), time.thread_time()
         account.add({node: now_s - before_s}, loop.now_ns / SECOND_NS)
         if found := account.exceeded(quotas) or _full_disk(quotas, machines):
-            raise _Interruption(_error(*found, quotas, machines, frame if found[0] == node else None))
+            errors.append(_error(*found, quotas, machines, frame if found[0] == node else None))
+            loop.ready.appendleft(stop)  # first, because `NodeLoop.run_now` may be about to pop the last entry
         before_s = time.thread_time()
         signal.setitimer(signal.ITIMER_PROF, max(_INTERVAL_S, 20 * (before_s - now_s)))
 
@@ -51,13 +64,16 @@ def enforced(quotas: Quotas, loop: SimLoop, machines: Mapping[str, Machine]) -> 
         signal.setitimer(signal.ITIMER_PROF, _INTERVAL_S)
     try:
         yield
-    except _Interruption as interruption:
-        raise interruption.args[0] from None
+    except _Interruption:
+        pass
     finally:
         if has_timer:
             signal.signal(signal.SIGPROF, signal.SIG_IGN)
             signal.setitimer(signal.ITIMER_PROF, 0)
             signal.signal(signal.SIGPROF, signal.SIG_DFL)
+        stop.cancel()
+    if errors:
+        raise errors[0]
     if found := _full_disk(quotas, machines):
         raise _error(*found, quotas, machines, None)
 
