@@ -1,69 +1,120 @@
 """Measures how much CPU time the default campaign needs to find a published defect in the affected version.
 
-A NAME is a defect that a later version fixed (`splitbrain bugs`). A campaign ends at the first violation that has the
-defect's symptom, or when it has used `--budget`.
+A NAME is a defect that a later version fixed (`splitbrain bugs`). A campaign ends when a run shows that defect, or when
+it has used `--budget`. Old versions have other defects too, so a run counts only if it has the symptom and the
+circumstances of the published one, and if its plan does not cause the symptom in the fixed version.
 """
 
 from __future__ import annotations
 
+import json
+import subprocess
 import tempfile
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from benchmarks.common import Parser, one_of, positive
-from benchmarks.mutation.first_violation import search
+import yaml
+
+from benchmarks.common import SPLITBRAIN, Parser, one_of, positive
+from benchmarks.mutation import race
+from benchmarks.mutation.first_violation import Search, is_logged, search
 from splitbrain.harness.batch.campaign.record import Run
 from splitbrain.harness.batch.published import catalog
 from splitbrain.harness.batch.selftest import APART
 from splitbrain.harness.contracts.faults import RESTARTS
 from splitbrain.harness.running.execution.installing import download
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 
 SMOKE_DEFECT = "pysyncobj-restart"
 
 
-def shows(bug: catalog.PublishedBug, experiment: Experiment, run: Run) -> bool:
-    """Returns whether a run shows the bug's symptom and injected at least one fault that the bug needs.
+@dataclass(frozen=True, slots=True)
+class Circumstances:
+    """What distinguishes a defect from others with the same symptom.
 
-    A defect that needs a restart counts only in runs with a restart. A defect of a single node counts only in runs with
-    a single node, and a defect of a cluster only in the others.
+    The run must have applied one fault family from each element of `needs`, and none from `without`. `logged` is a
+    regular expression for its logs. `is_single` tells whether it must have one node or several, if that matters.
     """
-    checkers = {claim.id: claim.expect.name for claim in experiment.target.claims}
-    symptoms = {name for one in run.failures for name in (one.anomaly, checkers.get(one.claim))}
-    plan = bug.plan_of(bug.broken, 0)
-    needed = set(plan.families).intersection(RESTARTS) or set(plan.families)
-    is_alike = (run.nodes == 1) == (plan.nodes == 1) and not needed.isdisjoint(run.applied)
-    return not symptoms.isdisjoint(bug.shows_as) and (is_alike or not plan.families)
+
+    needs: Sequence[Collection[str]] = ()
+    without: Collection[str] = ()
+    logged: str = ""
+    is_single: bool | None = False
+
+    def fit(self, runs: Path, run: Run) -> bool:
+        applied = set(run.applied)
+        has_faults = not any(map(applied.isdisjoint, self.needs)) and applied.isdisjoint(self.without)
+        return has_faults and self.is_single in (None, run.nodes == 1) and is_logged(self.logged, runs, run)
 
 
-def fixed_defects() -> dict[str, catalog.PublishedBug]:
-    return {bug.name: bug for bug in map(catalog.load, catalog.names()) if bug.kind is catalog.Kind.FIXED}
+DEFECTS = {
+    "etcd-crash-in-defragmentation": Circumstances([["operator"], RESTARTS], logged="defragmenting"),
+    "etcd-members-disagree": Circumstances([RESTARTS], without=["operator"]),
+    "etcd-single-member": Circumstances([RESTARTS], is_single=True),
+    "etcd-watch-back-in-time": Circumstances(logged="(?i)applying snapshot"),
+    "nats-stream-vanishes": Circumstances([RESTARTS], logged="Detected orphaned stream"),
+    "postgresql-unseen-insert": Circumstances(is_single=None),
+    "pysyncobj-restart": Circumstances([RESTARTS]),
+    "zookeeper-hole-in-log": Circumstances([RESTARTS], without=["power"]),
+}
+"""The fixed defects, except those of upgrades, which a campaign of one version cannot find."""
+
+
+def target_of(bug: catalog.PublishedBug, release: catalog.Release) -> str:
+    return f"{bug.plan_of(release, 0).target.name}@{release.version}"
+
+
+def shows(bug: catalog.PublishedBug, runs: Path, run: Run) -> bool:
+    """Returns whether a run of the affected version shows the published defect."""
+    if not run.failures or not DEFECTS[bug.name].fit(runs, run) or not has_symptom(bug, runs / run.folder):
+        return False
+    plan = yaml.safe_load((runs / run.folder / "plan.yaml").read_text())
+    options = plan["target"] if isinstance(plan["target"], dict) else {}
+    plan["target"] = options | {"name": target_of(bug, bug.repaired)}
+    (control := runs / "control.yaml").write_text(yaml.safe_dump(plan))
+    words = [*SPLITBRAIN, "run", "--plan", str(control), "--runs", str(runs / "controls"), "--json"]
+    done = subprocess.run(words, capture_output=True, text=True, timeout=3600, check=False)
+    if not (folder := json.loads(done.stdout or "{}").get("run")):
+        raise SystemExit(f"the fixed version did not run:\n{done.stdout}{done.stderr}")
+    return not has_symptom(bug, Path(folder))
+
+
+def has_symptom(bug: catalog.PublishedBug, folder: Path) -> bool:
+    failed = [one for one in json.loads((folder / "verdict.json").read_text())["claims"] if one["verdict"] == "fail"]
+    checkers = {one["expect"] if isinstance(one["expect"], str) else next(iter(one["expect"])) for one in failed}
+    anomalies = {anomaly["type"] for one in failed for anomaly in one["anomalies"]}
+    return not (checkers | anomalies).isdisjoint(bug.shows_as)
 
 
 def parser() -> Parser:
     parser = Parser(__doc__, runs=1)
-    parser.add_argument("names", nargs="*", metavar="NAME", type=one_of(*fixed_defects()), help="by default, all")
+    parser.add_argument("names", nargs="*", metavar="NAME", type=one_of(*DEFECTS), help="by default, all")
     parser.add_argument("--budget", type=positive, default=600, help="CPU seconds per campaign")
     parser.add_argument("--runs", type=positive, default=APART, help="maximum number of runs per campaign")
     parser.add_argument("--seed", type=positive, default=1, help="first seed")
     parser.add_argument("--work", type=Path, help="directory that retains the runs")
+    race.add_option(parser)
     return parser
 
 
 def main() -> None:
     options = parser().parse()
-    fixed = fixed_defects()
+    both = race.Race(options.against)
+
+    def search_for(bug: catalog.PublishedBug, work: Path, version: str, splitbrain: Sequence[str]) -> Search:
+        runs, target = work / version / bug.name, target_of(bug, bug.broken)
+        is_sought = partial(shows, bug, runs)
+        return search(target, runs, options.seed, options.budget, options.runs, None, is_sought, splitbrain)
+
     with tempfile.TemporaryDirectory(prefix="splitbrain-defects-") as temporary:
-        work = (options.work or Path(temporary)).resolve()
-        for bug in (fixed[name] for name in options.names or ([SMOKE_DEFECT] if options.smoke else fixed)):
-            plan = bug.plan_of(bug.broken, 0)
-            target = f"{plan.target.name}@{bug.broken.version}"
-            experiment = resolve(Plan.build({"target": target, "workload": plan.workload.name}))
-            download(experiment)  # beforehand, so that it is not measured
-            is_sought = partial(shows, bug, experiment)
-            done = search(target, work / bug.name, options.seed, options.budget, options.runs, is_sought=is_sought)
-            print(f"{bug.name:26} {done}", flush=True)
+        for bug in map(catalog.load, options.names or ([SMOKE_DEFECT] if options.smoke else DEFECTS)):
+            workload = bug.plan_of(bug.broken, 0).workload.name
+            download(resolve(Plan.build({"target": target_of(bug, bug.broken), "workload": workload})))  # not measured
+            both.run(bug.name, partial(search_for, bug, (options.work or Path(temporary)).resolve()))
+    both.summarize()
 
 
 if __name__ == "__main__":

@@ -7,17 +7,17 @@ campaign ends at its first violation, or when it has used `--budget`. A mutant i
 
 from __future__ import annotations
 
-import math
 import os
 import tempfile
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from statistics import median_high
 
 from benchmarks.common import Parser, one_of, positive
+from benchmarks.mutation import race
 from benchmarks.mutation.building import build
 from benchmarks.mutation.catalog import CONTROLS, MUTANTS, PYSYNCOBJ, Mutant
-from benchmarks.mutation.first_violation import search
+from benchmarks.mutation.first_violation import Search, search
 from benchmarks.mutation.held_out import HELD_OUT
 from splitbrain.harness.batch.campaign.record import Run
 from splitbrain.harness.batch.selftest import APART
@@ -54,6 +54,7 @@ def parser() -> Parser:
     parser.add_argument("--seed", type=positive, default=1, help="first seed of the first campaign")
     parser.add_argument("--work", type=Path, help="directory that retains the builds and runs")
     parser.add_argument("--build-only", action="store_true", help="only check that the mutants apply and build")
+    race.add_option(parser)
     return parser
 
 
@@ -61,6 +62,13 @@ def main() -> None:
     options = parser().parse()
     mutants = chosen(options.names or ([SMOKE_MUTANT] if options.smoke else []))
     found: dict[str, list[bool]] = {}
+    both = race.Race(options.against)
+
+    def search_for(mutant: Mutant, built: Path, first: int, version: str, splitbrain: Sequence[str]) -> Search:
+        env = {**os.environ, "PYTHONPATH": str(built), "PATH": f"{built}{os.pathsep}{os.environ['PATH']}"}
+        runs, is_sought = work / "runs" / version / mutant.label / str(first), partial(shows, mutant)
+        return search("mutant:target", runs, first, options.budget, options.runs, env, is_sought, splitbrain)
+
     with tempfile.TemporaryDirectory(prefix="splitbrain-mutants-") as temporary:
         work = (options.work or Path(temporary)).resolve()
         for mutant in mutants:
@@ -68,15 +76,13 @@ def main() -> None:
             if options.build_only:
                 print(f"{mutant.label:38} built", flush=True)
                 continue
-            env = {**os.environ, "PYTHONPATH": str(built), "PATH": f"{built}{os.pathsep}{os.environ['PATH']}"}
-            seconds = []
-            for first in range(options.seed, options.seed + APART * options.repeat, APART):
-                runs = work / "runs" / mutant.label / str(first)
-                done = search("mutant:target", runs, first, options.budget, options.runs, env, partial(shows, mutant))
-                seconds.append(done.cpu_s if done.found else math.inf)
-                print(f"{mutant.label:38} from seed {first:<7} {done}", flush=True)
+            firsts = range(options.seed, options.seed + APART * options.repeat, APART)
+            done = [
+                both.run(f"{mutant.label} from seed {one}", partial(search_for, mutant, built, one)) for one in firsts
+            ]
             if mutant.edits:
-                found.setdefault(group_of(mutant), []).append(median_high(seconds) < math.inf)
+                found.setdefault(group_of(mutant), []).append(2 * sum(one.found for one in done) > len(done))
+    both.summarize()
     for group, results in found.items():
         print(f"{group}: {sum(results)} of {len(results)} mutants found")
 

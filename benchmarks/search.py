@@ -2,7 +2,7 @@
 
 A NAME is one bug, or a group: `shop`, `ledger` or `held-out` (`benchmarks/systems/`). Each bug gets a campaign of its
 own, which ends when a run shows the bug or when it has used `--budget`. The control `correct-shop` runs only when it is
-named, and ends at any violation. With `--against`, another installation of splitbrain searches for the same bugs.
+named, and ends at any violation.
 """
 
 from __future__ import annotations
@@ -10,12 +10,13 @@ from __future__ import annotations
 import os
 import subprocess
 import tempfile
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
-from statistics import geometric_mean
 
-from benchmarks.common import SPLITBRAIN, Parser, one_of, positive
-from benchmarks.mutation.first_violation import search
+from benchmarks.common import Parser, one_of, positive
+from benchmarks.mutation import race
+from benchmarks.mutation.first_violation import Search, search
 from benchmarks.systems.catalog import BUGS, CORRECT_SHOP, SHOP, Bug
 from benchmarks.systems.installing import install
 from splitbrain.harness.batch.selftest import APART
@@ -30,7 +31,7 @@ def parser() -> Parser:
     parser.add_argument("--budget", type=positive, help="CPU seconds per campaign; 300 for the shop, otherwise 150")
     parser.add_argument("--runs", type=positive, default=APART, help="maximum number of runs per campaign")
     parser.add_argument("--seed", type=positive, default=1, help="first seed")
-    parser.add_argument("--against", type=Path, metavar="PROGRAM", help="the `splitbrain` program to compare with")
+    race.add_option(parser)
     parser.add_argument(
         "--base", default="debian:bookworm", help="a Debian 12 image with python3 and pip, for the shop"
     )
@@ -49,26 +50,23 @@ def main() -> None:
     names = set(options.names or ([SMOKE_BUG] if options.smoke else ()))
     bugs = [one for one in BUGS if not names or {one.group, one.name} & names]
     bugs += [CORRECT_SHOP] if CORRECT_SHOP.name in names else []
-    versions = {"this": SPLITBRAIN} | ({"other": (str(options.against.absolute()),)} if options.against else {})
-    seconds: dict[str, dict[str, float]] = {version: {} for version in versions}
+    both = race.Race(options.against)
     with tempfile.TemporaryDirectory(prefix="splitbrain-search-") as temporary:
         work = (options.work or Path(temporary)).resolve()
         programs = {system: install(system, work, options.base) for system in dict.fromkeys(one.system for one in bugs)}
-        for splitbrain in versions.values() if SHOP in programs else ():
-            unpack_images(splitbrain, CORRECT_SHOP, work / "runs")
-        for bug, (version, splitbrain) in ((bug, one) for bug in bugs for one in versions.items()):
+
+        def search_for(bug: Bug, version: str, splitbrain: Sequence[str]) -> Search:
             env = {**os.environ, **bug.environment, "PATH": f"{programs[bug.system]}{os.pathsep}{os.environ['PATH']}"}
             runs = work / "runs" / version / bug.name
             budget_s = options.budget or (300 if bug.system == SHOP else 150)
             is_sought = partial(bug.is_shown, runs)
-            done = search(str(bug.target), runs, options.seed, budget_s, options.runs, env, is_sought, splitbrain)
-            seconds[version] |= {bug.name: done.cpu_s} if done.found else {}
-            print(f"{bug.name:14} {version:5} {done}", flush=True)
-    for version, found in seconds.items():
-        print(f"{version}: {len(found)} of {len(bugs)} found")
-    if both := sorted(seconds["this"].keys() & seconds.get("other", {}).keys()):
-        ratio = geometric_mean(seconds["this"][name] / seconds["other"][name] for name in both)
-        print(f"this / other, over the {len(both)} bugs that both found: {ratio:.2f}")
+            return search(str(bug.target), runs, options.seed, budget_s, options.runs, env, is_sought, splitbrain)
+
+        for splitbrain in both.versions.values() if SHOP in programs else ():
+            unpack_images(splitbrain, CORRECT_SHOP, work / "runs")
+        for bug in bugs:
+            both.run(bug.name, partial(search_for, bug))
+    both.summarize()
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import signal
 import subprocess
@@ -53,7 +54,7 @@ def search(
     words = [*splitbrain, "campaign", target, *options, "--seeds", str(runs_max)]
     output = runs / "output.txt"
     with output.open("w") as log, subprocess.Popen(words, cwd=runs, env=env, stdout=log, stderr=log) as process:
-        meter = CpuMeter(process.pid)
+        meter, examined = CpuMeter(process.pid), 0
         try:
             while True:
                 time.sleep(SAMPLE_S)
@@ -61,11 +62,18 @@ def search(
                 done, cpu_s = _recorded(runs / record.FOLDER / "search" / record.FILE), meter.seconds()
                 if is_over and not done:
                     raise SystemExit(f"the campaign ended without a run:\n{output.read_text()}")
-                place = next((place for place, run in enumerate(done, 1) if is_sought(run)), None)
+                new, examined = enumerate(done[examined:], examined + 1), len(done)
+                place = next((place for place, run in new if is_sought(run)), None)
                 if is_over or place or cpu_s >= budget_s:
                     return Search(done[:place], cpu_s, place is not None)
         finally:
             process.send_signal(signal.SIGTERM)
+
+
+def is_logged(pattern: str, runs: Path, run: record.Run) -> bool:
+    """Returns whether a regular expression is empty, or matches a log of the run."""
+    logs = (runs / run.folder).glob("logs/*/*")
+    return not pattern or any(re.search(pattern, log.read_text(errors="replace")) for log in logs)
 
 
 def _recorded(file: Path) -> tuple[record.Run, ...]:

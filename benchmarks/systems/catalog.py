@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from benchmarks.mutation.first_violation import is_logged
 from splitbrain.harness.batch.campaign.record import Run
 
 SHOP, LEDGER, HELD_OUT = "shop", "ledger", "held-out"
@@ -32,11 +33,10 @@ class Bug:
         return Path(__file__).parent / self.system / f"{'fault-test' if self.system == SHOP else self.system}.yaml"
 
     def is_shown(self, runs: Path, run: Run) -> bool:
-        logs = (runs / run.folder).glob("logs/*/*")
         return (
             any(re.search(self.symptom, f"{one.claim} {one.anomaly} {one.message}") for one in run.failures)
             and (not self.fault or any(re.fullmatch(self.fault, one) for one in run.applied))
-            and (not self.logged or any(re.search(self.logged, log.read_text(errors="replace")) for log in logs))
+            and is_logged(self.logged, runs, run)
         )
 
 

@@ -47,7 +47,7 @@ SMOKE = [
         "1 of 1 suites repeat",
         marks=(needs("go"), pytest.mark.process),
     ),
-    smoke("defects", "pysyncobj-restart (found|missed) # runs # s", marks=(pytest.mark.network,)),
+    smoke("defects", "pysyncobj-restart this (found|missed) # runs # s", marks=(pytest.mark.network,)),
     smoke("engines", "1 of 1 seeds: pass as objects, pass as processes"),
     smoke("faults process", *FAULTS, marks=(pytest.mark.process,)),
     smoke("faults docker", *FAULTS, "datagrams per second, 100 ms delay #", marks=(pytest.mark.docker,)),
@@ -62,7 +62,9 @@ SMOKE = [
         "the records are equal",
         marks=(pytest.mark.ray, pytest.mark.alone),
     ),
-    smoke("mutants", "local-reads from seed 1 (found|missed) # runs # s", "[01] of 1 mutants", marks=(needs("go"),)),
+    smoke(
+        "mutants", "local-reads from seed 1 this (found|missed) # runs # s", "[01] of 1 mutants", marks=(needs("go"),)
+    ),
     smoke("overhead", "etcd 10 # # #%", "redis 10 # # #%", marks=(pytest.mark.process, needs("etcd", "redis-server"))),
     smoke(
         "programs",
