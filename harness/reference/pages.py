@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from splitbrain.harness.contracts import files
@@ -29,6 +30,9 @@ _OPTIONS = (
     "you set it."
 )
 
+_COMMON_MIN = 4
+"""The number of plugins that must share an option for a page to describe it once for all of them."""
+
 _CODE = re.compile(r"(`+[^`]*`+)")
 _MARKUP = re.compile(r"([\\*_\[\]<>])")
 
@@ -47,26 +51,44 @@ def page(kind: str) -> str:
     names = entries.names(kind)
     overview = [(f"[{name}](#{name})", entries.summary(kind, name)) for name in names]
     parts = [f"# {kind.capitalize()}", _KINDS[kind], _OPTIONS, _table(("name", ""), overview)]
-    for name in names:
-        parts += _section(kind, name)
+    described = {name: _described(kind, name) for name in names}
+    if common := _common(one for one in described.values() if isinstance(one, Entry)):
+        rows = [(_code(name), meaning) for name, meaning in common.items()]
+        parts += ["## Common options", _table(("option", "meaning"), rows)]
+    for name, entry in described.items():
+        parts += [f"## {name}", *_section(entry, common)]
     return "\n\n".join(parts) + "\n"
 
 
-def _section(kind: str, name: str) -> Iterator[str]:
-    yield f"## {name}"
+def _described(kind: str, name: str) -> Entry | HarnessError:
     try:
-        entry = entries.describe(kind, name)
+        return entries.describe(kind, name)
     except HarnessError as problem:
-        yield _prose(wording.sentence(str(problem)))
+        return problem
+
+
+def _common(described: Iterable[Entry]) -> dict[str, str]:
+    """Returns the most frequent meaning of each option that many plugins share."""
+    uses = Counter((option.name, wording.meaning(option)) for entry in described for option in entry.options)
+    return dict(sorted(dict(pair for pair, count in reversed(uses.most_common()) if count >= _COMMON_MIN).items()))
+
+
+def _section(entry: Entry | HarnessError, common: Mapping[str, str]) -> Iterator[str]:
+    if isinstance(entry, HarnessError):
+        yield _prose(wording.sentence(str(entry)))
         return
     yield from filter(None, (_prose(wording.sentence(entry.summary)), _prose(entry.text)))
-    if entry.options:
-        yield _options(entry.options)
+    shared = [one for one in entry.options if common.get(one.name) == wording.meaning(one)]
+    if shared:
+        yield f"[Common options](#common-options): {', '.join(map(_with_default, shared))}."
+    if own := [one for one in entry.options if one not in shared]:
+        yield _table(("option", "default", "meaning"), map(_option, own))
     yield from _facts(entry)
 
 
-def _options(options: Iterable[Setting]) -> str:
-    return _table(("option", "default", "meaning"), map(_option, options))
+def _with_default(option: Setting) -> str:
+    default = wording.default(option)
+    return _code(f"{option.name}: {default}" if default else option.name)
 
 
 def _facts(entry: Entry) -> Iterator[str]:

@@ -138,6 +138,13 @@ def test_the_page_has_them_all_and_no_cell_breaks_its_table() -> None:
     assert "## x-gone\n\nWorkload 'x-gone' of reference-plugins does not load" in page
 
 
+def test_an_option_that_many_plugins_share_is_described_once_and_keeps_each_default() -> None:
+    page = pages.page("workloads")
+    assert page.count("Operations per second, over all clients") == 1
+    assert "`rate: 100`" in page and "`rate: 400`" in page
+    assert "| `rate` | `100` | Transactions per second" in page
+
+
 @pytest.mark.usefixtures("third_party")
 def test_what_cannot_be_made_or_takes_any_option_is_described_by_its_text() -> None:
     needy = reference.describe("targets", "x-needy")
