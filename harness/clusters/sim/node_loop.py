@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import ctypes
 from asyncio.events import _set_running_loop
 from collections import deque
 from collections.abc import Callable, Coroutine, Generator
@@ -28,9 +29,6 @@ T = TypeVar("T")
 
 CLOSES_MAX = 100
 """The number of attempts to close a coroutine before it is abandoned."""
-
-_unclosable: list[Any] = []
-"""Coroutines that could not be closed. They are retained so that the garbage collector does not resume them."""
 
 
 class NodeLoop(VirtualLoop):
@@ -137,4 +135,5 @@ def _close(coroutine: Any) -> None:
         except BaseException:
             continue
         return
-    _unclosable.append(coroutine)
+    # Finalizing it without a loop would spin forever, also when Python exits, so it must never be freed.
+    ctypes.pythonapi.Py_IncRef(ctypes.py_object(coroutine))
