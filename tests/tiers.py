@@ -1,7 +1,7 @@
 """A pytest plugin that assigns every test to one of three tiers by its markers, and runs the tiers in `--tier`.
 
 - `long`: tests marked `slow` or `network`.
-- `system`: other tests that need more than the checkout: a marker in `SYSTEM`.
+- `system`: other tests that need more than the checkout, or several seconds: a marker in `SYSTEM`.
 - `quick`: all the rest. This is the default.
 """
 

@@ -98,6 +98,7 @@ def test_services_start_in_order_and_share_only_their_volumes(splitbrain: Splitb
 
 
 @needs_supervisor
+@pytest.mark.slow
 def test_the_writable_layer_survives_a_kill_and_the_run_replays_without_the_file(splitbrain: Splitbrain) -> None:
     found = splitbrain.json("run", "compose.yaml", *KILLS)
     assert [claim["id"] for claim in found["claims"] if claim["verdict"] == "fail"] == ["exit-codes"], found
@@ -186,6 +187,7 @@ def test_a_run_that_crashes_can_be_shrunk(splitbrain: Splitbrain) -> None:
 
 
 @needs_supervisor
+@pytest.mark.slow
 def test_a_file_without_settings_gets_a_starting_point(
     splitbrain: Splitbrain, refused: Callable[[subprocess.CompletedProcess[str], int], str]
 ) -> None:

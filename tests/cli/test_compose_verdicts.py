@@ -98,6 +98,7 @@ def test_no_assertion_of_a_program_on_the_host_is_lost(splitbrain: Splitbrain) -
 
 
 @needs_supervisor
+@pytest.mark.slow
 def test_mounted_templates_run(splitbrain: Splitbrain) -> None:
     (main := splitbrain.folder / "v1" / "main").mkdir(parents=True)
     for name, status in (("singleton_driver_write", 0), ("finally_count", 1)):

@@ -43,6 +43,7 @@ def run(splitbrain: Splitbrain) -> str:
     return str(verdict["run"])
 
 
+@pytest.mark.system
 def test_explain_names_the_necessary_faults_and_the_reports_open_with_them(splitbrain: Splitbrain, run: str) -> None:
     history = Path(splitbrain.folder, run, "history.arrow").read_bytes()
     found = splitbrain.json("explain", run, "--budget", "1h")
@@ -60,6 +61,7 @@ def test_explain_names_the_necessary_faults_and_the_reports_open_with_them(split
     assert splitbrain.json("verify", run, "--budget", "1h")["conclusion"] == "fixed", "explain stored the old rate"
 
 
+@pytest.mark.system
 def test_verify_tells_a_fix_from_another_change_and_the_gate_keeps_watching(splitbrain: Splitbrain, run: str) -> None:
     before = splitbrain.json("verify", run, "--budget", "1h")
     assert (before["conclusion"], before["exit_code"], before["old"]["failed"]) == ("still failing", 1, 12)

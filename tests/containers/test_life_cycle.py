@@ -56,6 +56,7 @@ def test_a_file_that_a_power_loss_restores_keeps_its_owner(tmp_path: Path) -> No
 
 
 @needs_supervisor
+@pytest.mark.slow
 def test_a_stale_pid_file_stops_a_restart(tmp_path: Path) -> None:
     script = 'read -r old </pid && kill -0 "$old" && echo "running as $old" && exit 1; echo $$ >/pid; exec sleep 1000'
     services = {"db": {"command": shell(script), "init": True}}
@@ -74,6 +75,7 @@ def test_a_crash_of_pid_1_ends_its_container(tmp_path: Path) -> None:
 
 
 @needs_supervisor
+@pytest.mark.slow
 def test_limits_may_exceed_those_of_the_host(tmp_path: Path) -> None:
     command = shell("ulimit -Hn; ulimit -n; ulimit -l; ulimit -c unlimited; grep -c . /sys/fs/cgroup/cpu.max")
     services = {

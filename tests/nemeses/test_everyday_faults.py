@@ -47,6 +47,7 @@ def measured(outcome: Outcome) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize("cluster", CLUSTERS)
+@pytest.mark.system
 def test_a_restart_finds_a_defect_in_the_shutdown_code(tmp_path: Path, cluster: str) -> None:
     outcome = run(tmp_path, single("shutdown"), {"name": "restart", "interval": 0.7}, cluster=cluster)
     assert outcome.verdict is Verdict.FAIL

@@ -44,6 +44,7 @@ def target_file(folder: Path, old: str, new: str) -> str:
 
 
 @needs_supervisor
+@pytest.mark.system
 def test_a_new_version_that_cannot_read_the_old_data_fails(tmp_path: Path) -> None:
     nemeses = [{"name": "upgrade", "interval": 0.5}]
     outcome = splitbrain.run(target_file(tmp_path, "1", "2"), runs=tmp_path, nemeses=nemeses, **PLAN)

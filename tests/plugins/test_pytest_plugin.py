@@ -39,6 +39,7 @@ def run_pytest(tmp_path: Path) -> Pytest:
 
 
 @pytest.mark.parametrize("words", [(), pytest.param(("-n", "2"), marks=pytest.mark.slow)], ids=["alone", "xdist"])
+@pytest.mark.system
 def test_every_claim_is_a_test_at_its_line_that_tells_its_counterexample(
     tmp_path: Path, run_pytest: Pytest, words: tuple[str, ...]
 ) -> None:

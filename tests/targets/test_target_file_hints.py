@@ -16,6 +16,7 @@ from tests.harness.batch.campaign.test_measuring import described, first_plans
 from tests.supervised import needs_supervisor
 from tests.targets.test_own_commands import run, verdicts
 from tests.targets.test_program_runs import SERVER
+from tests.tiers import sampled
 
 pytestmark = needs_supervisor
 
@@ -50,12 +51,14 @@ def test_a_wrong_hint_is_explained(tmp_path: Path, fields: dict[str, Any], messa
 
 @pytest.mark.parametrize(
     ("replica", "verdict"),
-    [
-        ("./dump {number}", "pass"),
-        (["echo", "owner", "{name}"], "fail"),
-        ({"request": "GET /status"}, "fail"),
-        ("false", "inconclusive"),
-    ],
+    sampled(
+        [
+            ("./dump {number}", "pass"),
+            (["echo", "owner", "{name}"], "fail"),
+            ({"request": "GET /status"}, "fail"),
+            ("false", "inconclusive"),
+        ]
+    ),
 )
 def test_replicas_are_compared_in_any_order(tmp_path: Path, replica: Any, verdict: str) -> None:
     target = {"command": [sys.executable, "-IS", str(SERVER), "{address}", "{port}"], "replica": replica}

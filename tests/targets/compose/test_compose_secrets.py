@@ -169,6 +169,7 @@ x-splitbrain:
 
 @needs_supervisor
 @needs_namespaces
+@pytest.mark.system
 def test_no_value_is_in_a_run_or_its_export_and_variables_supply_them(tmp_path: Path, image: str) -> None:
     with machine(tmp_path / "here", STRIPE_KEY="made-up-variable"):
         outcome = decide(resolve(project(tmp_path / "p", image, LEAKY)), tmp_path / "runs")

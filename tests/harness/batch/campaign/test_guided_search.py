@@ -54,6 +54,7 @@ def search(
     return plans
 
 
+@pytest.mark.slow
 def test_the_search_is_the_same_for_any_number_of_workers_and_when_it_is_continued() -> None:
     menus = [of("raft"), of("crdt")]
     alone = search(menus, range(1, RUNS), 1, {})
