@@ -142,3 +142,13 @@ def test_mistakes_are_a_two_and_nothing_is_run(
 def test_many_targets_need_no_name(splitbrain: Any) -> None:
     found = splitbrain.json("campaign", *["raft", "primary-backup"] * 6, "--seeds", "1", *SHORT)
     assert found["name"].startswith("raft+primary-backup+") and len(found["name"]) <= 100
+
+
+def test_only_the_smallest_run_of_a_failure_is_replayed_for_its_messages(splitbrain: Any) -> None:
+    options = ("--workload", "cart", "--nemesis", "partition", "--nodes", "3", "--time", "3s", "--interval", "1s")
+    found = splitbrain.json("campaign", "crdt", "--bug", "forgets-removals", *options, "--seeds", "3", "--blind")
+    messages = {file.parent.name: file.read_text() for file in splitbrain.folder.glob("runs/*/*/messages.jsonl")}
+    replayed = {name for name, text in messages.items() if "did not replay" not in text}
+    assert replayed == {failure["run"].rpartition("/")[2] for failure in found["failures"]}
+    assert 0 < len(replayed) < len(messages)
+    assert all('"source"' in messages[name] for name in replayed)

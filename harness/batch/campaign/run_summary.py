@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
 from splitbrain.harness.batch.campaign.log_notes import logged_errors
@@ -23,17 +22,9 @@ MESSAGE_CHARS_MAX = 1_000
 """
 
 
-@dataclass(frozen=True, slots=True)
-class CampaignStudy:
-    """The `Study` of a campaign's run. It replays a run that shows a failure whose fingerprint is not `known`."""
-
-    known: frozenset[str]
-
-    def logged(self, outcome: Outcome) -> Mapping[str, str]:
-        return logged_errors(outcome.folder.logs, has_faults=bool(outcome.experiment.nemeses))
-
-    def wants_replay(self, plan: Plan, judged: Sequence[Judged]) -> bool:
-        return any(one.fingerprint not in self.known for one in _failures(plan, judged))
+def study(outcome: Outcome) -> Mapping[str, str]:
+    """Returns the errors that the nodes of a run logged."""
+    return logged_errors(outcome.folder.logs, has_faults=bool(outcome.experiment.nemeses))
 
 
 def summary(seed: int, plan: Plan, done: Done, runs_root: Path) -> Run:

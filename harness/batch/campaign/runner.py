@@ -16,13 +16,15 @@ from splitbrain.harness.batch.campaign.log_notes import Examples
 from splitbrain.harness.batch.campaign.reached import Reached
 from splitbrain.harness.batch.campaign.record import Recorder, Run
 from splitbrain.harness.batch.campaign.repeats import Repeats
+from splitbrain.harness.batch.campaign.replays import replay_smallest
 from splitbrain.harness.batch.campaign.run_summary import MESSAGE_CHARS_MAX as MESSAGE_CHARS_MAX
-from splitbrain.harness.batch.campaign.run_summary import CampaignStudy, summary
+from splitbrain.harness.batch.campaign.run_summary import study, summary
 from splitbrain.harness.batch.campaign.search import Search
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
 from splitbrain.harness.batch.campaign.unchecked import Unplanned
 from splitbrain.harness.batch.gate import judged_run
 from splitbrain.harness.batch.gate.judged_run import Keep, Observe
+from splitbrain.harness.batch.parallel import processors
 from splitbrain.harness.batch.worker_processes import Done, Pool, WorkerPool
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.observations import RECOVERY_S
@@ -120,9 +122,14 @@ def run_campaign(
 
 @contextmanager
 def running(menus: Sequence[SearchSpace], recorder: Recorder, settings: Settings, watch: Watch) -> Iterator[Runner]:
-    """Yields the runner of one invocation. Leaving the block stops the runs in progress."""
+    """Yields the runner of one invocation. Leaving the block stops the runs in progress.
+
+    Unless the block raises an exception, one run of each failure is then replayed for its report.
+    """
     with settings.pool(settings.workers if all(menu.bounds.cluster == "sim" for menu in menus) else 1) as workers:
-        yield Runner(menus, recorder, settings, watch, workers)
+        yield (runner := Runner(menus, recorder, settings, watch, workers))
+    if failed := {run.folder for run in runner.ended if run.failures and run.folder}:
+        replay_smallest(recorder.read(), failed, settings.runs_root, min(settings.workers, processors()))
 
 
 class Runner:
@@ -140,12 +147,10 @@ class Runner:
         self._settings = settings
         self._watch = watch
         self._workers = workers
-        earlier = recorder.read().runs
-        self._known = frozenset(one.fingerprint for run in earlier for one in run.failures)
-        self._examples = Examples(earlier)
+        self._examples = Examples(recorder.read().runs)
         self._reached = Reached()
         self._repeats = Repeats()
-        self._ended: list[Run] = []
+        self.ended: list[Run] = []
         self._deadline = time.monotonic() + settings.budget_s
         self._cpu_left_s = settings.cpu_budget_s
         self.unfinished = 0
@@ -245,7 +250,6 @@ class Runner:
         recovery_s = self._recovery_s(plan) if settings.recovery_s is None else settings.recovery_s
         fields = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
-        study = CampaignStudy(self._known)
         arguments = plan, (), settings.runs_root, settings.keeping, observe, study
         self._workers.begin(replace(started, plan=plan), judged_run.run_and_judge, *arguments)
         return True
@@ -256,7 +260,7 @@ class Runner:
 
     def _results(self, begin_next: Callable[[], bool]) -> Iterator[Done]:
         def waits() -> None:
-            self._watch(self._ended, [one.plan for one in self._workers.tags])
+            self._watch(self.ended, [one.plan for one in self._workers.tags])
 
         for done in () if self._is_stopped else self._workers.results(begin_next, waits):
             yield done
@@ -271,8 +275,7 @@ class Runner:
     def _record(self, run: Run, done: Done, more: Mapping[str, Any] | None = None) -> None:
         is_evidence = not run.is_measuring or run.verdict in (Verdict.FAIL, Verdict.ERROR)
         self._recorder.append({"run" if is_evidence else "measuring": {**run.to_json(), **(more or {})}})
-        self._ended.append(run)
-        self._known |= {one.fingerprint for one in run.failures}
+        self.ended.append(run)
         self._cpu_left_s -= run.cpu_s
         self._is_stopped = self._settings.stop_on_violation and bool(run.failures)
         is_nodes_doing = done.result is not None and done.result.has_exceeded_quota

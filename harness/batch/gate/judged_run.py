@@ -129,16 +129,8 @@ class Observer(Protocol):
 Observe = Callable[[Experiment], Observer]
 
 
-class Study(Protocol):
-    """Decides what happens to a run in the worker, while the run's directory still exists."""
-
-    def logged(self, outcome: Outcome) -> Mapping[str, str]:
-        """Returns what to retain of the nodes' logs, as `JudgedRun.logged`."""
-        ...
-
-    def wants_replay(self, plan: Plan, judged: Sequence[Judged]) -> bool:
-        """Returns whether to execute a failed run a second time, for the message diagram of its report."""
-        ...
+Study = Callable[[Outcome], Mapping[str, str]]
+"""A function that returns what to retain of the nodes' logs, as `JudgedRun.logged`, before the run is removed."""
 
 
 def run_and_judge(
@@ -152,7 +144,7 @@ def run_and_judge(
     """Runs a plan and checks it against `expects`. Each expectation is written as in a claims file.
 
     If `expects` is empty, checks the target's own claims. Raises `UsageError` if the plan cannot run on this machine.
-    The target's behaviour never causes an exception.
+    The target's behaviour never causes an exception. With a `study`, the caller decides which failed runs to replay.
     """
     began, began_cpu_s = time.monotonic(), _cpu_s()
     experiment = resolve(plan.model_copy(update={"expect": list(expects)}))
@@ -167,11 +159,9 @@ def run_and_judge(
         seen, nodes_cpu_s = observer.seen(outcome) if observer else None, folder.simulated_cpu_s()
         judged = tuple(_judged(claim, negated.get(claim.id, False), outcome) for claim in outcome.claims)
         kept = keeping.wants(outcome, judged)
-        logged = study.logged(outcome) if study else {}
+        logged = study(outcome) if study else {}
         if kept:
-            replays = study is None or study.wants_replay(plan, judged)
-            nodes_cpu_s *= 2 if replays and needs_replay(outcome) else 1
-            outcome = _saved(outcome, replays=replays)
+            outcome = _saved(outcome, replays=study is None)
         else:
             shutil.rmtree(folder.path, ignore_errors=True)
     except BaseException:  # an interrupt can also arrive during checking or removal

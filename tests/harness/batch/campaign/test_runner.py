@@ -38,7 +38,6 @@ class Scripted(Pool):
 
     def __init__(self) -> None:
         super().__init__(1)
-        self.replayed: list[int] = []
         self.plans: list[Plan] = []
         self._done: list[Done] = []
 
@@ -53,12 +52,11 @@ class Scripted(Pool):
         return [one.tag for one in self._done]
 
     def begin(self, tag: Any, function: Callable[..., Any], *args: Any) -> None:
-        plan, study = args[0], args[-1]
+        plan = args[0]
         broken = (Violation("command-failed", "it failed", (), "check", ("stock", "points")),)
         fails = "power" in plan.families
         judged = (Judged("held", False, Verdict.FAIL if fails else Verdict.PASS, "", broken * fails),)
         self.plans.append(plan)
-        self.replayed += [plan.seed] * study.wants_replay(plan, judged)
         result = JudgedRun(plan.seed, judged, "", "", 1, 1, 1, tuple(plan.families), cpu_s=10)
         self._done.append(Done(tag, result))
 
@@ -81,17 +79,17 @@ def test_no_run_starts_once_the_cpu_budget_is_used(tmp_path: Path) -> None:
     assert {plan.recovery for plan in pool.plans} == {60}
 
 
-def test_it_stops_at_the_first_violation_and_replays_it_for_the_report(tmp_path: Path) -> None:
-    record, pool = campaign(tmp_path / "searching", runs_max=50, stop_on_violation=True)
-    assert ([run.seed for run in record.runs], pool.replayed) == ([0, 1], [1])
+def test_it_stops_at_the_first_violation(tmp_path: Path) -> None:
+    record, _ = campaign(tmp_path / "searching", runs_max=50, stop_on_violation=True)
+    assert [run.seed for run in record.runs] == [0, 1]
     record, _ = campaign(tmp_path / "measuring", measured=(1, 0), runs_max=50, stop_on_violation=True)
     assert [run.is_measuring for run in record.runs] == [True]
 
 
-def test_a_known_failure_is_replayed_once_and_gets_few_runs(tmp_path: Path) -> None:
-    record, pool = campaign(tmp_path, runs_max=30)
+def test_a_known_failure_gets_few_runs(tmp_path: Path) -> None:
+    record, _ = campaign(tmp_path, runs_max=30)
     points, stock = findings(record.runs)
-    assert (stock.failure.cause, points.failure.cause, pool.replayed) == ("stock", "points", [1])
+    assert (stock.failure.cause, points.failure.cause) == ("stock", "points")
     assert len(record.runs) == 30
     assert 2 < len(stock.runs) <= 8, "half of the plans have a power loss"
     assert next(record.seeds(0)) == record.runs[-1].seed + 1, "a skipped seed is used up"

@@ -1,0 +1,32 @@
+"""Replays the runs that a campaign presents, so that their reports show the messages.
+
+A replay takes as long as the run. It therefore comes after the search, and only for one run of each failure.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from pathlib import Path
+
+from splitbrain.harness.batch.campaign.findings import findings
+from splitbrain.harness.batch.campaign.record import Record
+from splitbrain.harness.batch.parallel import Task, perform
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.run import assess, explain
+from splitbrain.harness.running.run_directory import RunFolder
+
+
+def replay_smallest(record: Record, new: Collection[str], runs_root: Path, workers: int) -> None:
+    """Replays the smallest run of each failure, if its folder is among `new`.
+
+    If a replay fails, the report still says how to get the messages.
+    """
+    runs = {run.folder: run for run in (one.smallest for one in findings(record.runs)) if run.folder in new}
+    tasks = [Task(name, _replay, (runs_root / name, run.wall_s)) for name, run in runs.items()]
+    list(perform(tasks, workers))
+
+
+def _replay(path: Path, wall_s: float) -> None:
+    folder = RunFolder(path)
+    explain(assess(resolve(plan_file.to_repeat(folder)), folder, stats={"wall_s": wall_s}))
