@@ -162,3 +162,20 @@ def test_an_invalid_quota_is_a_usage_error(
     splitbrain: Splitbrain, refused: Callable[[subprocess.CompletedProcess[str], int], str], word: str, message: str
 ) -> None:
     assert message in refused(splitbrain("run", "raft", "--quota", word), 2)
+
+
+def test_a_swallowed_interruption_is_repeated() -> None:
+    cluster, swallowed = SimCluster(nodes=["n1"], streams=Streams(1), run_id="quotas"), []
+    cluster.enforce(Quotas(spin=0.2))
+
+    async def endless() -> None:
+        while len(swallowed) < 2:
+            try:
+                while True:
+                    abs(0)
+            except KeyboardInterrupt as interruption:
+                swallowed.append(interruption)
+
+    with pytest.raises(QuotaExceeded, match="stood still"):
+        cluster.run(endless)
+    assert len(swallowed) == 2 and all(type(one).__name__ == "_Interruption" for one in swallowed)

@@ -18,6 +18,9 @@ from splitbrain.harness.contracts.errors import QuotaExceeded
 from splitbrain.harness.contracts.quotas import Quotas
 
 _INTERVAL_S = 0.1
+_GRACE_S, _GRACES = 0.1, 5
+"""Running code gets this many periods of CPU time to yield. A garbage collection of any length uses up only one."""
+
 _LINES_SHOWN = 5
 _LINE_CHARS_MAX = 160
 _HARNESS = "the harness"
@@ -32,12 +35,13 @@ def enforced(quotas: Quotas, loop: SimLoop, machines: Mapping[str, Machine]) -> 
     """Raises `QuotaExceeded` if a node exceeds a quota while the block runs.
 
     The simulation stops between two callbacks, because an exception at any other point could make a task miss its
-    wake-up. Only code that does not yield within another interval is interrupted where it is.
+    wake-up. Only code that still does not yield is interrupted where it is.
 
     Outside the main thread, or if SIGPROF already has a handler, the quotas are checked only when the block ends.
     """
     account, before_s = enforcement.CpuAccount(), time.thread_time()
     errors: list[QuotaExceeded] = []
+    graces = _GRACES
 
     def interrupt() -> None:
         signal.setitimer(signal.ITIMER_PROF, 0)
@@ -46,9 +50,13 @@ def enforced(quotas: Quotas, loop: SimLoop, machines: Mapping[str, Machine]) -> 
     stop = Timer(interrupt, (), loop, None)
 
     def look(_number: int, frame: FrameType | None) -> None:
-        nonlocal before_s
+        nonlocal before_s, graces
         if errors:
-            interrupt()
+            graces -= 1
+            signal.setitimer(signal.ITIMER_PROF, _GRACE_S)  # also after the exception, which a finalizer would swallow
+            if graces < 0:
+                raise _Interruption
+            return
         running = (name for name, one in machines.items() if one.process and one.process.loop is loop.active)
         node, now_s = next(running, _HARNESS), time.thread_time()
         account.add({node: now_s - before_s}, loop.now_ns / SECOND_NS)
