@@ -49,7 +49,8 @@ test-system: provide $(SYSTEM)
 	tools/test-tier.sh $(BIN)/python system -q $(ARGS)
 	$(CARGO_TEST) --test system
 
-test-long: provide $(SYSTEM)
+test-long: $(SYSTEM)
+	tools/provide.sh --long
 	tools/test-tier.sh $(BIN)/python long -q $(ARGS)
 	SPLITBRAIN_TEST_LONG=1 CARGO_PROFILE_DEV_OPT_LEVEL=1 $(MAKE) test
 	$(BIN)/splitbrain selftest

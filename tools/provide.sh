@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the system packages that `make test-system` and `make test-long` need, and starts a Docker engine.
+# Installs the packages that `make test-system` needs, or with --long `make test-long`, and starts a Docker engine.
 # Prints everything that it will change first. Changes nothing with --dry-run, or unless it runs as root with apt-get;
 # tests whose prerequisites are missing are then skipped.
 set -eu
@@ -57,6 +57,19 @@ mongod mongodb=4.2.10
 docker-compose docker-compose
 dotnet dotnet
 '
+case " $* " in *" --long "*)
+    PACKAGES="$PACKAGES
+curl curl
+patroni patroni
+/usr/lib/python3/dist-packages/etcd python3-etcd"
+    CONDA_PACKAGES="$CONDA_PACKAGES
+minio minio-server
+temporal temporalio-cli
+valkey-cli valkey-server
+valkey-server valkey-server
+weed seaweedfs"
+    ;;
+esac
 
 missing_packages() {
     echo "$PACKAGES" | while read -r wanted package; do
@@ -91,8 +104,9 @@ install_packages() {
 
 install_conda_packages() {
     echo "$conda" | while read -r program package; do
-        micromamba create --quiet --yes --prefix "/opt/${package%=*}" --channel conda-forge "$package" </dev/null
-        found=$(ls "/opt/${package%=*}/bin/$program" "/opt/${package%=*}/lib/$program/$program" 2>/dev/null | head -n 1)
+        prefix=/opt/${package%=*}
+        micromamba create --quiet --yes --prefix "$prefix" --channel conda-forge "$package" </dev/null
+        found=$(ls "$prefix/bin/$program" "$prefix/lib/$program/$program" 2>/dev/null | head -n 1)
         ln -sf "$found" "/usr/local/bin/$program"
     done
 }
@@ -108,9 +122,8 @@ engine_answers || echo "  - a running Docker engine"
 echo "  - a route that rejects packets to 198.18.0.0/15, the addresses of test nodes, outside their namespaces"
 echo "  - cached by the tests on first use: Docker images, Kafka from Maven, Go modules"
 
-if [ "${1:-}" = --dry-run ]; then
-    exit 0
-elif [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
+case " $* " in *" --dry-run "*) exit 0 ;; esac
+if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
     echo "Nothing is installed, because that needs root and apt-get. Tests that lack something are skipped."
     exit 0
 fi
