@@ -50,7 +50,7 @@ def test_registers_are_served_and_outlive_their_leader(tmp_path: Path, name: str
 
             async def copied() -> bool:
                 copies = [await made.replica(cluster, node) for node in cluster.nodes]
-                return copies[0] is not None and "6" in copies[0]["1"] and copies[1:] == copies[:1] * 2
+                return copies[0] is not None and "6" in copies[0].get("1", "") and copies[1:] == copies[:1] * 2
 
             await until(copied)
             [leader] = await made.primaries(cluster)
