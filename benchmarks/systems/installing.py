@@ -41,7 +41,7 @@ def install(system: str, work: Path, base_image: str) -> Path:
         elif system == "restate":
             _install_restate(prefix)
         else:
-            _run(work, "micromamba", "create", "--yes", "--prefix", str(prefix), "-c", "conda-forge", _CONDA[system])
+            _install_conda(_CONDA[system], prefix)
         (prefix / "complete").touch()
     return prefix / "bin"
 
@@ -62,8 +62,12 @@ def _unpack_debian(package: str, prefix: Path) -> None:
     (prefix / "bin").symlink_to("usr/bin")
 
 
+def _install_conda(package: str, prefix: Path) -> None:
+    _run(prefix.parent, "micromamba", "create", "--yes", "--prefix", str(prefix), "-c", "conda-forge", package)
+
+
 def _install_restate(prefix: Path) -> None:
-    (prefix / "bin").mkdir(parents=True, exist_ok=True)
+    _install_conda("nodejs=22", prefix)  # with an older version, the SDK starts but fails every invocation
     packages = ("@restatedev/restate-server@1.7.12", "@restatedev/restate-sdk@1.17.2")
     _run(prefix, "npm", "install", "--prefix", ".", "--ignore-scripts", "--no-audit", *packages)
     shutil.copy(next(prefix.glob("node_modules/@restatedev/restate-server-*/bin/restate-server")), prefix / "bin")
