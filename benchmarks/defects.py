@@ -112,7 +112,8 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="splitbrain-defects-") as temporary:
         for bug in map(catalog.load, options.names or ([SMOKE_DEFECT] if options.smoke else DEFECTS)):
             workload = bug.plan_of(bug.broken, 0).workload.name
-            download(resolve(Plan.build({"target": target_of(bug, bug.broken), "workload": workload})))  # not measured
+            for release in (bug.broken, bug.repaired):  # not measured
+                download(resolve(Plan.build({"target": target_of(bug, release), "workload": workload})))
             both.run(bug.name, partial(search_for, bug, (options.work or Path(temporary)).resolve()))
     both.summarize()
 

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -47,27 +48,35 @@ def search(
     is_sought: Callable[[record.Run], bool] = lambda run: bool(run.failures),
     splitbrain: Sequence[str] = SPLITBRAIN,
 ) -> Search:
-    """Runs a campaign from the seed `first` until `is_sought` accepts a run. Overwrites the directory `runs`."""
+    """Runs a campaign from the seed `first` until `is_sought` accepts a run. Overwrites the directory `runs`.
+
+    `is_sought` may take long, and the campaign continues meanwhile. The result has the CPU time at the end of the run.
+    """
     shutil.rmtree(runs, ignore_errors=True)
     runs.mkdir(parents=True)
     options = ["--name", "search", "--runs", str(runs), "--jobs", "1", "--from-seed", str(first)]
     words = [*splitbrain, "campaign", target, *options, "--seeds", str(runs_max)]
     output = runs / "output.txt"
     with output.open("w") as log, subprocess.Popen(words, cwd=runs, env=env, stdout=log, stderr=log) as process:
-        meter, examined = CpuMeter(process.pid), 0
+        meter, examiner = CpuMeter(process.pid), ThreadPoolExecutor(1)
+        answers: list[tuple[Future[bool], float]] = []
         try:
             while True:
                 time.sleep(SAMPLE_S)
                 is_over = process.poll() is not None
                 done, cpu_s = _recorded(runs / record.FOLDER / "search" / record.FILE), meter.seconds()
-                if is_over and not done:
-                    raise SystemExit(f"the campaign ended without a run:\n{output.read_text()}")
-                new, examined = enumerate(done[examined:], examined + 1), len(done)
-                place = next((place for place, run in new if is_sought(run)), None)
-                if is_over or place or cpu_s >= budget_s:
-                    return Search(done[:place], cpu_s, place is not None)
+                answers += [(examiner.submit(is_sought, run), cpu_s) for run in done[len(answers) :]]
+                if is_over or cpu_s >= budget_s or any(one.done() and one.result() for one, _ in answers):
+                    break
         finally:
             process.send_signal(signal.SIGTERM)
+    try:
+        if is_over and not done:
+            raise SystemExit(f"the campaign ended without a run:\n{output.read_text()}")
+        found = (Search(done[:place], at_s, True) for place, (one, at_s) in enumerate(answers, 1) if one.result())
+        return next(found, Search(done, cpu_s, False))
+    finally:
+        examiner.shutdown(cancel_futures=True)
 
 
 def is_logged(pattern: str, runs: Path, run: record.Run) -> bool:
