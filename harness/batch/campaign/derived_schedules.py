@@ -90,11 +90,19 @@ def _application(menu: SearchSpace, profile: Profile, depth: int, random: Random
     def stretch() -> float:
         return random.choice((0.3, 0.6, 1, 1)) if depth else 1
 
-    # One caller falls behind its peers, although none of its calls times out: leases expire and writes cross.
+    # One replica lags behind its peers, although none of its calls times out: their steps cross, and it is always busy.
+    lags, lags_s = [], {}
+    for role in dict.fromkeys(one.caller for one in dependencies if len(system.roles[one.caller]) > 1):
+        own = [one for one in dependencies if one.caller == role]
+        lags_s[role] = min(_tolerated_s(one)[0] for one in own)
+        callees = sorted(one.callee for one in own)
+        lags.append(_delay(random.choice(system.roles[role]), callees, lags_s[role] * stretch()).fault)
+    # A call takes long, but does not time out: leases expire.
     slow = [
         _delay(random.choice(system.roles[one.caller]), one.callee, round_trip_s * stretch())
         for one in dependencies
         for round_trip_s in _tolerated_s(one)
+        if round_trip_s > _ABOVE * lags_s.get(one.caller, 0)
     ]
     # The callee acts, but the caller has given up and tries again.
     late = [_delay(one.caller, one.callee, _ABOVE * (_timeout_s(one) or _STALL_S), trips=2) for one in dependencies]
@@ -116,13 +124,22 @@ def _application(menu: SearchSpace, profile: Profile, depth: int, random: Random
         for crash in [_crash_of(menu, profile, role, depth, random)]
     ]
     length_s = menu.bounds.time_s or min(_SCRIPT_S_PER_NODE * len(system.nodes), profile.load_s or _SCRIPT_S_MAX)
-    scripts = {"slow-and-broken-connections": [*slow, *broken], "crashes-and-late-replies": [*crashes, *late]}
-    runs = [
-        [_scripted(name, part) for part in _split(script, max(length_s - 4, 1))] for name, script in scripts.items()
-    ]
+    length_s = max(length_s - 4, 1)
+    runs = [_scripted("crashes-and-slow-replicas", _during(lags, part)) for part in _split(crashes, length_s)]
+    runs += [_scripted("connections", part) for part in _split([*slow, *late, *broken], length_s)]
     if not dependencies:  # each fault picks a dependency that is in use
-        runs.append([Schedule("dependencies", [[fault("dependency")]], others=0, paces=(1, 2), is_harsh=True)])
-    return [one for schedules in runs for one in schedules]
+        runs.append(Schedule("dependencies", [[fault("dependency")]], others=0, paces=(1, 2), is_harsh=True))
+    return runs
+
+
+def _during(lags: Sequence[PluginSpec], script: Sequence[Episode]) -> list[Episode]:
+    """Returns the script overlaid with lags. They take turns, because a slow reader would miss a slow writer's race."""
+    background = [Episode(one, _length_s(script) / len(lags), 0) for one in lags]
+    return [*background, replace(script[0], after_s=script[0].after_s - _length_s(background)), *script[1:]]
+
+
+def _length_s(script: Sequence[Episode]) -> float:
+    return sum(one.after_s + one.lasts_s for one in script)
 
 
 def _timeout_s(dependency: RoleDependency) -> float | None:
@@ -135,7 +152,7 @@ def _tolerated_s(dependency: RoleDependency) -> Sequence[float]:
     return [_BELOW * timeout_s] if timeout_s else _UNKNOWN_S
 
 
-def _delay(caller: str, callee: str, round_trip_s: float, trips: int = 5) -> Episode:
+def _delay(caller: str, callee: str | list[str], round_trip_s: float, trips: int = 5) -> Episode:
     delay = format_duration(round(round_trip_s / 2, 3))
     lasts_s = min(max(trips * round_trip_s, 4), _LONGEST_S)
     return Episode(fault("dependency", callers=caller, callees=callee, behaviours="delay", delay=delay), lasts_s)
@@ -156,7 +173,7 @@ def _crash_of(menu: SearchSpace, profile: Profile, role: str, depth: int, random
 
 def _split(script: Sequence[Episode], length_s: float) -> list[Sequence[Episode]]:
     """Splits a script into similar parts of at most about `length_s`. Overlapping episodes stay together."""
-    total_s = sum(one.after_s + one.lasts_s for one in script)
+    total_s = _length_s(script)
     count = max(ceil(total_s / length_s), 1)
     parts: dict[int, list[Episode]] = {}
     elapsed_s, part = 0.0, 0
@@ -203,6 +220,7 @@ def _any_system(menu: SearchSpace, profile: Profile, depth: int, random: Random)
     callers = {"callers": CLIENTS} if is_alone else {}
     messages = [[fault("exchange", interval="500ms", **callers)], [fault("exchange-kill", interval="3s", **callers)]]
     interrupting = [fault(family, when="command") for family in ("kill", "kill", "power", "partition")]
+    busy = Schedule("crash-under-load", [[fault("kill")]], 0, paces=(0.25, 0.5), nodes=(3,), rates=RATES[3:])
     stragglers = [_stragglers(menu, profile, random) for _ in range(0 if is_alone else 1 if menu.runs_programs else 3)]
     return [
         *stragglers[:1],
@@ -213,7 +231,7 @@ def _any_system(menu: SearchSpace, profile: Profile, depth: int, random: Random)
         Schedule("interrupted-command", [[fault("operator")], interrupting], others=0, paces=(0.25, 0.5, 1)),
         *stragglers[2:],
         # A stalled thread stays between two steps that should be atomic, while other threads save the partial result.
-        Schedule("crash-under-load", [[fault("kill")]], 0, paces=(0.25, 0.5), rates=RATES[3:], prefers=[STALLS]),
+        replace(busy, prefers=[STALLS], symptom=LOST_WRITES, is_harsh=True),
         _clock_steps(menu, profile, "forward", depth, random),
         # Shutdown code runs only in a planned restart, and each node stops while the previous one is still catching up.
         Schedule("rolling-restart", [[fault("restart", when="rolling")]], paces=(1, 2), is_harsh=True),

@@ -91,12 +91,14 @@ def plan_of(menu: SearchSpace, profile: Profile, draft: Draft, seed: int, depth:
         return Plan.build(_of_trial(menu, draft, depth, random) | {"seed": seed})
     is_harsh = not any(map(is_timed, draft.checked)) and schedule.is_harsh is not False
     is_crowded = is_harsh and random.random() < schedule.crowds
-    rate = random.choice(schedule.crowded_rates if is_crowded else schedule.rates)
+    rate = random.choice(rates := schedule.crowded_rates if is_crowded else schedule.rates)
     operations = random.choice((OPERATIONS, OPERATIONS_MAX)) if depth else _OPERATIONS_FIRST
     operations *= 1 if menu.runs_programs else _PYTHON_FACTOR * (3 if schedule.script else 1)
     scale_s = menu.recovery_s or _scale_s(profile, random)
     time_s = max(min(max(operations / rate, TIME_S_MIN), TIME_S), 6 * scale_s)
     time_s = menu.bounds.time_s or _script_s(draft, profile, scale_s) or time_s
+    if not schedule.script:  # a race that needs a high rate does not occur at a lower one
+        operations = max(operations, min(round(min(rates) * time_s), OPERATIONS_MAX))
     rate = rate if menu.bounds.time_s else min(rate, max(ceil(operations / time_s), _RATE_MIN))
     conditions = (
         swarm.cluster_options(menu.cluster, random, slow=is_harsh, prefers=schedule.prefers) if menu.cluster else {}

@@ -109,6 +109,29 @@ def test_an_application_gets_faults_around_its_timeouts_and_elections_only_in_it
 
 
 @needs_supervisor
+def test_replicas_of_different_roles_lag_in_turn_while_nodes_crash(tmp_path: Path) -> None:
+    roles = {role: {"command": ["sleep", "1"], "count": count} for role, count in (("api", 2), ("job", 2), ("db", 1))}
+    client = {"command": ["cat"], "workloads": ["register"]}
+    offered = described(tmp_path, roles=roles, client=client, claims=["linearizable"])
+    calls = tuple(RoleDependency(caller=role, callee="db", timeout_s=1) for role in ("api", "job"))
+    plans = first_plans(offered, Profile(dependencies=calls, groups=()))
+    plan = next(one for one in plans if set(one.families) == {"dependency", "kill"})
+    lags = faults([plan], "dependency")
+    assert sorted((one["callers"][:-1], one["delay"]) for one in lags) == [("api", "450ms"), ("job", "450ms")]
+    first, second, last_kill = (plan.fault_times[name] for name in ("dependency-1", "dependency-2", "kill-3"))
+    assert first.at == 0 and second.at == pytest.approx(first.lasts, abs=0.01)
+    assert second.at + second.lasts == pytest.approx(last_kill.at + last_kill.lasts, abs=0.01)
+
+
+@needs_supervisor
+def test_the_first_round_has_crashes_under_high_load(tmp_path: Path) -> None:
+    client = {"command": ["cat"], "workloads": ["set"]}
+    offered = described(tmp_path, count=3, command=["sleep", "1"], port=80, client=client, claims=["set-final"])
+    plans = first_plans(offered, Profile(), 16)
+    assert max(plan.workload.options["rate"] for plan in plans if list(plan.families) == ["kill"]) >= 100
+
+
+@needs_supervisor
 def test_a_single_server_gets_many_crashes_and_clients_that_do_not_wait(tmp_path: Path) -> None:
     client = {"command": ["cat"], "workloads": ["set"]}
     offered = described(tmp_path, count=1, command=["sleep", "1"], port=80, client=client, claims=["set-full"])
