@@ -113,11 +113,10 @@ def _application(menu: SearchSpace, profile: Profile, depth: int, random: Random
         for one in dependencies
         for behaviour in [random.choice(("reset", "vanish-caller")) if depth else "reset"]
     ]
-    unbounded = [one.callee for one in dependencies if one.is_unbounded]
-    for callee in sorted(dict.fromkeys(calls), key=unbounded.__contains__):
-        # The paused callee's kernel acknowledges the requests, so that the callers have nothing to retransmit.
-        broken.append(Episode(fault("pause", targets=system.roles[callee]), 2.0, after_s=2.0))
-        broken.append(Episode(fault("dependency", callees=callee, behaviours="vanish", callers=system.names), 1, -0.5))
+    # If a caller was seen to wait without a timeout, its callee vanishes as soon as the crashes are over.
+    unbounded = dict.fromkeys(one.callee for one in dependencies if one.is_unbounded)
+    suspected = [one for callee in unbounded for one in _vanishing(menu, callee, after_s=4)]
+    broken += [one for callee in dict.fromkeys(calls) if callee not in unbounded for one in _vanishing(menu, callee)]
     crashes = [
         Episode(crash, random.choice((0.1, 1, 4)), after_s=2 + (profile.restart_s or 0))
         for role in sorted(random.sample(list(system.roles), len(system.roles)), key=calls.count)
@@ -125,20 +124,30 @@ def _application(menu: SearchSpace, profile: Profile, depth: int, random: Random
     ]
     length_s = menu.bounds.time_s or min(_SCRIPT_S_PER_NODE * len(system.nodes), profile.load_s or _SCRIPT_S_MAX)
     length_s = max(length_s - 4, 1)
-    runs = [_scripted("crashes-and-slow-replicas", _during(lags, part)) for part in _split(crashes, length_s)]
+    runs = [
+        _scripted("crashes-and-slow-replicas", _overlaid(part, lags, _length_s(one for one in part if one in crashes)))
+        for part in _split([*crashes, *suspected], length_s)
+    ]
     runs += [_scripted("connections", part) for part in _split([*slow, *late, *broken], length_s)]
     if not dependencies:  # each fault picks a dependency that is in use
         runs.append(Schedule("dependencies", [[fault("dependency")]], others=0, paces=(1, 2), is_harsh=True))
     return runs
 
 
-def _during(lags: Sequence[PluginSpec], script: Sequence[Episode]) -> list[Episode]:
-    """Returns the script overlaid with lags. They take turns, because a slow reader would miss a slow writer's race."""
-    background = [Episode(one, _length_s(script) / len(lags), 0) for one in lags]
+def _vanishing(menu: SearchSpace, callee: str, after_s: float = 2.0) -> list[Episode]:
+    """Returns a pause in which a callee vanishes. Its kernel has acknowledged the requests, so nobody retransmits."""
+    system = menu.system_with(3)
+    vanish = fault("dependency", callees=callee, behaviours="vanish", callers=system.names)
+    return [Episode(fault("pause", targets=system.roles[callee]), 2.0, after_s), Episode(vanish, 1, -0.5)]
+
+
+def _overlaid(script: Sequence[Episode], lags: Sequence[PluginSpec], seconds: float) -> list[Episode]:
+    """Adds lags to a script's first `seconds`. They take turns, or a slow reader would miss a slow writer's race."""
+    background = [Episode(one, seconds / len(lags), 0) for one in lags if seconds]
     return [*background, replace(script[0], after_s=script[0].after_s - _length_s(background)), *script[1:]]
 
 
-def _length_s(script: Sequence[Episode]) -> float:
+def _length_s(script: Iterable[Episode]) -> float:
     return sum(one.after_s + one.lasts_s for one in script)
 
 

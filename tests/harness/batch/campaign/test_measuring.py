@@ -124,6 +124,18 @@ def test_replicas_of_different_roles_lag_in_turn_while_nodes_crash(tmp_path: Pat
 
 
 @needs_supervisor
+@pytest.mark.parametrize("is_unbounded", [False, True])
+def test_a_callee_vanishes_in_the_first_run_if_its_caller_has_no_timeout(tmp_path: Path, is_unbounded: bool) -> None:
+    roles = {role: {"command": ["sleep", "1"], "count": 1} for role in ("api", "pay")}
+    client = {"command": ["cat"], "workloads": ["register"]}
+    offered = described(tmp_path, roles=roles, client=client, claims=["linearizable"])
+    calls = (RoleDependency(caller="api", callee="pay", is_unbounded=is_unbounded),)
+    plans = first_plans(offered, Profile(dependencies=calls, groups=()))
+    vanishing = [any(one.get("behaviours") == "vanish" for one in faults([plan], "dependency")) for plan in plans]
+    assert any(vanishing) and vanishing[0] == is_unbounded
+
+
+@needs_supervisor
 def test_the_first_round_has_crashes_under_high_load(tmp_path: Path) -> None:
     client = {"command": ["cat"], "workloads": ["set"]}
     offered = described(tmp_path, count=3, command=["sleep", "1"], port=80, client=client, claims=["set-final"])
