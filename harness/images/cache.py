@@ -197,15 +197,27 @@ def locked(name: str, *, wait: bool = True) -> Iterator[None]:
 
 def _drop_unused() -> None:
     """Removes the temporary directories of killed runs, and the entries that have not been used for a long time."""
-    # Earlier releases stored whole images at the top.
-    for entry in [entry for kind in (".", _IMAGES, _LAYERS) for entry in (directory() / kind).glob("*")]:
+    oldest = time.time() - UNUSED_S_MAX
+    for entry in _removable(oldest):
         if DIGEST.fullmatch(f"sha256:{entry.stem}"):
             with suppress(HarnessError), locked(entry.stem, wait=False):
                 partial = entry.with_suffix(_PARTIAL)
                 with _eviction(fcntl.LOCK_EX):
-                    if entry != partial and entry.stat().st_mtime < time.time() - UNUSED_S_MAX:
+                    if entry != partial and entry.stat().st_mtime < oldest:
                         entry.rename(partial)
                 shutil.rmtree(partial, ignore_errors=True)
+
+
+def _removable(oldest: float) -> list[Path]:
+    """Returns the entries that look temporary or unused. Takes no lock, because most entries are neither."""
+    found = []
+    for kind in (".", _IMAGES, _LAYERS):  # earlier releases stored whole images at the top
+        with suppress(OSError), os.scandir(directory() / kind) as entries:
+            for entry in entries:
+                with suppress(OSError):  # another run has renamed it
+                    if entry.name.endswith(_PARTIAL) or entry.stat().st_mtime < oldest:
+                        found.append(Path(entry.path))
+    return found
 
 
 def _entry(kind: str, digest: str) -> Path:
