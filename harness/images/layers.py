@@ -75,6 +75,8 @@ class SeparateLayer(Tree):
         self._hidden.add(path)
 
     def _replace(self, path: Path) -> None:
+        if stat.S_ISDIR(path.lstat().st_mode):
+            raise DependentLayerError  # earlier entries below `path` may have followed a link of a lower layer
         # A directory that later takes this place must not be merged with a lower one.
         self._hidden.add(path)
         super()._replace(path)

@@ -77,6 +77,13 @@ def test_a_stack_has_the_files_of_its_applied_layers(tmp_path: Path) -> None:
     assert stacked > 10
 
 
+def test_a_file_written_through_a_lower_link_outlives_the_link(tmp_path: Path) -> None:
+    lower = layer([directory("a"), symlink("a/link", "/kept")])
+    upper = layer([entry("a/link/file", "text"), entry("a")])
+    root = cache.root(sources.fetch(oci_archive(tmp_path / "image.tar", lower, upper)))
+    assert (root / "kept/file").read_text() == "text"
+
+
 @pytest.mark.process
 def test_overlayfs_shows_the_files_of_the_applied_layers(tmp_path: Path) -> None:
     found = [(cache.stack(image).layers, applied) for _, image, applied in _images(tmp_path)]
