@@ -96,7 +96,8 @@ def _application(menu: SearchSpace, profile: Profile, depth: int, random: Random
         own = [one for one in dependencies if one.caller == role]
         lags_s[role] = min(_tolerated_s(one)[0] for one in own)
         callees = sorted(one.callee for one in own)
-        lags.append(_delay(random.choice(system.roles[role]), callees, lags_s[role] * stretch()).fault)
+        lag = _delay(random.choice(system.roles[role]), callees, lags_s[role] * stretch())
+        lags.append(replace(lag, is_background=True))
     # A call takes long, but does not time out: leases expire.
     slow = [
         _delay(random.choice(system.roles[one.caller]), one.callee, round_trip_s * stretch())
@@ -125,7 +126,7 @@ def _application(menu: SearchSpace, profile: Profile, depth: int, random: Random
     length_s = menu.bounds.time_s or min(_SCRIPT_S_PER_NODE * len(system.nodes), profile.load_s or _SCRIPT_S_MAX)
     length_s = max(length_s - 4, 1)
     runs = [
-        _scripted("crashes-and-slow-replicas", _overlaid(part, lags, _length_s(one for one in part if one in crashes)))
+        _scripted("crashes-and-slow-replicas", [*lags, *part] if part[0] in crashes else part)
         for part in _split([*crashes, *suspected], length_s)
     ]
     runs += [_scripted("connections", part) for part in _split([*slow, *late, *broken], length_s)]
@@ -139,16 +140,6 @@ def _vanishing(menu: SearchSpace, callee: str, after_s: float = 2.0) -> list[Epi
     system = menu.system_with(3)
     vanish = fault("dependency", callees=callee, behaviours="vanish", callers=system.names)
     return [Episode(fault("pause", targets=system.roles[callee]), 2.0, after_s), Episode(vanish, 1, -0.5)]
-
-
-def _overlaid(script: Sequence[Episode], lags: Sequence[PluginSpec], seconds: float) -> list[Episode]:
-    """Adds lags to a script's first `seconds`. They take turns, or a slow reader would miss a slow writer's race."""
-    background = [Episode(one, seconds / len(lags), 0) for one in lags if seconds]
-    return [*background, replace(script[0], after_s=script[0].after_s - _length_s(background)), *script[1:]]
-
-
-def _length_s(script: Iterable[Episode]) -> float:
-    return sum(one.after_s + one.lasts_s for one in script)
 
 
 def _timeout_s(dependency: RoleDependency) -> float | None:
@@ -182,7 +173,7 @@ def _crash_of(menu: SearchSpace, profile: Profile, role: str, depth: int, random
 
 def _split(script: Sequence[Episode], length_s: float) -> list[Sequence[Episode]]:
     """Splits a script into similar parts of at most about `length_s`. Overlapping episodes stay together."""
-    total_s = _length_s(script)
+    total_s = sum(one.after_s + one.lasts_s for one in script)
     count = max(ceil(total_s / length_s), 1)
     parts: dict[int, list[Episode]] = {}
     elapsed_s, part = 0.0, 0

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from functools import cache
+from itertools import takewhile
 from random import Random
 
-from splitbrain.harness.batch.campaign.schedules import Schedule
+from splitbrain.harness.batch.campaign.schedules import Episode, Schedule
 from splitbrain.harness.batch.campaign.search_space import SearchSpace, is_timed, measures_time, nodes_min
 from splitbrain.harness.contracts.claims import Claim
-from splitbrain.harness.contracts.faults.description import covers, installed_description
+from splitbrain.harness.contracts.faults.description import Effect, covers, installed_description
 from splitbrain.harness.contracts.nemesis import ROLES
 from splitbrain.harness.running.planning.plan import PluginSpec
 
@@ -53,6 +54,7 @@ def draft_of(menu: SearchSpace, schedule: Schedule, workload: str, random: Rando
         return None
     longest = max(len(one.script) for one, _ in fitting)
     schedule, regime = random.choice([pair for pair in fitting if len(pair[0].script) == longest])
+    schedule = replace(schedule, script=_overlaid(schedule.script))
     faults = [one.fault for one in schedule.script] or _faults(menu, schedule, regime, nodes, random)
     least = max((nodes_min(one.name) for one in faults), default=1)
     nodes = nodes if menu.bounds.nodes or schedule.script or nodes >= least else least | 1
@@ -105,6 +107,21 @@ def _only(schedule: Schedule, is_kept: Callable[[PluginSpec], bool]) -> Schedule
     kept = schedule.only(is_kept)
     is_lost = schedule.script and not any(schedule.about in (None, one.fault.name) for one in kept.script)
     return replace(kept, parts=[[]]) if is_lost else kept
+
+
+def _overlaid(script: Sequence[Episode]) -> Sequence[Episode]:
+    """Spreads a script's background over the crashes that remain after filtering.
+
+    The background episodes take turns. Otherwise a slow reader would miss a slow writer's race.
+    """
+    background = [one for one in script if one.is_background]
+    rest = [one for one in script if not one.is_background]
+    crashes = takewhile(lambda one: installed_description(one.fault.name).has(Effect.RESTARTS), rest)
+    seconds = sum(one.after_s + one.lasts_s for one in crashes)
+    if not (background and seconds):
+        return script
+    turns = [Episode(one.fault, seconds / len(background), 0) for one in background]
+    return [*turns, replace(rest[0], after_s=rest[0].after_s - seconds), *rest[1:]]
 
 
 def _faults(

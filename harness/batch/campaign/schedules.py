@@ -36,11 +36,15 @@ Alternatives = Sequence[PluginSpec]
 
 @dataclass(frozen=True, slots=True)
 class Episode:
-    """One fault of a script. It begins `after_s` after the end of the previous episode, or before it if negative."""
+    """One fault of a script. It begins `after_s` after the end of the previous episode, or before it if negative.
+
+    Background episodes instead take turns during the crashes that follow them, if the run has any.
+    """
 
     fault: PluginSpec
     lasts_s: float
     after_s: float = 1.0
+    is_background: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -110,17 +111,31 @@ def test_an_application_gets_faults_around_its_timeouts_and_elections_only_in_it
 
 @needs_supervisor
 def test_replicas_of_different_roles_lag_in_turn_while_nodes_crash(tmp_path: Path) -> None:
-    roles = {role: {"command": ["sleep", "1"], "count": count} for role, count in (("api", 2), ("job", 2), ("db", 1))}
+    for plan in first_runs_of_an_application(tmp_path, "linearizable"):
+        lags = faults([plan], "dependency")
+        assert sorted((one["callers"][:-1], one["delay"]) for one in lags) == [("api", "450ms"), ("job", "450ms")]
+        first, second, last_kill = (plan.fault_times[name] for name in ("dependency-1", "dependency-2", "kill-3"))
+        assert first.at == 0 and second.at == pytest.approx(first.lasts, abs=0.01)
+        assert second.at + second.lasts == pytest.approx(last_kill.at + last_kill.lasts, abs=0.01)
+
+
+@needs_supervisor
+@pytest.mark.parametrize(("family", "count"), [("kill", 3), ("dependency", 2)])
+def test_a_script_keeps_its_times_if_a_claim_covers_only_some_faults(tmp_path: Path, family: str, count: int) -> None:
+    for plan in first_runs_of_an_application(tmp_path, {"expect": "linearizable", "nemeses": [family]}):
+        times = [plan.fault_times[f"{family}-{number + 1}"] for number in range(count)]
+        assert all(one.at + one.lasts < later.at for one, later in pairwise(times))
+
+
+def first_runs_of_an_application(folder: Path, claim: object) -> list[Plan]:
+    """The first plan of each of several campaigns. Faults spare one of the roles."""
+    counts = {"api": 2, "job": 2, "db": 1, "spared": 1}
+    roles = {role: {"command": ["sleep", "1"], "count": count} for role, count in counts.items()}
     client = {"command": ["cat"], "workloads": ["register"]}
-    offered = described(tmp_path, roles=roles, client=client, claims=["linearizable"])
+    offered = described(folder, roles=roles, spare=["spared"], client=client, claims=[claim])
     calls = tuple(RoleDependency(caller=role, callee="db", timeout_s=1) for role in ("api", "job"))
-    plans = first_plans(offered, Profile(dependencies=calls, groups=()))
-    plan = next(one for one in plans if set(one.families) == {"dependency", "kill"})
-    lags = faults([plan], "dependency")
-    assert sorted((one["callers"][:-1], one["delay"]) for one in lags) == [("api", "450ms"), ("job", "450ms")]
-    first, second, last_kill = (plan.fault_times[name] for name in ("dependency-1", "dependency-2", "kill-3"))
-    assert first.at == 0 and second.at == pytest.approx(first.lasts, abs=0.01)
-    assert second.at + second.lasts == pytest.approx(last_kill.at + last_kill.lasts, abs=0.01)
+    profiles = (Profile(first_seed=seed, dependencies=calls, groups=()) for seed in range(1, 9))
+    return [Search([offered], {offered.target.name: one}).plan(one.first_seed)[0] for one in profiles]
 
 
 @needs_supervisor
