@@ -17,8 +17,8 @@
   failed: 1
   unanswered: 0
   finding: >-
-    After two kills, and two steps of all clocks back by an hour, no broker accepts messages within a minute. The cause
-    was not traced.
+    After two kills, and two steps of all clocks back by an hour, no broker accepts messages within a minute. With steps
+    of 20 to 45 s, the same plan passes. The cause was not traced.
 - system: MariaDB
   version: "10.11"
   arguments: mariadb
