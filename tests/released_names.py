@@ -18,13 +18,14 @@ FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
 
 
 def modules():
-    """Yields the name and the statements of each module. Templates are copied, not imported."""
+    """Yields the name and the statements of each public module. Templates are copied, not imported."""
     root = Path(splitbrain.__file__).parent
     for package in PACKAGES:
         for path in sorted((root / package).rglob("*.py")):
             parts = path.relative_to(root).with_suffix("").parts
             name = ".".join(("splitbrain", *parts)).removesuffix(".__init__")
-            if "templates" not in parts[:-1] and not name.endswith(PROGRAMS):
+            is_private = any(part.startswith("_") for part in name.split("."))
+            if not is_private and "templates" not in parts[:-1] and not name.endswith(PROGRAMS):
                 yield name, ast.parse(path.read_text(encoding="utf-8")).body
 
 
@@ -70,11 +71,15 @@ def members(statement):
     return []
 
 
+def public_names(body):
+    """Returns the public names that a module with these statements defines or exports."""
+    return sorted({name for statement in body for name in defined(statement) + exported(statement)})
+
+
 def record(folder):
     names, lines = [], []
     for module, body in modules():
-        public = sorted({name for statement in body for name in defined(statement) + exported(statement)})
-        names.append(" ".join([f"{module}:", *public]))
+        names.append(" ".join([f"{module}:", *public_names(body)]))
         if found := [line for statement in body for line in members(statement)]:
             lines += [f"[{module}]", *found]
     folder.mkdir(parents=True, exist_ok=True)

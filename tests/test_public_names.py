@@ -8,6 +8,8 @@ import sys
 from pathlib import Path
 
 import splitbrain
+from splitbrain.old_names import today
+from tests import released_names
 
 ROOT = Path(__file__).parents[1]
 PAGE = (ROOT / "docs" / "api.md").read_text(encoding="utf-8")
@@ -31,6 +33,23 @@ def test_the_promised_names_are_there_and_no_others() -> None:
 def test_the_page_explains_each() -> None:
     rows = re.findall(r"^\| (`.+?`) \|", PAGE, re.MULTILINE)
     assert sorted(name for row in rows for name in re.findall(r"`(\w+)`", row)) == sorted(PROMISED)
+
+
+def test_new_code_is_private_unless_the_manual_documents_it() -> None:
+    """A release freezes every public module and name, so new code goes where a leading underscore protects it."""
+    released: dict[str, set[str]] = {}
+    for listing in (ROOT / "tests" / "released").glob("*/names.txt"):
+        for line in listing.read_text().splitlines():
+            module, _, names = line.partition(":")
+            released.setdefault(today(module), set()).update(names.split())
+    added = []
+    for module, body in released_names.modules():
+        if module not in released:
+            added.append(module)
+            continue
+        new_names = set(released_names.public_names(body)) - released[module] - set(PROMISED)
+        added += [f"{module}.{name}" for name in sorted(new_names)]
+    assert added == []
 
 
 def test_names_are_imported_when_they_are_used(tmp_path: Path) -> None:
