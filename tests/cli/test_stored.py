@@ -1,6 +1,6 @@
 """What a release stored opens whole in every later one.
 
-`tests/stored/format1` was written by the first release, and `tests/stored/aecc8a2` by that commit.
+`tests/stored/format1` was written by the first release, and each other directory by the commit that names it.
 """
 
 from __future__ import annotations
@@ -20,7 +20,8 @@ from tests import images
 from tests.supervised import needs_supervisor
 
 STORED = Path(__file__).parents[1] / "stored" / "format1"
-LATEST = STORED.with_name("aecc8a2")
+SECOND = STORED.with_name("aecc8a2")
+THIRD = STORED.with_name("a717559")
 EVENTS = 1_322
 
 
@@ -30,7 +31,7 @@ def folder(splitbrain: Any, request: pytest.FixtureRequest) -> Path:
     return Path(shutil.copytree(getattr(request, "param", STORED), splitbrain.folder, dirs_exist_ok=True))
 
 
-of_each_release = pytest.mark.parametrize("folder", [STORED, LATEST], indirect=True, ids=lambda path: path.name)
+of_each_release = pytest.mark.parametrize("folder", [STORED, SECOND, THIRD], indirect=True, ids=lambda path: path.name)
 
 
 def run_of(folder: Path) -> str:
@@ -79,14 +80,30 @@ def test_a_gate_knows_its_baseline_and_its_record(splitbrain: Any, folder: Path)
     assert len(kept.cases) == 2
 
 
-def test_an_export_replays_to_the_same_history_and_verdict(splitbrain: Any) -> None:
-    """The run has partitions, kills, pauses, clock steps and power losses."""
-    replayed = splitbrain.json("replay", str(LATEST / "store.zip"))
+@pytest.mark.parametrize("release", [SECOND, THIRD], ids=lambda path: path.name)
+def test_an_export_replays_to_the_same_history_and_verdict(splitbrain: Any, release: Path) -> None:
+    """The earlier run has partitions, kills, pauses, clock steps and power losses."""
+    replayed = splitbrain.json("replay", str(release / "store.zip"))
     assert (replayed["identical"], replayed["exit_code"]) == (True, 1)
 
 
+@pytest.mark.parametrize("folder", [THIRD], indirect=True, ids=lambda path: path.name)
+def test_a_regression_plan_passes_on_the_fixed_store_and_fails_on_the_broken_one(splitbrain: Any, folder: Path) -> None:
+    assert splitbrain("gate", "regressions.yaml", "--jobs", "1").returncode == 0
+    claims = folder / "regressions.yaml"
+    claims.write_text(claims.read_text().replace("r: 2, w: 2", "r: 1, w: 1"))
+    assert splitbrain("gate", "regressions.yaml", "--jobs", "1").returncode == 1
+
+
+@pytest.mark.parametrize("folder", [THIRD], indirect=True, ids=lambda path: path.name)
+def test_a_failure_with_a_stored_rate_is_verified(splitbrain: Any, folder: Path) -> None:
+    [run] = folder.glob("runs/quorum/*")
+    assert splitbrain("verify", str(run)).returncode == 1
+    assert splitbrain("verify", str(run), "{name: quorum, r: 2, w: 2}").returncode == 0
+
+
 def test_a_run_of_a_compose_file_is_judged_and_reported_again(splitbrain: Any) -> None:
-    [stored] = LATEST.glob("runs/sample/*")
+    [stored] = SECOND.glob("runs/sample/*")
     run = shutil.copytree(stored, splitbrain.folder / "run")
     assert splitbrain.json("check", "run")["verdict"] == "pass"
     assert splitbrain("report", "run").returncode == 0
@@ -98,10 +115,10 @@ def test_a_run_of_a_compose_file_is_judged_and_reported_again(splitbrain: Any) -
 def test_the_plan_of_a_compose_file_still_runs(splitbrain: Any) -> None:
     """The plan refers to a password in the compose file. The image is built from this machine's programs."""
     folder = splitbrain.folder
-    shutil.copy(LATEST / "compose.yaml", folder)
+    shutil.copy(SECOND / "compose.yaml", folder)
     layers = [images.programs("sh", "sleep")]
     images.oci_archive(folder / "tiny.tar", *layers)
-    [stored] = LATEST.glob("runs/sample/*/plan.yaml")
+    [stored] = SECOND.glob("runs/sample/*/plan.yaml")
     plan = re.sub(r"sha256:\w+", images.digest(images.configuration(layers)), stored.read_text())
     (folder / "plan.yaml").write_text(plan.replace("/srv/sample", str(folder)))
     done = splitbrain("run", "--plan", "plan.yaml")
