@@ -26,12 +26,13 @@ from pydantic import (
 )
 
 from splitbrain.harness.contracts import payloads
+from splitbrain.harness.contracts._arrivals import Arrivals
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.units import duration_s, format_duration, format_size, size_bytes
 from splitbrain.harness.downloads.package import Package
-from splitbrain.harness.running.planning import documents, secret_references, target_files, target_paths
+from splitbrain.harness.running.planning import _regions, documents, secret_references, target_files, target_paths
 from splitbrain.harness.running.planning.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
 
 NODES_MAX = 100
@@ -137,6 +138,9 @@ class Plan(_Strict):
     - `skip`: the IDs of the target's claims that this run does not check.
     - `first_node`: the number in the first node's name. Programs written for Maelstrom may expect n0.
     - `names`: the node names of a target that names its own nodes. Set when the plan is resolved.
+    - `regions`: the nodes or roles of each region, and the round trips between regions.
+    - `arrivals`: `fixed` sends requests at times that do not depend on the target, and counts a request that finds no
+      free client as unserved. With `adaptive`, a request waits for any free client.
     - `value_size`: the number of bytes to which each value of the workload is padded. 0 sends plain integers.
     - `quotas`: what the nodes may use of the host.
     - `stop_on_violation`: ends the load when a claim that can be checked during the run is violated. Faults are still
@@ -165,7 +169,9 @@ class Plan(_Strict):
     nodes: int = Field(5, ge=1, le=NODES_MAX)
     first_node: int = Field(1, ge=0, le=1)
     names: list[str] = []
+    regions: _regions.Regions = {}
     workload: Annotated[NamedPart, WORKLOAD] = PluginSpec(name="register")
+    arrivals: Arrivals = "adaptive"
     value_size: Size = 0
     concurrency: int = Field(10, ge=1, le=CONCURRENCY_MAX)
     nemeses: list[Annotated[NamedPart, NEMESIS]] = []
@@ -269,10 +275,15 @@ class Plan(_Strict):
         fields.setdefault("seed", secrets.randbits(31))
         if machines := _machines(fields.get("cluster")):
             fields.setdefault("nodes", len(machines))
+        if placed := _regions.node_count(fields.get("regions")):
+            fields.setdefault("nodes", placed)
         try:
-            return cls.model_validate(fields)
+            plan = cls.model_validate(fields)
         except ValidationError as problem:
             raise documents.explain(problem, document, cls) from None
+        if "regions" not in overrides:
+            _regions.remember_lines(plan.regions, document)
+        return plan
 
     def to_yaml(self) -> str:
         """Returns the complete plan as YAML, without the pins of its secrets. `build` parses the YAML."""
