@@ -23,10 +23,11 @@ from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UnknownName, UsageError
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.suggestions import no_such
-from splitbrain.harness.contracts.target import Bug, Target, optional
+from splitbrain.harness.contracts.target import Bug, Target, Trial, optional
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import Experiment, resolve
-from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning._spellings import target_and_options
+from splitbrain.harness.running.planning.experiment import Experiment, make, resolve
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 
@@ -94,7 +95,7 @@ def subjects(only: Sequence[str] = ()) -> dict[str, Target]:
     If `only` is not empty, only the targets in `only` are returned. Raises `UnknownName` if a name in `only` is
     unknown, and `UsageError` if a target in `only` has no trials.
     """
-    made = {name: plugins.load("targets", name)() for name in (only or plugins.names("targets"))}
+    made = {name: _created(name) for name in (only or plugins.names("targets"))}
     found = {
         name: target
         for name, target in made.items()
@@ -169,10 +170,10 @@ def hunt(target: str, bug: Bug, first_seed: int, seeds_max: int, nodes: Mapping[
     began = time.monotonic()
     virtual_s = 0.0
     problem = ""
-    trials = plugins.load("targets", target)(bug=bug.name).trials
+    trials = _created(target, bug=bug.name).trials
     for count in range(seeds_max):
         for trial in (each for each in trials if each.has(first_seed + count)):
-            experiment = resolve(Plan.build({**trial.plan(target, first_seed + count, bug=bug.name), **nodes}))
+            experiment = resolve(Plan.build(_fields(trial, target, first_seed + count, bug=bug.name) | dict(nodes)))
             outcome = _attempt(experiment)
             virtual_s += experiment.plan.time
             problem = outcome.problem or problem
@@ -189,14 +190,25 @@ def hunt(target: str, bug: Bug, first_seed: int, seeds_max: int, nodes: Mapping[
 def clean(target: str, place: int, seed: int, nodes: Mapping[str, Any] = OBJECTS) -> CleanRun:
     """Runs one predefined test of the target without any planted bug. `place` is the index of the test."""
     began = time.monotonic()
-    trial = plugins.load("targets", target)().trials[place]
-    outcome = _attempt(resolve(Plan.build({**trial.plan(target, seed), **nodes})))
+    trial = _created(target).trials[place]
+    outcome = _attempt(resolve(Plan.build(_fields(trial, target, seed) | dict(nodes))))
     why = "; ".join(
         [f"{claim.id}: {claim.why}" for claim in outcome.claims if claim.verdict is not Verdict.PASS]
         + ([outcome.problem] if outcome.problem else [])
     )
     took_s = time.monotonic() - began
     return CleanRun(target, place, trial.workload, trial.nemeses, seed, outcome.verdict, why, took_s)
+
+
+def _created(target: str, **more: Any) -> Any:
+    """Creates a target that is written as `NAME` or `NAME:option=value`."""
+    name, options = target_and_options(target)
+    return make("targets", PluginSpec(name=name, options=options | more))
+
+
+def _fields(trial: Trial, target: str, seed: int, **more: Any) -> dict[str, Any]:
+    name, options = target_and_options(target)
+    return trial.plan(name, seed, **(options | more))
 
 
 def _attempt(experiment: Experiment) -> Outcome:

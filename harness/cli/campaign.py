@@ -131,12 +131,21 @@ def _menus(targets: Sequence[str], given: dict[str, Any]) -> list[SearchSpace]:
     )
     options = {} if given["bug"] is None else {"bug": given["bug"]}
     named = [target_files.expanded({"name": target, **options}, Path.cwd()) for target in dict.fromkeys(targets)]
-    menus = [menu(spec, _storing(spec, bounds) if _value_size(given) else bounds) for spec in map(PluginSpec.of, named)]
+    specs = [PluginSpec.of(target) for target in named]
+    _refuse_namesakes(specs)
+    menus = [menu(spec, _storing(spec, bounds) if _value_size(given) else bounds) for spec in specs]
     for one in menus:
         experiment = resolve(draw(one, 0))
         admit(experiment)
         download(experiment)
     return menus
+
+
+def _refuse_namesakes(targets: Sequence[PluginSpec]) -> None:
+    """Raises `UsageError` for two settings of one target, whose measurements and findings a campaign would mix."""
+    names = [target.name for target in targets if not target_files.definition(target.options)]
+    if repeated := [name for name in names if names.count(name) > 1]:
+        raise UsageError(f"{repeated[0]} is named with several settings: run one campaign for each")
 
 
 def _value_size(given: dict[str, Any]) -> int:

@@ -2,20 +2,39 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from pydantic import ValidationError
 
+from splitbrain.harness.cli.output import echo
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.option_signatures import Option
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.suggestions import no_such
+from splitbrain.harness.running.planning import _overriding as overriding
+from splitbrain.harness.running.planning import _spellings as spellings
 from splitbrain.harness.running.planning import documents, target_files
 from splitbrain.harness.running.planning.experiment import first_workload, needed_nodes
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.planning.plugin_types import EXPECTATION
+
+_SAME_AS_IN_PLANS = (
+    "cluster",
+    "nodes",
+    "concurrency",
+    "time",
+    "timeout",
+    "settle",
+    "recovery",
+    "seed",
+    "keep_quorum",
+    "watchdog",
+    "value_size",
+    "stop_on_violation",
+)
+"""The options that set the plan field of the same name."""
 
 
 def machines_from(given: Mapping[str, Any]) -> dict[str, Any]:
@@ -56,67 +75,87 @@ def plan_from(target: str | None, plan_file: Path | None, given: dict[str, Any],
 
     `plain` is ignored; it is accepted for compatibility. Raises `PlanError` or `UsageError`.
     """
-    # Expanded only once, because reading a compose file builds its images.
-    described = None if target is None else target_files.expanded(target, Path.cwd())
-    if described is not None and plan_file is None and given["workload"] is None:
-        given = {**given, "workload": first_workload(PluginSpec.of(described))}
-    overrides = {
-        name: given[name]
-        for name in (
-            "cluster",
-            "nodes",
-            "concurrency",
-            "time",
-            "timeout",
-            "settle",
-            "recovery",
-            "seed",
-            "keep_quorum",
-            "watchdog",
-        )
-        if given[name] is not None
-    }
+    plan = _plan(target, plan_file, given)
+    _note_replaced([] if target is None else [target], plan_file, given)
+    return plan
+
+
+def _plan(target: Any, plan_file: Path | None, given: dict[str, Any]) -> Plan:
+    """Builds the plan of `target`, which is written in any form that a plan accepts."""
+    planned = _planned(plan_file)
+    overrides = {name: given[name] for name in _SAME_AS_IN_PLANS if given.get(name) is not None}
+    overrides |= _nemeses(given, planned)
+    if given["expect"]:
+        overrides["expect"] = [_inline_yaml(text) for text in given["expect"]]
+    if machines := machines_from(given):
+        overrides.setdefault("cluster", "ssh")
     if target is not None:
-        overrides["target"] = described if given["bug"] is None else {"name": target, "bug": given["bug"]}
+        overrides["target"] = _with_bug(target, given["bug"])
     elif given["bug"] is not None:
         raise UsageError(
             "--bug needs a TARGET on the command line; in a plan file, write `target: {name: ..., bug: ...}`"
         )
-    if given.get("value_size") is not None:
-        overrides["value_size"] = given["value_size"]
-    if given.get("stop_on_violation") is not None:
-        overrides["stop_on_violation"] = given["stop_on_violation"]
-    if given["expect"]:
-        overrides["expect"] = [_inline_yaml(text) for text in given["expect"]]
-    machines = machines_from(given)
-    sized = given["nodes"] is not None or plan_file or machines
-    if target is not None and not sized and (nodes := needed_nodes(PluginSpec.of(described))):
-        overrides["nodes"] = nodes
+    if target is not None and plan_file is None:
+        # Expanded only once, because reading a compose file builds its images.
+        overrides["target"] = target_files.expanded(overrides["target"], Path.cwd())
+        given = {**given, "workload": given["workload"] or first_workload(PluginSpec.of(overrides["target"]))}
+    plan = Plan.build(overrides, plan_file).with_quotas(quotas_from(given))
     if machines:
-        overrides.setdefault("cluster", "ssh")
-    base = Plan.build(_nemeses(given) | overrides, plan_file).with_quotas(quotas_from(given))
-    return _with_workload(_with_machines(base, machines, given) if machines else base, given)
+        plan = _with_machines(plan, machines, is_sized="nodes" in overrides or "nodes" in planned)
+    elif target is not None and "nodes" not in plan.model_fields_set and (nodes := needed_nodes(plan.target)):
+        plan = plan.model_copy(update={"nodes": nodes})
+    return _with_workload(plan, given)
 
 
-def _nemeses(given: dict[str, Any]) -> dict[str, Any]:
-    if given["nemesis"] is None:
-        if given["interval"] is not None:
-            raise UsageError("--interval needs --nemesis, because it sets the time between faults")
-        return {}
-    names = [name.strip() for name in given["nemesis"].split(",") if name.strip() and name.strip() != "none"]
+def _planned(plan_file: Path | None) -> Mapping[str, Any]:
+    """Returns the fields that the plan file sets."""
+    fields = documents.read(plan_file, Plan).value if plan_file else None
+    return fields if isinstance(fields, dict) else {}
+
+
+def _note_replaced(targets: Sequence[Any], plan_file: Path | None, given: dict[str, Any]) -> None:
+    """Prints a note if the plan file has options for a plugin that the command line replaces."""
+    if plan_file is None:
+        return
+    planned, folder = _planned(plan_file), plan_file.parent
+    named = {name: given[name] for name in ("cluster", "workload") if given[name]} | _nemeses(given, planned)
+    if machines_from(given):
+        named["cluster"] = "ssh"
+    if targets and not any(overriding.is_same_target(planned.get("target"), target, folder) for target in targets):
+        named["target"] = targets[0]
+    for plugin in overriding.dropped(planned, named, folder):
+        echo(f"note: the command line replaces {plugin} of {plan_file}, so these options have no effect", err=True)
+
+
+def _with_bug(target: Any, bug: str | None) -> Any:
+    if bug is None:
+        return target
+    name, options = spellings.target_and_options(target)
+    if options.setdefault("bug", bug) != bug:
+        raise UsageError(f"--bug {bug} and bug={options['bug']} conflict: give only one of them")
+    return spellings.written(name, options)
+
+
+def _nemeses(given: dict[str, Any], planned: Mapping[str, Any]) -> dict[str, Any]:
     interval = {} if given["interval"] is None else {"interval": given["interval"]}
+    if given["nemesis"] is not None:
+        names = [name.strip() for name in given["nemesis"].split(",") if name.strip() and name.strip() != "none"]
+    elif not interval:
+        return {}
+    elif not (names := [name for name, _ in overriding.plugins_in(planned.get("nemeses"))]):
+        raise UsageError("--interval needs --nemesis, because it sets the time between faults")
     parts = [name.partition("@") for name in names]  # kill@etcd aims at a role
     return {"nemeses": [{"name": name, **interval, **({"roles": [role]} if role else {})} for name, _, role in parts]}
 
 
-def _with_machines(plan: Plan, machines: Mapping[str, Any], given: dict[str, Any]) -> Plan:
+def _with_machines(plan: Plan, machines: Mapping[str, Any], *, is_sized: bool) -> Plan:
     if plan.cluster.name != "ssh":
         raise UsageError(f"--hosts, --ssh-key and --known-hosts are for the ssh cluster, not for {plan.cluster.name}")
     kept = plan.cluster.options
     if "hosts" in machines:
         kept = {name: value for name, value in kept.items() if name != "addresses"}
     options = {**kept, **machines}
-    nodes = plan.nodes if given["nodes"] is not None or "hosts" not in machines else len(machines["hosts"])
+    nodes = plan.nodes if is_sized or "hosts" not in machines else len(machines["hosts"])
     fields = plan.model_dump() | {"cluster": {"name": "ssh", "options": options}, "nodes": nodes}
     return Plan.build(fields)
 

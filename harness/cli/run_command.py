@@ -27,13 +27,14 @@ from splitbrain.harness.cli.output import echo
 def command(target: str | None, plan_file: Path | None, runs_root: Path, as_json: bool, **given: Any) -> int:
     """Test TARGET under faults and check its claims.
 
-    TARGET is a compose file, a target file, or a name from `splitbrain list targets`. The exit code is 0 if all
-    claims hold, 1 if one was violated, and 3 if the run was inconclusive.
+    TARGET is a compose file, a target file, or a name from `splitbrain list targets`, optionally followed by
+    :OPTION=VALUE,... The exit code is 0 if all claims hold, 1 if one was violated, and 3 if the run was inconclusive.
 
     \b
     Examples:
       splitbrain run raft --nemesis partition,kill,pause,clock --time 60s --seed 7
       splitbrain run multi-leader --nemesis partition --expect linearizable
+      splitbrain run quorum:r=1,w=1 --nemesis partition --expect linearizable
       splitbrain run compose.yaml --nemesis kill
       splitbrain run --plan plan.yaml
     """

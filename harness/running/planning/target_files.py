@@ -1,6 +1,7 @@
 """Resolves targets that are not installed plugins: a target file, an executable, or an object in a module.
 
     splitbrain run kv.yaml
+    splitbrain run kv.yaml:count=3
     splitbrain run ./server
     splitbrain run mypackage.target:make
 
@@ -27,6 +28,7 @@ from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.scalars import Numeral, Record
 from splitbrain.harness.contracts.target import optional
+from splitbrain.harness.running.planning import _spellings as spellings
 from splitbrain.harness.running.planning import documents, target_paths, withholding
 from splitbrain.harness.running.planning.confidential import Confidential
 from splitbrain.harness.running.planning.documents import Document, Location
@@ -38,7 +40,7 @@ PROGRAM = "program"
 COMPOSE = "compose"
 """The name of the target option that holds the services read from a compose file."""
 
-SUFFIXES = (".yaml", ".yml")
+SUFFIXES = spellings.FILE_SUFFIXES
 
 _COMPOSED = re.compile(r"""^["']?(services|compose|x-splitbrain)["']?[ \t]*:""", re.MULTILINE)
 
@@ -61,18 +63,26 @@ def expanded(target: Any, folder: Path, document: Document | None = None, locati
 
 
 def _expanded(target: Any, folder: Path, document: Document | None, location: Location) -> Any:
-    if isinstance(target, str):
-        return _of_word(target, {}, folder)
-    if not isinstance(target, Mapping):
+    try:
+        word, beside = spellings.name_and_options(target)
+    except ValueError:  # reported when the plan is validated
         return target
-    if isinstance(name := target.get("name"), str):
-        options = {key: value for key, value in target.items() if key not in ("name", "options")}
-        options |= target.get("options") or {}
-        if isinstance(described := options.get(PROGRAM), Mapping):
-            part = _part_of(document, (*location, PROGRAM)) if document else None
-            return {**target, PROGRAM: _checked(described, folder, part)}
-        return _of_word(name, options, folder) if is_file(name) else target
-    return target
+    if isinstance(described := beside.get(PROGRAM), Mapping):
+        part = _part_of(document, (*location, PROGRAM)) if document else None
+        return {"name": word, **beside, PROGRAM: _checked(described, folder, part)}
+    if COMPOSE in beside and not is_file(word):
+        return target
+    if ":" in word and str(folder) not in sys.path:  # the module may be in this directory
+        sys.path.append(str(folder))
+    try:
+        name, options = spellings.target_and_options(target)
+    except UsageError as problem:
+        raise document.error(str(problem), location) if document else problem from None
+    if is_file(name):
+        return _of_file(folder / name, options)
+    if "/" in name.partition(" ")[0]:
+        return _of_program(name, options, folder)
+    return target if name == word else spellings.written(name, options)
 
 
 def definition(options: Mapping[str, Any]) -> str | None:
@@ -120,17 +130,6 @@ def field_types() -> dict[str, Any]:
     return {"name": str} | {name: field.rebuild_annotation() for name, field in fields.items()}
 
 
-def _of_word(word: str, options: Mapping[str, Any], folder: Path) -> Any:
-    if is_file(word):
-        return _of_file(folder / word, options)
-    program = word.partition(" ")[0]
-    if "/" in program:
-        return _of_program(word, folder)
-    if ":" in word and str(folder) not in sys.path:  # the module may be in this directory
-        sys.path.append(str(folder))
-    return word
-
-
 def _of_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     if _COMPOSED.search(documents.read_text(file)):  # compose files are YAML 1.2, which `documents` does not read
         return _of_compose_file(file, options)
@@ -143,8 +142,8 @@ def _of_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         raise document.error("this is a claims file, not a target file: try splitbrain gate")
     if "target" in document.value:
         raise document.error("this is a plan, not a target file: try splitbrain run --plan")
-    fields = {key: value for key, value in document.value.items() if key != "name"} | dict(options)
-    name = document.value.get("name", file.stem)
+    fields = document.value | dict(options)
+    name = fields.pop("name", file.stem)
     if not isinstance(name, str) or not name or name != Path(name).name:
         raise document.error(f"invalid name {name!r}; expected one like `kv`", ("name",))
     return {"name": name, PROGRAM: withheld(_checked(fields, file.parent, document), [file])}
@@ -155,7 +154,7 @@ def _of_compose_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     return composed
 
 
-def _of_program(command: str, folder: Path) -> dict[str, Any]:
+def _of_program(command: str, options: Mapping[str, Any], folder: Path) -> dict[str, Any]:
     try:
         words = shlex.split(command)
     except ValueError as problem:
@@ -167,7 +166,7 @@ def _of_program(command: str, folder: Path) -> dict[str, Any]:
         raise UsageError(
             f"{words[0]} is not executable: describe how to start it in a target file (docs/your-store.md)"
         )
-    return {"name": program.stem, PROGRAM: _checked({"command": command}, folder, None)}
+    return {"name": program.stem, PROGRAM: _checked({"command": command, **options}, folder, None)}
 
 
 def _checked(fields: Mapping[str, Any], folder: Path, document: Document | None) -> dict[str, Any]:
