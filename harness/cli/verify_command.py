@@ -62,7 +62,7 @@ def command(
     Examples:
       splitbrain verify runs/shop/20261126T120000-7
       splitbrain verify runs/etcd/20261126T120000-7 etcd@3.5.6 --add-to claims.yaml
-      splitbrain verify runs/redis/20261126T120000-7 '{name: redis, sync: always}'
+      splitbrain verify runs/redis/20261126T120000-7 redis:sync=always
     """
     from splitbrain.harness.batch.attempts import attempts, jobs_for
     from splitbrain.harness.batch.known_failure import KnownFailure
@@ -108,6 +108,7 @@ def _new_target(plan: Plan, given: str | None, *, is_portable: bool) -> Any:
     """
     from splitbrain.harness.contracts.errors import UsageError
     from splitbrain.harness.running.planning import documents
+    from splitbrain.harness.running.planning._spellings import target_and_options
     from splitbrain.harness.running.planning.plan import PluginSpec
     from splitbrain.harness.running.planning.target_files import COMPOSE, definition
 
@@ -119,9 +120,10 @@ def _new_target(plan: Plan, given: str | None, *, is_portable: bool) -> Any:
             raise UsageError("--add-to needs the target file: splitbrain verify RUN TARGET --add-to CLAIMS.yaml")
         return plan.target.plain()
     try:
-        new = PluginSpec.of(documents.parse(given, "TARGET").value if given.startswith("{") else given)
+        name, named = target_and_options(documents.parse(given, "TARGET").value if given.startswith("{") else given)
     except ValueError as problem:
         raise UsageError(f"invalid TARGET {given!r}: {problem}") from None
+    new = PluginSpec(name=name, options=named)
     if definition(options) or _release(new)[0] != _release(plan.target)[0]:
         return new.plain()
     name, version = _release(new if _release(new)[1] else plan.target)

@@ -97,5 +97,9 @@ def _plan(request: pytest.FixtureRequest, seed: int) -> dict[str, Any]:
     """Returns the plan fields from the test's `splitbrain` marker, with the test's seed added."""
     marker = request.node.get_closest_marker(MARKER)
     fields = dict(marker.kwargs) if marker else {}
+    if marker and marker.args:
+        if len(marker.args) > 1 or "target" in fields:
+            pytest.fail(f"{MARKER}(): only the target may be given without a keyword, and only once", pytrace=False)
+        fields["target"] = marker.args[0]
     fields.pop("seeds", None)
     return fields | {"seed": seed}

@@ -16,6 +16,7 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning import command_line
+from splitbrain.harness.running.planning._overriding import merged
 from splitbrain.harness.running.planning.experiment import Experiment, admit, claims_of, resolve
 from splitbrain.harness.running.planning.plan import Plan
 
@@ -40,7 +41,7 @@ class RunTest:
         Raises `UsageError` for an invalid plan, and `HarnessError` if the harness failed.
         """
         __tracebackhide__ = True
-        experiment = _admitted({**self._fields, **fields})
+        experiment = _admitted(merged(self._fields, fields, Path.cwd()))
         plan = experiment.plan
         expects = [claim.expect.to_json() for claim in claims_of(plan, experiment.target)]
         with WorkerPool(1) as workers:
@@ -71,7 +72,7 @@ class StartCluster:
     def __call__(self, story: Callable[[Cluster], Awaitable[T]], **fields: Any) -> T:
         """Starts the cluster, runs `story(cluster)` and returns the result. Exceptions from `story` propagate."""
         # A plan needs an expectation. Every workload supports `availability`, and this fixture never checks it.
-        experiment = _admitted({**self._fields, "expect": ["availability"], **fields})
+        experiment = _admitted(merged({**self._fields, "expect": ["availability"]}, fields, Path.cwd()))
         cluster = experiment.cluster(f"pytest-{experiment.plan.seed}")
         needs = frozenset().union(*(nemesis.needs for nemesis in experiment.nemeses))
 

@@ -15,6 +15,7 @@ from splitbrain.harness.batch.known_failure import KnownFailure
 from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts.errors import SplitbrainError, UsageError
 from splitbrain.harness.running.planning import documents, secret_references, target_files
+from splitbrain.harness.running.planning._spellings import name_and_options, written
 from splitbrain.harness.running.planning.plan import Plan
 
 _FOLDER = "regressions"
@@ -32,8 +33,10 @@ def add(file: Path, failure: KnownFailure, plan: Plan, target: Any, seeds: int) 
     stem = "regression-" + re.sub(r"[^a-z0-9]+", "-", (failure.subject or failure.claim).lower())[:48].strip("-")
     names = (stem if number == 1 else f"{stem}-{number}" for number in count(1))
     id = next(name for name in names if name not in known and not (file.parent / _FOLDER / f"{name}.yaml").exists())
-    if isinstance(target, str) and (target_files.is_file(target) or "/" in target):
-        target = os.path.join(os.curdir, os.path.relpath(target, file.parent))  # noqa: PTH118 - Path drops the "./"
+    word, options = name_and_options(target)
+    if target_files.is_file(word) or "/" in word:
+        word = os.path.join(os.curdir, os.path.relpath(word, file.parent))  # noqa: PTH118 - Path drops the "./"
+        target = written(word, options)
     stored = Path(_FOLDER, f"{id}.yaml")
     claim = {"id": id, "target": target, "plan": str(stored), "expect": failure.expect, "seeds": seeds}
     fields = plan.model_dump(include={"workload", "nodes"}) | plan.model_dump(exclude_defaults=True)

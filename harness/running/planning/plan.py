@@ -32,7 +32,9 @@ from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.units import duration_s, format_duration, format_size, size_bytes
 from splitbrain.harness.downloads.package import Package
+from splitbrain.harness.running.planning import _overriding as overriding
 from splitbrain.harness.running.planning import _regions, documents, secret_references, target_files, target_paths
+from splitbrain.harness.running.planning._spellings import name_and_options as name_and_options
 from splitbrain.harness.running.planning.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
 
 NODES_MAX = 100
@@ -53,23 +55,6 @@ def _bytes(value: object) -> int:
         return size_bytes(value)
     except UsageError as problem:
         raise ValueError(str(problem)) from None
-
-
-def name_and_options(raw: object) -> tuple[str, dict[str, Any]]:
-    """Splits `raft`, `{name: raft, ...}` or `{raft: {...}}` into a name and options. Raises `ValueError`."""
-    if isinstance(raw, str) and raw:
-        return raw, {}
-    if isinstance(raw, Mapping) and isinstance(raw.get("name"), str):
-        rest = {str(key): value for key, value in raw.items() if key not in ("name", "options")}
-        nested = dict(raw.get("options") or {})
-        if twice := [name for name in rest if name in nested and nested[name] != rest[name]]:
-            raise ValueError(f"{twice[0]!r} is set both next to `name` and under `options`")
-        return raw["name"], nested | rest
-    if isinstance(raw, Mapping) and len(raw) == 1:
-        [(name, options)] = raw.items()
-        if isinstance(name, str) and (options is None or isinstance(options, Mapping)):
-            return name, {str(key): value for key, value in (options or {}).items()}
-    raise ValueError("expected a name, or a name with options such as {name: partition, interval: 5s}")
 
 
 def fault_id(text: str) -> str:
@@ -265,11 +250,7 @@ class Plan(_Strict):
             raise document.error("a plan is a mapping of fields, such as target: raft")
         recorded = target_paths.recorded_inputs(document) if document else None
         document = document and target_paths.relocated(document)
-        fields = {**(document.value if document else {}), **overrides}
-        if "target" in overrides:
-            fields["target"] = target_files.expanded(fields["target"], Path.cwd())
-        elif document and file and "target" in fields:
-            fields["target"] = target_files.expanded(fields["target"], file.parent, document, ("target",))
+        fields = overriding.fields_of(document, overrides)
         if recorded and recorded.secrets:
             fields |= _with_recorded_secrets(fields, recorded.secrets)
         fields.setdefault("seed", secrets.randbits(31))
