@@ -50,6 +50,7 @@ if TYPE_CHECKING:
     from docker import APIClient
 
     from splitbrain.harness.clusters.linux.agent.commands import Callee
+    from splitbrain.harness.contracts._layout import Delays
     from splitbrain.harness.contracts.randomness import Streams
     from splitbrain.harness.contracts.service import Deployable
 
@@ -88,6 +89,7 @@ class DockerCluster(AgentCluster):
         self._reaper = Warden(lease_s=self.lease_s)
         self._members: dict[str, DockerNode] = {}
         self._system = System.of_equals(self.nodes)
+        self._delays: Delays = {}
         self._faults: RootFaults | SidecarFaults
         if os.geteuid() == 0:
             self._faults = RootFaults(self._members, self.nodes, self._table, self._stop.is_set)
@@ -143,6 +145,10 @@ class DockerCluster(AgentCluster):
     def sweep(cls) -> list[str]:
         return remove.dead_runs()
 
+    def delay_links(self, delays: Delays) -> None:
+        """See `harness.contracts._layout.DelaysLinks`."""
+        self._delays = delays
+
     async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
         service = self._service(target)
         self._system = system_of(target, self.nodes)
@@ -153,6 +159,8 @@ class DockerCluster(AgentCluster):
         with_volumes = bool(needs & OF_A_VOLUME)
         await to_its_end(partial(self._provision, service, with_volumes=with_volumes), hurry=self._stop.set)
         await self._begin()
+        if self._delays:
+            await self._faults.network.set_distances(self._delays)
         if not has_system(target):
             await self.processes.start(self.nodes)
 

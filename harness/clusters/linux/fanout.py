@@ -48,6 +48,11 @@ class SpreadNetwork:
         self._begin(fault, asked)
         return await ask({node: self._at[node].shape(fault, nodes, shape) for node in asked})
 
+    async def set_distances(self, delays_ms: Mapping[str, Mapping[str, float]]) -> None:
+        """See `HostNetwork.set_distances`."""
+        networks: Iterable[Any] = self._at.values()
+        await asyncio.gather(*(network.set_distances(delays_ms) for network in networks))
+
     async def dependencies(self) -> Sequence[Dependency]:
         """Returns the dependencies that the reachable nodes report."""
 

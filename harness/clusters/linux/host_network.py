@@ -15,6 +15,7 @@ from ipaddress import IPv4Address
 from typing import Any, TypeVar
 
 from splitbrain.harness.clusters.linux import echo, inbound, packets, tc
+from splitbrain.harness.clusters.linux._distances import Distances
 from splitbrain.harness.clusters.linux.egress import Egress, Names, describe
 from splitbrain.harness.clusters.linux.filter import Filter
 from splitbrain.harness.clusters.linux.host_dependencies import HostDependencies
@@ -89,6 +90,7 @@ class HostNetwork:
         self._egress: dict[str, Egress] = {}
         self._faults: dict[str, _Blocked | _Shaped] = {}
         self._dependencies = HostDependencies(nodes, name, owner, here, log)
+        self._distances = Distances(f"{name}_regions", owner)
         self._made = 0
         self._lock = asyncio.Lock()
 
@@ -125,6 +127,29 @@ class HostNetwork:
                 if node in own or received
             }
 
+    async def set_distances(self, delays_ms: Mapping[str, Mapping[str, float]]) -> None:
+        """Delays the packets from each sender to each receiver until `close`. Raises `ClusterError`.
+
+        A node that this network does not know has no network of its own, and is ignored.
+        """
+        by_address = {
+            sender: {self._address(receiver): ms for receiver, ms in delays.items() if receiver in self._nodes}
+            for sender, delays in delays_ms.items()
+        }
+        senders = [node for node in self._local(self._nodes) if by_address.get(node)]
+
+        def start(node: str) -> None:
+            self._distances.start(self._nodes[node], by_address[node])
+
+        def confirm(node: str) -> None:
+            self._distances.confirm(self._nodes[node], share=PROOF, spare_s=PROBE_S)
+
+        async with self._lock:
+            for step in start, confirm:
+                for node, problem in (await self._each(senders, step)).items():
+                    if problem is not None:
+                        raise ClusterError(f"the links from {node} to other regions cannot be delayed: {problem}")
+
     async def dependencies(self) -> Sequence[Dependency]:
         """See `harness.contracts.dependencies.DisruptsDependencies`."""
         return await self._dependencies.in_use()
@@ -155,6 +180,7 @@ class HostNetwork:
         for egress in self._egress.values():
             egress.close()
         self._dependencies.close()
+        self._distances.close()
 
     async def _block(self, fault: str, drops: Drops, *, refuses: bool) -> Mapping[str, Evidence]:
         senders = {node: frozenset(map(self._address, sources)) for node, sources in drops.items()}
@@ -233,7 +259,8 @@ class HostNetwork:
             return Evidence(Status.APPLIED, measured)
         measured |= {"round_trip_ms_before": self._by_name(before), "round_trip_ms": self._by_name(after)}
         least_ms = PROOF * max(0.0, active.delay_ms - active.jitter_ms)
-        if fast := [name for name, ms in self._by_name(after).items() if ms < least_ms]:
+        added_ms = {address: ms - self._distances.round_trip_ms(node, address) for address, ms in after.items()}
+        if fast := [name for name, ms in self._by_name(added_ms).items() if ms < least_ms]:
             return Evidence(Status.INDETERMINATE, measured, f"a probe to {', '.join(fast)} was not delayed")
         return Evidence(Status.APPLIED, measured)
 
@@ -256,10 +283,12 @@ class HostNetwork:
     async def _measured(self, senders: Sequence[str], shape: Shape) -> dict[str, dict[str, float]]:
         if not shape.delay_ms:
             return {}
-        wait_s = (shape.delay_ms + shape.jitter_ms) / 1000 + PROBE_S
-        found = await self._each(
-            senders, lambda node: echo.round_trips(self._nodes[node], self._peer_addresses(node), wait_s)
-        )
+
+        def probe(node: str) -> dict[str, float]:
+            wait_ms = shape.delay_ms + shape.jitter_ms + self._distances.longest_round_trip_ms(node)
+            return echo.round_trips(self._nodes[node], self._peer_addresses(node), wait_ms / 1000 + PROBE_S)
+
+        found = await self._each(senders, probe)
         return {node: result for node, result in found.items() if isinstance(result, dict)}
 
     async def _losses(self, senders: Sequence[str]) -> dict[str, inbound.Reading | ClusterError]:

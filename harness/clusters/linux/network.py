@@ -56,6 +56,10 @@ class BridgeNetwork:
         """Applies `shape` to the packets that `nodes` send. The shaping takes place inside the nodes."""
         return await self._inside.shape(fault, nodes, shape)
 
+    async def set_distances(self, delays_ms: Mapping[str, Mapping[str, float]]) -> None:
+        """See `HostNetwork.set_distances`."""
+        await self._inside.set_distances(delays_ms)
+
     async def dependencies(self) -> Sequence[Dependency]:
         return await self._inside.dependencies()
 

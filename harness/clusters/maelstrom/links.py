@@ -12,6 +12,7 @@ from typing import Any
 from splitbrain.harness.clusters.maelstrom.silence import heard
 from splitbrain.harness.clusters.sim.link import MS_NS, Deliver, Link
 from splitbrain.harness.clusters.sim.network import SimNetwork
+from splitbrain.harness.contracts._layout import Delays
 from splitbrain.harness.contracts.cluster import Shape
 from splitbrain.harness.contracts.faults import Evidence
 from splitbrain.harness.contracts.target import LineService
@@ -52,7 +53,8 @@ class LineLink(Link):
         if self.cuts:
             self.dropped += 1
             return
-        when_ns = self._loop.now_ns + round(self._latency_ms() * MS_NS)
+        distance_ns = 0 if self._shaped else self._min_ns  # `_send_shaped` adds it
+        when_ns = self._loop.now_ns + distance_ns + round(self._latency_ms() * MS_NS)
         self._loop.post(when_ns, self._send_shaped if self._shaped else self._arrive, body)
 
 
@@ -64,11 +66,13 @@ class LineNetwork(SimNetwork):
         return heard(await super().mend(fault), sum(link.sent for link in self._pairs()))
 
 
-def network(service: LineService, deliver: Mapping[str, Deliver], stream: random.Random) -> LineNetwork:
+def network(
+    service: LineService, deliver: Mapping[str, Deliver], stream: random.Random, delays: Delays | None = None
+) -> LineNetwork:
     """Creates the links between all nodes. `deliver[node]` is called with each message that arrives at `node`."""
     loop: Any = RealTime()
     make = partial(LineLink, latency_ms=latency(service, stream))
-    return LineNetwork(loop, deliver, latency_ns=(0, 0), base=Shape(), stream=stream, make=make)
+    return LineNetwork(loop, deliver, latency_ns=(0, 0), base=Shape(), stream=stream, make=make, delays=delays)
 
 
 def latency(service: LineService, stream: random.Random) -> Callable[[], float]:

@@ -20,6 +20,7 @@ from splitbrain.harness.clusters.maelstrom.output import unfinished
 from splitbrain.harness.clusters.maelstrom.post import Post
 from splitbrain.harness.clusters.maelstrom.starts import Starts
 from splitbrain.harness.clusters.sim.network import SimNetwork
+from splitbrain.harness.contracts._layout import Delays
 from splitbrain.harness.contracts.cluster import CAPABILITIES
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.contracts.service import LineService
@@ -49,6 +50,7 @@ class LocalCluster:
         self._streams = streams
         self._epoch_ns = time.monotonic_ns()
         self._home: Path | None = None
+        self._delays: Delays = {}
         self._post = Post(self.nodes, streams, self._write, self._pass_on)
         self._starts = Starts(self._post.exchange, self.nodes)
         self.network: SimNetwork | None = None
@@ -77,6 +79,10 @@ class LocalCluster:
         """See `harness.contracts.cluster.Cluster`."""
         return time.monotonic_ns() - self._epoch_ns
 
+    def delay_links(self, delays: Delays) -> None:
+        """See `harness.contracts._layout.DelaysLinks`."""
+        self._delays = delays
+
     async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
         """See `harness.contracts.cluster.Cluster`."""
         service = target.service
@@ -86,7 +92,7 @@ class LocalCluster:
         stream = self._streams.stream("net")
         self._post.open(service, links.latency(service, stream))
         deliver = {node: self._deliver_to(node) for node in self.nodes}
-        self.network = links.network(service, deliver, stream)
+        self.network = links.network(service, deliver, stream, self._delays)
         self.processes.children = {node: Child(node, service.argv, self._home / node) for node in self.nodes}
         await self.processes.start(self.nodes)
         self._starts.greetings = await self._post.exchange.greet_all(service)

@@ -41,6 +41,7 @@ from splitbrain.harness.contracts.service import CommandService, NodeService, Se
 from splitbrain.harness.contracts.system import Place, System
 
 if TYPE_CHECKING:
+    from splitbrain.harness.contracts._layout import Delays
     from splitbrain.harness.contracts.randomness import Streams
     from splitbrain.harness.contracts.service import Deployable
 
@@ -61,6 +62,7 @@ class NamespaceCluster(AgentCluster, Cluster):
         self._record = ledger.Record(naming.new_run(), NAME, str(Identity.own()))
         self._process = AgentProcess()
         self._agent = Agent()
+        self._delays: Delays = {}
         self.network = RemoteNetwork(self._agent)
         self.processes = RemoteProcesses(self._agent)
         self.clocks = RemoteClocks(self._agent)
@@ -109,6 +111,10 @@ class NamespaceCluster(AgentCluster, Cluster):
         ledger.drop_unused()
         return removed + barrier.drop(NAME)
 
+    def delay_links(self, delays: Delays) -> None:
+        """See `harness.contracts._layout.DelaysLinks`."""
+        self._delays = delays
+
     async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
         service = self._service(target)
         system = system_of(target, self.nodes)
@@ -120,6 +126,8 @@ class NamespaceCluster(AgentCluster, Cluster):
         await to_its_end(build, hurry=self._stop.set)
         self._agent.attach(UnixChannel(self._process.control()))
         await self._agent.call("nodes.prepare")
+        if self._delays:
+            await self._agent.call("network.set_distances", self._delays)
         if not has_system(target):
             await self.processes.start(self.nodes)
 

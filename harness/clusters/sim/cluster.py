@@ -26,6 +26,7 @@ from splitbrain.harness.clusters.sim.network import SimNetwork
 from splitbrain.harness.clusters.sim.processes import SimProcesses
 from splitbrain.harness.clusters.sim.quotas import enforced
 from splitbrain.harness.clusters.sim.tapped import TappedConnection, TappedLink
+from splitbrain.harness.contracts._layout import Delays
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, PACKETS, Cluster, Shape
 from splitbrain.harness.contracts.dependencies import DISRUPTION_CAPABILITIES, EXCHANGES
 from splitbrain.harness.contracts.errors import ClusterError, QuotaExceeded, Unsupported, UsageError
@@ -162,6 +163,11 @@ class SimCluster(Cluster):
     def sweep(cls) -> list[str]:
         """Returns an empty list, because a simulation leaves nothing on the machine."""
         return []
+
+    def delay_links(self, delays: Delays) -> None:
+        """See `harness.contracts._layout.DelaysLinks`."""
+        self._network = partial(self._network, delays=delays)
+        self._wire(Link)
 
     def tap(self, tap: MessageObserver) -> None:
         """See `harness.judging.messages.Tapped`."""

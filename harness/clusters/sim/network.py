@@ -7,8 +7,9 @@ import random
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict
 
-from splitbrain.harness.clusters.sim.link import Deliver, Link
+from splitbrain.harness.clusters.sim.link import MS_NS, Deliver, Link
 from splitbrain.harness.clusters.sim.loop import SimLoop
+from splitbrain.harness.contracts._layout import Delays
 from splitbrain.harness.contracts.cluster import Drops, Shape
 from splitbrain.harness.contracts.dependencies import Dependency, Disruption
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
@@ -19,7 +20,7 @@ class SimNetwork:
     """A network with one link for every ordered pair of nodes. Each node also has a link to itself.
 
     `base` holds packet faults that apply for the whole run, except on a node's link to itself. `make` creates each
-    link.
+    link. `delays` holds the mean latency of the links between regions.
     """
 
     def __init__(
@@ -31,12 +32,14 @@ class SimNetwork:
         base: Shape,
         stream: random.Random,
         make: Callable[..., Link] = Link,
+        delays: Delays | None = None,
     ) -> None:
         self._links: dict[str, dict[str, Link]] = {}
         for source in deliver:
             self._links[source] = {}
             for dest, take in deliver.items():
-                range_ns = latency_ns if source != dest else (0, 0)
+                delay_ms = (delays or {}).get(source, {}).get(dest, 0)
+                range_ns = _around(round(delay_ms * MS_NS), latency_ns) if source != dest else (0, 0)
                 self._links[source][dest] = make(loop, source, dest, take, latency_ns=range_ns, stream=stream)
         self._base = base
         self._cut: dict[str, dict[Link, dict[str, int]]] = {}
@@ -159,6 +162,12 @@ class SimNetwork:
     def _reshape(self, links: Iterable[Link]) -> None:
         for link in links:
             link.reshape([self._base, *(shape for fault, shape in self._shapes.items() if link in self._shaped[fault])])
+
+
+def _around(mean_ns: int, local_ns: tuple[int, int]) -> tuple[int, int]:
+    """Shifts the latencies of a local link so that they have the given mean. No link is faster than a local one."""
+    added_ns = max(0, mean_ns - sum(local_ns) // 2)
+    return local_ns[0] + added_ns, local_ns[1] + added_ns
 
 
 def _by(links: Iterable[Link], end: Callable[[Link], str]) -> dict[str, list[Link]]:

@@ -81,6 +81,8 @@ class SshCluster(AgentCluster):
 
     name: ClassVar[str] = "ssh"
     threads_per_node: ClassVar[int] = 3
+    has_real_network: ClassVar[bool] = True
+    """Whether the machines have their own distances, so that a plan's regions only label them."""
 
     def __init__(self, nodes: Sequence[str], streams: Streams, run_id: str, **options: Any) -> None:
         self.check_options(nodes, options)

@@ -43,6 +43,7 @@ from splitbrain.harness.contracts.system import Command, Exit, Finished, Place
 from splitbrain.harness.node.connection import TcpConnection
 
 if TYPE_CHECKING:
+    from splitbrain.harness.contracts._layout import Delays
     from splitbrain.harness.contracts.randomness import Streams
     from splitbrain.harness.contracts.service import Deployable
 
@@ -120,6 +121,7 @@ class ProgramsCluster(Cluster):
         self._sync_s = _range_us("sync", sync_ms_min, sync_ms_max)[1] / 1e6
         self._epoch_ns = time.monotonic_ns()
         self._clients_made = 0
+        self._delays: Delays = {}
         self._home = Path.cwd()
         self._nodes: dict[str, Node] = {}
         self._reports: dict[str, sdk_output.Reader] = {}
@@ -147,6 +149,10 @@ class ProgramsCluster(Cluster):
     def sweep(cls) -> list[str]:
         """See `harness.contracts.cluster.Cluster`."""
         return folder.sweep() if sys.platform == "linux" else []
+
+    def delay_links(self, delays: Delays) -> None:
+        """See `harness.contracts._layout.DelaysLinks`."""
+        self._delays = delays
 
     def configuration(
         self,
@@ -206,6 +212,9 @@ class ProgramsCluster(Cluster):
         self._reports |= {name: sdk_output.Reader(node.sdk) for name, node in self._nodes.items()}
         self.processes.path, self.processes.view = path, View.load(self._home)
         self.processes.nodes = self._nodes
+        for sender, delays_ms in self._delays.items():
+            for receiver, delay_ms in delays_ms.items():
+                self._control.ask("distance", links=[(sender, receiver)], delay_ms=delay_ms)
         if not has_system(target):
             await self.processes.start(self.nodes)
 

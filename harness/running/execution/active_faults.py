@@ -36,6 +36,7 @@ class InForce:
         """The number of times a fault has started or ended. Callers compare two readings to detect a change."""
         self._impacts: dict[str, FaultImpact] = {}
         self._healed: dict[str, tuple[FaultImpact, int]] = {}
+        self._next_heal = asyncio.Event()
         self._crashed: set[str] = set()
         self._restarting: dict[str, asyncio.Lock] = {node: asyncio.Lock() for node in self.nodes}
 
@@ -66,6 +67,12 @@ class InForce:
         if toll is not None:
             self.changes += 1
             self._healed[fault] = toll, self.changes
+            self._next_heal.set()
+            self._next_heal = asyncio.Event()
+
+    async def next_heal(self) -> None:
+        """Waits until a fault is confirmed to be healed."""
+        await self._next_heal.wait()
 
     @property
     def faults(self) -> tuple[str, ...]:
@@ -75,6 +82,10 @@ class InForce:
     def held(self, node: str) -> bool:
         """Returns whether an active fault keeps the node down."""
         return any(node in toll.held for toll in self._impacts.values())
+
+    def is_cut(self, sender: str, receiver: str) -> bool:
+        """Returns whether an active fault drops the packets from `sender` to `receiver`."""
+        return any(sender in toll.drops.get(receiver, ()) for toll in self._impacts.values())
 
     def crashed(self, node: str, is_down: bool) -> None:
         """Records that a node crashed or recovered. A crashed node counts as down in the quorum check."""

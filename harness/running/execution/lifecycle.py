@@ -20,15 +20,16 @@ from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, phases, sleep
+from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.service import has_system
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
-from splitbrain.harness.running.execution import interventions
+from splitbrain.harness.running.execution import _distant_clients, interventions
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.after_load import AfterLoad, IfConnected
-from splitbrain.harness.running.execution.background import background
+from splitbrain.harness.running.execution.background import Spawn, background
 from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
 from splitbrain.harness.running.execution.interpreter import interpret
 from splitbrain.harness.running.execution.journal import Journal
@@ -175,9 +176,10 @@ class _Life:
             return await self._mark(op)
 
         async with background() as spawn:
+            client = self._clients(in_force, spawn)
             journal = Journal(self.recorder, now, hide, -3 - len(injectors), on_event)  # after the nemeses below
             checks = SelfChecks(self.experiment, self.cluster, journal, spawn, epoch)
-            probes = Probes(self.experiment, journal, spawn, self._client)
+            probes = Probes(self.experiment, journal, spawn, client)
             watchdog = Watchdog(self.cluster, in_force, now, restart=plan.watchdog, is_crash=checks.exits.is_crash)
             faults = {injector.nemesis.family: injector.perform for injector in injectors}
             spawn(self._flush_for_ever())
@@ -192,12 +194,13 @@ class _Life:
                 recorder=RedactingRecorder(self.recorder, hidden) if hidden.masks else self.recorder,
                 nodes=self.experiment.system.serving,
                 concurrency=plan.concurrency,
-                clients=self._client,
+                clients=client,
                 nemeses={HARNESS: mark, **faults, WATCHDOG: watchdog.perform},
                 now=now,
                 random=self.experiment.load_streams.stream("ops"),
                 timeout_ns=round(plan.timeout * 1e9),
                 on_event=on_event,
+                latest_ns=self._latest_ns if plan.arrivals == "fixed" else None,
             )
             if asking:
                 await asking
@@ -224,9 +227,20 @@ class _Life:
             _mark_of("end"),
         )
 
-    def _client(self, node: str) -> Any:
-        client = self.experiment.target.client(self.experiment.plan.workload.name, self.cluster, node)
-        return PayloadClient(client, node) if self.experiment.plan.value_size else client
+    def _latest_ns(self) -> int:
+        """Returns the time of the latest event. There is one, because the start of the load is recorded."""
+        return History(self.recorder.tail(len(self.recorder) - 1))[0].time
+
+    def _clients(self, in_force: InForce, spawn: Spawn) -> Callable[[str], Any]:
+        """Returns a function that creates a client for a node, in that node's region."""
+        experiment, plan = self.experiment, self.experiment.plan
+        views = _distant_clients.views(self.cluster, experiment.layout, experiment.system.serving, in_force, spawn)
+
+        def make(node: str) -> Any:
+            client = experiment.target.client(plan.workload.name, views[node], node)
+            return PayloadClient(client, node) if plan.value_size else client
+
+        return make
 
     async def _mark(self, op: Operation) -> Any:
         if op.f == REPLICAS:

@@ -8,6 +8,7 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.generators import Generator, any, clients, concat, time_limit
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.nemesis import Nemesis
+from splitbrain.harness.running.execution._arrivals import fixed_arrivals
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.extension import extended, has_coverage
 from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
@@ -17,6 +18,7 @@ from splitbrain.harness.running.execution.faults.timed_faults import faults_of
 from splitbrain.harness.running.execution.faults.timing import timing_of
 from splitbrain.harness.running.execution.live_checks import Recorded
 from splitbrain.harness.running.execution.traffic import InferredLeaders
+from splitbrain.harness.running.planning._fixed_load import fixed_rate
 from splitbrain.harness.running.planning.aiming import Aimed
 from splitbrain.harness.running.planning.experiment import Experiment
 
@@ -36,18 +38,27 @@ def load_of(
 
     `workload` replaces the generator of the experiment's workload.
     """
-    plan, streams = experiment.plan, experiment.streams
+    plan = experiment.plan
     faults = [_faults(experiment, injector) for injector in injectors]
-    operations = clients(workload or experiment.workload.generator())
-    for injector in injectors:
-        operations = timing_of(when_of(injector.nemesis, streams)).load(operations)
-    load = any(operations, *faults)
+    load = any(_requests(experiment, injectors, workload or experiment.workload.generator()), *faults)
     keys = getattr(experiment.workload, "keys_to_write", 0)
 
     def is_covered() -> bool:
         return has_coverage(History(recorded.history()), plan.families, keys)
 
     return extended(load, plan.time, plan.extend, is_covered, takes_turns=plan.await_recovery > 0)
+
+
+def _requests(experiment: Experiment, injectors: Sequence[FaultInjector], workload: Generator) -> Generator:
+    """Returns the clients' operations. The timing of a fault may pause them, unless their arrivals are fixed."""
+    plan = experiment.plan
+    if rate := fixed_rate(plan, experiment.workload):
+        nodes, streams = len(experiment.system.serving), experiment.load_streams
+        return fixed_arrivals(workload, rate=rate, concurrency=plan.concurrency, nodes=nodes, streams=streams)
+    operations = clients(workload)
+    for injector in injectors:
+        operations = timing_of(when_of(injector.nemesis, experiment.streams)).load(operations)
+    return operations
 
 
 def _faults(experiment: Experiment, injector: FaultInjector) -> Generator:

@@ -6,28 +6,65 @@ from collections.abc import Mapping
 from typing import Any
 
 from splitbrain.harness.contracts._layout import Layout
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults.description import installed_description
+from splitbrain.harness.contracts.system import System
 from splitbrain.harness.running.planning._regions import GROUPS
+from splitbrain.harness.running.planning.plan import PluginSpec
 
 _LISTS_OF_NODES = ("roles", "spare", "callers", "callees")
 
 
-def with_nodes(options: Mapping[str, Any], layout: Layout) -> dict[str, Any]:
-    """Returns the options of a nemesis with nodes in place of regions. Invalid values are left for it to reject."""
+def with_nodes(nemesis: PluginSpec, layout: Layout, system: System) -> PluginSpec:
+    """Returns a nemesis with nodes in place of regions. Invalid options are left for the nemesis to reject.
+
+    In `targets`, a region stands for its nodes that the nemesis may affect. Raises `UsageError` if it has none.
+    """
     if not layout:
-        return dict(options)
-    return {name: _option(name, value, layout) for name, value in options.items()}
+        return nemesis
+    options = _expanded(nemesis.name, nemesis.options, layout, system)
+    if isinstance(turns := options.get("turns"), list):
+        shared = {name: nemesis.options[name] for name in ("roles", "spare", "targets") if name in options}
+        options["turns"] = [
+            _expanded(nemesis.name, shared | turn, layout, system) if isinstance(turn, dict) else turn for turn in turns
+        ]
+    return nemesis.model_copy(update={"options": options})
 
 
-def _option(name: str, value: Any, layout: Layout) -> Any:
-    if name == "targets":
-        return _targets(value, layout)
-    if name in _LISTS_OF_NODES:
-        return _nodes(value, layout)
-    if name == "grudges":
-        return [_grudge(grudge, layout) for grudge in value] if isinstance(value, list) else _grudge(value, layout)
-    if name == "turns" and isinstance(value, list):
-        return [with_nodes(turn, layout) if isinstance(turn, Mapping) else turn for turn in value]
-    return value
+def _expanded(family: str, options: Mapping[str, Any], layout: Layout, system: System) -> dict[str, Any]:
+    expanded = dict(options)
+    for name in _LISTS_OF_NODES:
+        if name in options:
+            expanded[name] = _nodes(options[name], layout)
+    if "targets" in options:
+        expanded["targets"] = _targets(options["targets"], _exposed(family, expanded, layout, system))
+        if _has_empty_choice(expanded["targets"]) and not _has_empty_choice(options["targets"]):
+            raise UsageError(
+                f"{family}: targets: {options['targets']!r} names a region in which the nemesis may affect no node: "
+                "its nodes are spared, or have other roles"
+            )
+    if "grudges" in options:
+        exposed, grudges = _exposed(family, expanded, layout, system), options["grudges"]
+        is_list = isinstance(grudges, list)
+        expanded["grudges"] = [_grudge(grudge, exposed) for grudge in grudges] if is_list else _grudge(grudges, exposed)
+    return expanded
+
+
+def _exposed(family: str, options: Mapping[str, Any], layout: Layout, system: System) -> Layout:
+    """Returns the layout without the nodes that the system or the options `roles` and `spare` exempt from a fault."""
+    kinds = (family, *installed_description(family).like)
+    wanted = system.select(_as_list(options.get("roles") or system.names))
+    spared = system.select(_as_list(options.get("spare") or []))
+    exposed = {name for name in wanted if name not in spared and not any(map(system.node(name).is_spared, kinds))}
+    return Layout({region: [node for node in nodes if node in exposed] for region, nodes in layout.regions.items()})
+
+
+def _as_list(value: Any) -> list[Any]:
+    return value if isinstance(value, list) else [value]
+
+
+def _has_empty_choice(targets: Any) -> bool:
+    return isinstance(targets, list) and (not targets or [] in targets)
 
 
 def _nodes(value: Any, layout: Layout) -> Any:

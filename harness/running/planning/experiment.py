@@ -17,6 +17,7 @@ from typing import Any, cast
 
 from splitbrain.harness.clusters.two_versions import TwoVersions
 from splitbrain.harness.contracts import options, plugins
+from splitbrain.harness.contracts._layout import DelaysLinks, Layout, MeetsLayout
 from splitbrain.harness.contracts.checker import Budget, ReadsLogs
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, HasKinds
@@ -34,7 +35,17 @@ from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.versions import Upgrades
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
-from splitbrain.harness.running.planning import aiming, large_values, nemesis_packages, target_files, turns, unmasked
+from splitbrain.harness.running.planning import (
+    _fixed_load,
+    _region_names,
+    _regions,
+    aiming,
+    large_values,
+    nemesis_packages,
+    target_files,
+    turns,
+    unmasked,
+)
 from splitbrain.harness.running.planning.confidential import Confidential
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.planning.successor import successor_of
@@ -75,6 +86,11 @@ class Experiment:
     def system(self) -> System:
         """The roles of the plan's nodes."""
         return system_of(self.target, self.plan.node_names)
+
+    @property
+    def layout(self) -> Layout:
+        """The regions of the plan's nodes and of their clients."""
+        return _regions.layout_of(self.plan.regions, self.system, needs_round_trips=False)
 
     @property
     def confidential(self) -> Confidential:
@@ -125,6 +141,9 @@ def resolve(plan: Plan) -> Experiment:
     _check_cluster(plan, target)
     with _about("target"):
         system = system_of(target, plan.node_names)
+    layout = _layout(plan, system, found)
+    if layout and isinstance(target, MeetsLayout):
+        target.meet_layout(layout)
     with _about("nemeses"):
         plan = nemesis_packages.expand(plan, target, found, make)
     for field, fault in [*(("faults", id) for id in plan.faults), *(("fault_times", id) for id in plan.fault_times)]:
@@ -133,7 +152,7 @@ def resolve(plan: Plan) -> Experiment:
                 f"{field}: {fault} does not match any nemesis of this plan; its nemeses are {listed(plan.families)}"
             )
     with _about("workload"):
-        workload: Workload = make("workloads", plan.workload, concurrency=plan.concurrency)
+        plan, workload = _with_workload(plan, layout, system)
     if plan.workload.name not in target.workloads:
         with _about("workload", "target"):
             raise Unsupported(
@@ -147,8 +166,9 @@ def resolve(plan: Plan) -> Experiment:
         with _about("workload", "target"):
             target.meet(workload)
     with _about("nemeses", "target"):
-        made = [make("nemeses", part) for part in plan.nemeses]
-        parts = zip(made, plan.nemeses, strict=True)
+        placed = [_region_names.with_nodes(part, layout, system) for part in plan.nemeses]
+        made = [make("nemeses", part) for part in placed]
+        parts = zip(made, placed, strict=True)
         nemeses = [turns.configured(one, part, system, partial(make, "nemeses")) for one, part in parts]
         for nemesis in nemeses:
             if isinstance(nemesis, MeetsTarget):
@@ -163,12 +183,36 @@ def resolve(plan: Plan) -> Experiment:
 
     def cluster(run_id: str) -> Cluster:
         def with_nodes(nodes: Sequence[str]) -> Any:
-            return call(found, plan.cluster, nodes=nodes, streams=load, run_id=run_id)
+            created = call(found, plan.cluster, nodes=nodes, streams=load, run_id=run_id)
+            if isinstance(created, DelaysLinks) and (delays := layout.delays_ms()):
+                created.delay_links(delays)
+            return created
 
         nodes = plan.node_names
         return cast(Cluster, TwoVersions(with_nodes, nodes, successor) if successor else with_nodes(nodes))
 
     return Experiment(plan, target, workload, nemeses, claims, Streams(plan.seed), load, cluster, found)
+
+
+def _layout(plan: Plan, system: System, cluster: type[Cluster]) -> Layout:
+    """Checks and returns the plan's layout. On a real network, the regions are only labels."""
+    is_real = getattr(cluster, "has_real_network", False)
+    layout = _regions.layout_of(plan.regions, system, needs_round_trips=not is_real)
+    if layout.delays_ms() and not is_real and not issubclass(cluster, DelaysLinks):
+        with _about("cluster", "regions"):
+            raise Unsupported(f"cluster {plan.cluster.name} cannot delay the links between regions: use --cluster sim")
+    return layout
+
+
+def _with_workload(plan: Plan, layout: Layout, system: System) -> tuple[Plan, Workload]:
+    """Creates the workload. Fixed arrivals get the clients that they need, unless the plan sets their number."""
+    workload: Workload = make("workloads", plan.workload, concurrency=plan.concurrency)
+    rate = _fixed_load.fixed_rate(plan, workload)
+    if rate is None or "concurrency" in plan.model_fields_set:
+        return plan, workload
+    concurrency = _fixed_load.clients_needed(plan, rate, layout, len(system.serving))
+    workload = make("workloads", plan.workload, concurrency=concurrency)
+    return plan.model_copy(update={"concurrency": concurrency}), workload
 
 
 def _check_cluster(plan: Plan, target: Target) -> None:
@@ -386,6 +430,9 @@ def admit(experiment: Experiment) -> None:
     cluster, capabilities = experiment.plan.cluster.name, experiment.cluster_class.probe()
     if reason := capabilities.get("available"):
         raise Unsupported(f"cluster {cluster} cannot be used here: {reason}")
+    has_distances = issubclass(experiment.cluster_class, DelaysLinks) and experiment.layout.delays_ms()
+    if has_distances and (reason := capabilities.get("delay")):
+        raise Unsupported(f"cluster {cluster} cannot delay the links between regions here: {reason}")
     for nemesis in experiment.nemeses:
         for need in sorted(nemesis.needs):
             if reason := capabilities.get(need, "it does not support this fault"):

@@ -22,6 +22,8 @@ from splitbrain.harness.contracts.nemesis import ChecksNodes, MeetsTarget, TooFe
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.target import Target
+from splitbrain.harness.running.planning._region_names import with_nodes
+from splitbrain.harness.running.planning._regions import layout_of
 from splitbrain.harness.running.planning.aiming import aimed
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
@@ -64,13 +66,15 @@ def _possible(part: PluginSpec, plan: Plan, target: Target, cluster: type[Cluste
     capabilities = cluster.probe()
     claims = [claim for claim in target.claims if claim.speaks_for(plan.workload.name, ())]
     claimed = {family for claim in claims for family in covered(claim.nemeses)}
+    system = system_of(target, plan.node_names)
+    layout = layout_of(plan.regions, system, needs_round_trips=False)
     found = []
     for name in plugins.names("nemeses"):
         description = installed_description(name)
         if plan.nodes < description.nodes_min or (name not in claimed and (description.on_request or not plan.expect)):
             continue
-        made = make("nemeses", part.model_copy(update={"name": name}))
-        nemesis = aimed(made, system_of(target, plan.node_names), part.options)
+        member = with_nodes(part.model_copy(update={"name": name}), layout, system)
+        nemesis = aimed(make("nemeses", member), system, member.options)
         if any(capabilities.get(need, "unknown") for need in nemesis.needs) or not _applies(nemesis, target, plan):
             continue
         found.append(name)

@@ -44,6 +44,7 @@ impl Engine {
                 self.break_links(command, effect)
             }
             "shape" => self.break_links(command, Effect::Shape(shape(command)?)),
+            "distance" => self.set_distance(command),
             "mend" => self.mend(command),
             "dependencies" | "requests" | "disrupt" | "restore" | "intercept" | "intercepted" | "release" => {
                 let links = if command["links"].is_null() { vec![] } else { self.links(command)? };
@@ -212,6 +213,13 @@ impl Engine {
     fn break_links(&mut self, command: &Value, effect: Effect) -> Reply {
         let links = self.links(command)?;
         self.world.break_links(Self::fault(command)?, &links, effect);
+        Ok(json!({}))
+    }
+    fn set_distance(&mut self, command: &Value) -> Reply {
+        let mean_ns = shape(command)?.delay_ns;
+        for link in self.links(command)? {
+            self.world.links.set_distance(link, mean_ns);
+        }
         Ok(json!({}))
     }
     fn mend(&mut self, command: &Value) -> Reply {

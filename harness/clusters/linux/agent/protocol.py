@@ -32,7 +32,7 @@ from splitbrain.harness.contracts.service import Daemon
 from splitbrain.harness.contracts.system import Command, Exit, Finished
 
 METHODS: Mapping[str, tuple[str, ...]] = {
-    "network": ("cut", "reject", "shape", "dependencies", "disrupt", "mend"),
+    "network": ("cut", "reject", "shape", "dependencies", "disrupt", "mend", "set_distances"),
     "processes": ("kill", "signal", "replace", "start", "pause", "resume", "alive"),
     "clocks": ("skew", "drift", "offsets"),
     "limits": ("limit", "lift"),

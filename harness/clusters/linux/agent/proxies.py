@@ -26,6 +26,9 @@ class RemoteNetwork:
     async def shape(self, fault: str, nodes: Sequence[str], shape: Shape) -> Mapping[str, Evidence]:
         return await self._agent.evidence("network.shape", fault, nodes, shape)
 
+    async def set_distances(self, delays_ms: Mapping[str, Mapping[str, float]]) -> None:
+        await self._agent.call("network.set_distances", delays_ms)
+
     async def dependencies(self) -> Sequence[Dependency]:
         return [(caller, callee) for caller, callee in await self._agent.call("network.dependencies")]
 

@@ -22,7 +22,7 @@ from contextlib import suppress
 
 from splitbrain.harness.clusters.linux.delays import fragments, table
 from splitbrain.harness.clusters.linux.delays.queue import Queue
-from splitbrain.harness.clusters.linux.delays.schedule import Schedule
+from splitbrain.harness.clusters.linux.delays.schedule import MS_NS, Schedule
 
 _SEND_BUFFER_FORCE = 32
 _SEND_BYTES = 8 << 20
@@ -33,7 +33,7 @@ class Daemon:
 
     def __init__(self, name: str, owner: str, peers: Sequence[str]) -> None:
         """Creates the queue and the table. Raises OSError."""
-        self.schedule = Schedule()
+        self.schedule = Schedule(distances_ns=_distances_ns(peers))
         self.queue = Queue()
         self._copies = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
         self._copies.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, table.copy_priority(peers))
@@ -100,6 +100,12 @@ class Daemon:
             "reordered_packets": self.schedule.reordered,
             "overflowed_packets": self.schedule.overflowed + self.queue.overflowed() + self._unsent,
         }
+
+
+def _distances_ns(peers: Sequence[str]) -> dict[bytes, int]:
+    """Returns the delay of each peer in another region, by its packed address."""
+    distant = (peer.split("@") for peer in peers if "@" in peer)
+    return {socket.inet_aton(address): round(float(delay_ms) * MS_NS) for address, delay_ms in distant}
 
 
 def say(answer: object) -> None:

@@ -21,7 +21,10 @@ PACKETS_MAX = 20_000
 @dataclass(slots=True)
 class Schedule:
     """A queue of packets, ordered by departure time in monotonic nanoseconds. Packets on the same link keep their order
-    even under jitter, unless they are chosen for reordering. The packet counters never decrease."""
+    even under jitter, unless they are chosen for reordering. The packet counters never decrease.
+
+    `distances_ns` holds a further delay for some links, which `reshape` does not change.
+    """
 
     delay_ns: int = 0
     jitter_ns: int = 0
@@ -32,6 +35,7 @@ class Schedule:
     duplicated: int = 0
     reordered: int = 0
     overflowed: int = 0
+    distances_ns: Mapping[bytes, int] = field(default_factory=dict)
     _heap: list[tuple[int, int, bytes]] = field(default_factory=list)
     _entered: int = 0
     _latest: dict[bytes, int] = field(default_factory=dict)
@@ -69,7 +73,7 @@ class Schedule:
             self.overflowed += 1
             return
         draw = self.draw.random
-        due_ns = now_ns + self.delay_ns
+        due_ns = now_ns + self.delay_ns + self.distances_ns.get(link, 0)
         if self.jitter_ns:
             due_ns += round((2 * draw() - 1) * self.jitter_ns)
         if self.reorder and draw() < self.reorder:

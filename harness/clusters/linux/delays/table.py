@@ -49,6 +49,9 @@ _EARLY_COPY = COPY + 1
 Such a daemon sees packets first, and its copies then pass through any other daemon, so that the delays add up.
 """
 
+_LATE_COPY = COPY - 1
+"""The priority of the copies of a daemon that delays the links between regions. Such a daemon sees packets last."""
+
 CHAIN = "output"
 PRIORITY = -150
 
@@ -67,6 +70,8 @@ _BYPASS = 1
 
 def copy_priority(peers: Sequence[str]) -> int:
     """Returns the priority that marks the copies of the packets for `peers`."""
+    if any("@" in peer for peer in peers):
+        return _LATE_COPY
     return _EARLY_COPY if any(":" in peer for peer in peers) else COPY
 
 
@@ -74,7 +79,8 @@ def queue_to(name: str, owner: str, peers: Sequence[str], queue: int) -> socket.
     """Creates a table that sends packets for `peers` to the queue numbered `queue`. Returns the netlink socket that
     owns the table. Closing the socket removes the table. Raises OSError.
 
-    A peer is an address, or `ADDRESS:FIRST-LAST` to select only the TCP packets from a range of local ports.
+    A peer is an address, or `ADDRESS:FIRST-LAST` to select only the TCP packets from a range of local ports. The peer
+    `ADDRESS@MS` is in another region: its packets are always delayed by that many milliseconds.
     """
     netlink = opened()
     family = socket.AF_INET
@@ -96,11 +102,12 @@ def queue_to(name: str, owner: str, peers: Sequence[str], queue: int) -> socket.
 
 def _rule(peer: str, owner: str, queue: int) -> bytes:
     target = struct.pack("=HHHxx", queue, 1, _BYPASS)
-    address, _, ports = peer.partition(":")
+    address, _, ports = peer.partition("@")[0].partition(":")
+    copies = range(_LATE_COPY, copy_priority([peer]) + 1)  # those of this daemon, and of the daemons that follow it
     expressions = nested(
         4,
         _expression("meta", number(1, _REGISTER) + number(2, _META_PRIORITY)),
-        *(_expression("cmp", _compare(_DIFFERENT, struct.pack("=I", own))) for own in {COPY, copy_priority([peer])}),
+        *(_expression("cmp", _compare(_DIFFERENT, struct.pack("=I", own))) for own in copies),
         _expression(
             "payload", number(1, _REGISTER) + number(2, _NETWORK_HEADER) + number(3, _DESTINATION) + number(4, 4)
         ),

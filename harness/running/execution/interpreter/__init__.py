@@ -12,6 +12,7 @@ Failures are handled as follows:
   background.
 - If a client cannot be opened, the operation fails with `{"type": "no-client", ...}`, because nothing was sent. The
   next operation tries again.
+- A request that the generator reports as unserved (`harness.contracts._arrivals`) fails without reaching a worker.
 - A client that raises `Unsupported` ends the run, because the client needs a capability that the cluster lacks.
 - Timeouts apply even if a client ignores cancellation: the worker is replaced, and its late response is discarded.
 - A client that returns an invalid completion causes a `HarnessError`, not a verdict on the target.
@@ -60,6 +61,7 @@ async def interpret(
     processes: Sequence[int] | None = None,
     on_event: Callable[[Operation], None] | None = None,
     tally: Tally | None = None,
+    latest_ns: Callable[[], int] | None = None,
 ) -> Tally:
     """Executes `generator` until it is exhausted and every operation is complete.
 
@@ -75,6 +77,8 @@ async def interpret(
       `Tally.processes`.
     - `on_event`: a callback that receives each recorded event. The callback must return quickly.
     - `tally`: the counters to update and return. Pass a `Tally` to be able to read the counters after an exception.
+    - `latest_ns`: returns the time of the latest event in the history. If given, an operation that has a `time` is
+      recorded at that time even if it starts late, but never before the latest event.
 
     Raises `HarnessError` if a client returns an invalid completion, the generator violates its protocol, or the history
     cannot be written (`RecordingError`). On every exit, including cancellation, clients are closed and open operations
@@ -98,6 +102,7 @@ async def interpret(
         close_timeout_ns=close_timeout_ns,
         on_event=on_event,
         tally=tally,
+        latest_ns=latest_ns,
     )
     await scheduler.run()
     return tally

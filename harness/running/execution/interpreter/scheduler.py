@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from random import Random
 from typing import Any, Protocol
 
+from splitbrain.harness.contracts._arrivals import SPARE_PROCESS, is_unserved
 from splitbrain.harness.contracts.client import Client, SyncClient
 from splitbrain.harness.contracts.errors import HarnessError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators.context import NEVER, Context, Crew, pick
@@ -65,12 +66,15 @@ class Scheduler:
         close_timeout_ns: int,
         on_event: Callable[[Operation], None] | None,
         tally: Tally,
+        latest_ns: Callable[[], int] | None = None,
     ) -> None:
         self.loop = asyncio.get_running_loop()
         self._generator = generator
         self._ctx = Context.of(crew, random, now())
         self._journal = journal
         self._now = now
+        self._latest_ns = latest_ns
+        self._nodes = nodes
         self._on_event = on_event
         self._tally = tally
         self._bits = tuple(1 << thread for thread in range(len(crew.processes)))
@@ -119,6 +123,8 @@ class Scheduler:
                 self._generator = NOTHING if following is None else following
                 if op.type is _INVOKE:
                     self._begin(op)
+                elif is_unserved(op.error):
+                    self._turn_away(op)
                 else:
                     _log.info("%s", op.value)
                 burst += 1
@@ -142,7 +148,7 @@ class Scheduler:
     def _begin(self, op: Operation) -> None:
         """Records an invocation, and passes the operation to a worker."""
         ctx, crew = self._ctx, self._ctx.crew
-        f, key, value, process, *_ = op
+        process = op.process
         if process is None and ctx.free:
             process = crew.processes[pick(ctx.free, ctx.random)]
         if process is None or not ctx.is_free(process):
@@ -151,21 +157,41 @@ class Scheduler:
             )
         thread = crew.thread(process)
         worker = self._workers[thread]
-        time = ctx.time = self._now()
-        try:
-            index = self._journal.invoke(time, process, f, key, value, worker.node)
-        except (TypeError, ValueError, OverflowError) as error:
-            raise HarnessError(f"the generator returned {op}, which cannot be recorded: {error}") from error
-        except OSError as error:
-            raise RecordingError(f"the history could not be written: {error}") from error
-        op = _new(Operation, (f, key, value, process, _INVOKE, time, worker.node, None, index))
+        ctx.time = self._now()
+        op = self._record_invocation(op, process, worker.node)
         ctx.free ^= self._bits[thread]
-        worker.deadlines.start(worker, time)
+        worker.deadlines.start(worker, ctx.time)
         worker.begin(op)
         if self._on_event is not None:
             self._show(op)
         self._tally.events[_INVOKE] += 1
         self._generator = self._generator.update(ctx, op)
+
+    def _turn_away(self, op: Operation) -> None:
+        """Records a request that found no free client. The generator gets no event, because no thread takes part."""
+        position = self._ctx.thread(op.process or 0) % len(self._nodes)
+        invocation = self._record_invocation(op, SPARE_PROCESS + position, self._nodes[position])
+        try:
+            index = self._journal.complete(invocation.index, invocation.time, op.type, op.value, op.error)
+        except OSError as error:
+            raise RecordingError(f"the history could not be written: {error}") from error
+        for event in invocation, invocation._replace(type=op.type, error=op.error, index=index):
+            self._tally.events[event.type] += 1
+            if self._on_event is not None:
+                self._show(event)
+
+    def _record_invocation(self, op: Operation, process: int, node: str | None) -> Operation:
+        f, key, value, _, _, planned_ns, _, _, _ = op
+        time = self._ctx.time
+        if self._latest_ns is not None and 0 <= planned_ns < time:
+            time = max(planned_ns, self._latest_ns())
+        try:
+            index = self._journal.invoke(time, process, f, key, value, node)
+        except (TypeError, ValueError, OverflowError) as error:
+            raise HarnessError(f"the generator returned {op}, which cannot be recorded: {error}") from error
+        except OSError as error:
+            raise RecordingError(f"the history could not be written: {error}") from error
+        return _new(Operation, (f, key, value, process, _INVOKE, time, node, None, index))
 
     def _take(self, event: Operation) -> None:
         """Updates the context and the generator with a completion that has already been recorded."""

@@ -41,6 +41,8 @@ pub enum Latency {
 
 pub struct Links {
     latency: Latency,
+    /// The latency that each link between regions has in addition to `latency`.
+    distances: BTreeMap<Link, u64>,
     seed: u64,
     /// The random number stream of each link, so that traffic on one link does not affect the others.
     streams: BTreeMap<Link, Random>,
@@ -71,8 +73,16 @@ pub(super) struct Transit {
 
 impl Links {
     pub fn new(latency: Latency, mut random: Random) -> Self {
-        let (streams, faults, busy_until, outages) = Default::default();
-        Links { latency, seed: random.next(), streams, faults, busy_until, outages, messages: 0, bytes: 0 }
+        let (distances, streams, faults, busy_until, outages) = Default::default();
+        Links { latency, distances, seed: random.next(), streams, faults, busy_until, outages, messages: 0, bytes: 0 }
+    }
+    /// Gives `link` the mean latency `mean_ns`, unless the usual latency is longer. Faults add to this latency.
+    pub fn set_distance(&mut self, link: Link, mean_ns: u64) {
+        let usual_ns = match self.latency {
+            Latency::Within(least, most) => (least + most) / 2,
+            Latency::Exponential(mean) => mean,
+        };
+        self.distances.insert(link, mean_ns.saturating_sub(usual_ns));
     }
     pub fn reseed(&mut self, seed: u64) {
         self.seed = seed;
@@ -145,6 +155,7 @@ impl Links {
             self.busy_until.insert(link, end);
             queued = end - now;
         }
+        let distance = self.distances.get(&link).copied().unwrap_or(0);
         let (distribution, random) = (self.latency, self.random(link));
         let usual = match distribution {
             Latency::Within(least, most) => random.within((least, most)),
@@ -157,6 +168,6 @@ impl Links {
             lost += retry;
             retry *= 2;
         }
-        Transit { queued, lost, latency }
+        Transit { queued, lost, latency: distance + latency }
     }
 }
