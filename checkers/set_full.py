@@ -8,8 +8,8 @@ The operations are those of `set-final`, with reads throughout the run:
 
 An element is *known* once its add is acknowledged or a read returns it. Consider the last read that lacks an element.
 If that read was invoked after the element became known, the element is either *stale* or *lost*. The element is stale
-if it appears in a concurrent or later read, and lost otherwise. An element that was read and is not lost is *stable*.
-The remaining elements are *never read*.
+if it appears in a read that was invoked later, and lost otherwise, as in Jepsen. An element that was read and is not
+lost is *stable*. The remaining elements are *never read*.
 """
 
 from __future__ import annotations

@@ -136,6 +136,7 @@ MOVED = {
     "harness.running.plain_plan": "released",
     "harness.running.plan": "harness.running.planning.plan",
     "harness.running.plan_file": "harness.running.planning.plan_file",
+    "harness.running.python_api": "harness.batch._python_api",
     "harness.running.reference": "harness.reference",
     "harness.running.registries": "harness.downloads",
     "harness.running.repeat": "harness.running.planning.command_line",
@@ -191,6 +192,7 @@ parent package.
 """
 
 RENAMED: dict[str, dict[str, str]] = {
+    "harness.running.planning.stored_tests": {"MaelstromSet": "released:MaelstromSet"},
     "harness.batch.shrink.tries": {"failed": "released:failed_faults"},
     "targets.compose.fields": {
         "host_path": "targets.compose.normalizing:host_path",

@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass
 from importlib import metadata
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -18,12 +19,14 @@ from rich import markup
 from rich.console import Console
 
 from splitbrain.harness.cli.show import console as console
+from splitbrain.harness.contracts.checker import Budget, Checker, Result
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Evidence
 from splitbrain.harness.contracts.faults.description import implied
 from splitbrain.harness.contracts.faults.effect_check import why_no_effect
 from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, node
+from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.running.execution.faults.schedule import FAILOVER, HANDOVER, ROTATION, schedule, when_of
@@ -32,6 +35,7 @@ from splitbrain.harness.running.planning.plan import CONCURRENCY_MAX as CONCURRE
 from splitbrain.harness.running.planning.plan import NODES_MAX as NODES_MAX
 from splitbrain.harness.running.planning.plan import CheckBudget, Plan, PluginSpec
 from splitbrain.harness.running.planning.plan import name_and_options as name_and_options
+from splitbrain.harness.running.planning.stored_tests import Translating
 
 INT64_MAX = (1 << 63) - 1
 AXIOMATIC = ("read-committed", "read-atomic", "causal-cerone")
@@ -183,3 +187,15 @@ def failed_faults(plan: Plan) -> list[str] | None:
 
     result = try_plan(plan)
     return result.injected if result.failed else None
+
+
+@dataclass(frozen=True, slots=True)
+class MaelstromSet:
+    """The `set-full` checker for Maelstrom's operations. That checker now has Maelstrom's rule for the last read."""
+
+    full: Checker
+    final: Checker
+    always: bool
+
+    def check(self, history: History, *, budget: Budget) -> Result:
+        return Translating(self.full).check(history, budget=budget)

@@ -23,8 +23,8 @@ def test_a_lost_element() -> None:
     anomaly = only(result)
     assert (anomaly.type, anomaly.ops) == ("lost", (0, 1, 4, 5))
     assert anomaly.message == (
-        "Process 2 invoked a read at 5 ms that missed 7, 3 ms after its add by process 0 was acknowledged, and no read "
-        "saw it since."
+        "Process 2 invoked a read at 5 ms that missed 7, 3 ms after its add by process 0 was acknowledged, and no "
+        "later read saw it."
     )
     assert result.stats["lost_latency_ms"] == {"0": 1.0, "0.5": 1.0, "0.95": 1.0, "0.99": 1.0, "1": 1.0}
 
@@ -33,7 +33,7 @@ def test_an_element_seen_by_one_and_missed_by_a_later_read_is_lost_even_if_its_a
     crashed = "0 invoke add 7\n0 info add 7\n"
     result = judged(SetFull(), crashed + done(1, "read", "", "[7]") + done(2, "read", "", "[]"))
     assert only(result).message == (
-        "Process 2 invoked a read at 5 ms that missed 7, 1 ms after process 1 had read it, and no read saw it since."
+        "Process 2 invoked a read at 5 ms that missed 7, 1 ms after process 1 had read it, and no later read saw it."
     )
     alone = judged(SetFull(), crashed + done(2, "read", "", "[]"))
     assert (alone.verdict, alone.stats["never_read"]) == (Verdict.INCONCLUSIVE, 1)
@@ -56,9 +56,16 @@ def test_a_stale_read_is_a_violation_only_on_request() -> None:
     assert (strict.verdict, only(strict).type) == (Verdict.FAIL, "stale-read")
 
 
-def test_a_read_that_may_have_come_later_excuses_one_that_missed_it() -> None:
-    text = ADD + "1 invoke read\n" + done(2, "read", "", "[]") + "1 ok read [7]\n"
-    assert judged(SetFull(), text).stats["lost"] == 0
+def test_only_a_read_that_was_invoked_later_excuses_one_that_missed_an_element() -> None:
+    earlier = ADD + "1 invoke read\n" + done(2, "read", "", "[]") + "1 ok read [7]\n"
+    assert judged(SetFull(), earlier).stats["lost"] == 1
+    later = ADD + "1 invoke read\n" + done(2, "read", "", "[7]") + "1 ok read []\n"
+    assert judged(SetFull(), later).stats["lost"] == 0
+
+
+def test_overlapping_last_reads_that_each_lack_an_element_fail() -> None:
+    text = ADD + done(1, "add", "8") + "0 invoke read\n" + done(1, "read", "", "[8]") + "0 ok read [7]\n"
+    assert only(judged(SetFull(), text)).type == "lost"
 
 
 def test_duplicates_are_counted_for_real() -> None:

@@ -118,7 +118,7 @@ fn is_behind(table: &crate::common::table::Table, read: &Draft) -> bool {
 fn all_reads_agree_with_the_definition() {
     let mut random = Random(2);
     let mut seen = [0; 6];
-    for case in 0..scaled_by(25, 200_000) {
+    for case in 0..scaled_by(25, 300_000) {
         let (drafts, clean) = random_set(&mut random);
         let table = table(&drafts, None);
         let report = check_set_full(&table, true).expect("it is a set");
@@ -135,14 +135,14 @@ fn all_reads_agree_with_the_definition() {
             let present: Vec<&&Draft> = reads.iter().filter(|read| holds(read, e) > 0).collect();
             let first_seen = present.iter().map(|read| read.ret).min().unwrap_or(NEVER);
             let known = acknowledged(&drafts, e).min(first_seen);
-            let missed = reads.iter().filter(|read| holds(read, e) == 0).map(|read| read.call).max();
-            let missed = missed.filter(|&call| call > known);
-            match missed {
-                Some(call) if present.iter().all(|read| read.ret < call) => {
+            let invoked = |read: &Draft| (read.call, row(&table, read));
+            let missed = reads.iter().filter(|read| holds(read, e) == 0).map(|read| invoked(read)).max();
+            match missed.filter(|&(call, _)| call > known) {
+                Some(absence) if present.iter().all(|read| invoked(read) < absence) => {
                     lost.push(present.iter().map(|read| read.call - known).max().unwrap_or(0).max(0));
                 }
                 _ if present.is_empty() => never += 1,
-                Some(call) => {
+                Some((call, _)) => {
                     stable.push(call - known);
                     stale.push(call - known);
                 }

@@ -23,7 +23,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.suggestions import did_you_mean
 from splitbrain.harness.running.planning.experiment import make
 from splitbrain.harness.running.planning.plan import PluginSpec
-from splitbrain.harness.running.planning.stored_tests import WORKLOADS, MaelstromSet, Translating
+from splitbrain.harness.running.planning.stored_tests import WORKLOADS, Translating
 
 ALIASES: Mapping[str, str] = {
     "fifo-queue": "queue",
@@ -56,7 +56,7 @@ _LINEARIZABLE = "linearizable"
 _IMPLIED: Mapping[str, Mapping[str, Any]] = {"g-counter": {"exact": True}, "pn-counter": {"exact": True}}
 """For each Maelstrom workload, the checker options that reproduce Maelstrom's verdicts."""
 
-_TRANSLATED = ("echo", "set-final")
+_TRANSLATED = ("echo", "set-final", "set-full")
 _REGISTERS = ("register", "cas-register")
 
 
@@ -73,8 +73,6 @@ def checker_for(model: str | object, level: str | None, options: Mapping[str, An
         if level is not None and "level" in options:
             raise UsageError(f"{name}: the level is given twice, as {level!r} and as {options['level']!r}")
         checker = _made(name, options if level is None else {**options, "level": level})
-        if name == "set-full":
-            return MaelstromSet(checker, _made("set-final", {}), always=spelled in WORKLOADS)
         return Translating(checker) if name in _TRANSLATED else checker
     if name in LEVELS and name != _LINEARIZABLE and level is None:
         return _made(name, options)

@@ -15,8 +15,6 @@ from splitbrain.harness import _core
 from splitbrain.harness.contracts.checker import Budget, Checker, Result
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.contracts.verdict import Verdict
 
 WORKLOADS: Mapping[str, str] = {
     "echo": "echo",
@@ -68,35 +66,3 @@ class Translating:
         """Translates the history and checks it. The translation preserves the indices of the events."""
         core = history.core.translated()
         return self.checker.check(history if core is None else History(core), budget=budget)
-
-
-@dataclass(frozen=True, slots=True)
-class MaelstromSet:
-    """The `set-full` checker, extended with Maelstrom's rule for the last read.
-
-    The rule requires the read that was invoked last to contain every acknowledged element. `set-full` alone accepts a
-    missing element if a concurrent read contains the element, and Maelstrom's final reads are concurrent. The rule
-    applies to broadcast histories. If `always` is true, the rule applies to all histories.
-    """
-
-    full: Checker
-    final: Checker
-    always: bool
-
-    def check(self, history: History, *, budget: Budget) -> Result:
-        """Runs `set-full`, and then checks the last read.
-
-        Returns the first failure, or else the result of `set-full`.
-        """
-        result = Translating(self.full).check(history, budget=budget)
-        codes, functions = history.core.codes("f")
-        if result.verdict is Verdict.FAIL or "read" not in functions or not (self.always or "broadcast" in functions):
-            return result
-        read, called = functions.index("read"), memoryview(codes)
-        types, processes, invocations = history.types(), history.column("process"), history.column("invocation")
-        clients = [row for row in range(len(history)) if processes[row] >= 0]
-        reads = [(invocations[row], row) for row in clients if called[row] == read and types[row] == Type.OK.value]
-        last = max(reads, default=())
-        selection = history.select(row for row in clients if called[row] != read or row in last)
-        final = Translating(self.final).check(selection, budget=budget)
-        return final if final.verdict is Verdict.FAIL else result

@@ -4,8 +4,8 @@
 //! An element becomes *known* when its add is acknowledged or a read returns it, whichever happens first. Let A be the
 //! most recently invoked read that lacks the element. There are three cases:
 //!
-//! - The element is *lost* if it was known before A was invoked, and every read that contains it certainly came before
-//!   A.
+//! - The element is *lost* if it was known before A was invoked, and every read that contains it was invoked before A.
+//!   A read that merely overlaps A is no evidence of a recovery, because A may have taken effect last.
 //! - The element is *stable* if some read contains it and it is not lost. A stable element is also *stale* if it was
 //!   known before A was invoked. Its delay runs from the time when it became known to the invocation of A.
 //! - Otherwise, the element is *never read*: no read saw it, and no read was required to see it.
@@ -13,13 +13,14 @@
 //! Testing every element against every read would take quadratic time. Instead, the checker processes reads from last
 //! to first. It tracks an element until it reaches a read that lacks the element. That read is A. Every tracked element
 //! appears in the read that was just processed, so the total cost is linear in the size of the reads.
+use std::cmp::Reverse;
+
 use super::confirm;
 use super::elements::{times_in, unexpected, Element, Elements, NO_INDEX};
 use super::object::{each_key, short, Object, Op};
 use super::report::Report;
 use crate::events::{between, milliseconds, Events, Malformed};
 use crate::model::NEVER;
-use crate::sorting::sort_by_integer;
 
 /// Checks a set that is read throughout the run. If `linearizable` is true, a stale read is a violation too.
 pub fn check_set_full(events: &impl Events, linearizable: bool) -> Result<Report, Malformed> {
@@ -40,7 +41,6 @@ struct Seen {
     /// The earliest-returning read that contains the element.
     first_in: u32,
     first_ret: i64,
-    last_ret: i64,
     last_call: i64,
 }
 
@@ -52,7 +52,6 @@ const UNSEEN: Seen = Seen {
     unexpected_in: NO_INDEX,
     first_in: NO_INDEX,
     first_ret: NEVER,
-    last_ret: i64::MIN,
     last_call: i64::MIN,
 };
 
@@ -69,7 +68,6 @@ impl Seen {
         if read.ret < self.first_ret {
             (self.first_in, self.first_ret) = (place, read.ret);
         }
-        self.last_ret = self.last_ret.max(read.ret);
         self.last_call = self.last_call.max(read.call);
     }
 
@@ -80,7 +78,7 @@ impl Seen {
 
 fn check<E: Events>(object: &Object<'_, E>, linearizable: bool) -> Result<Report, Malformed> {
     let (mut elements, mut reads) = Elements::read(object)?;
-    sort_by_integer(&mut reads, |read| !read.call);
+    reads.sort_unstable_by_key(|read| Reverse((read.call, read.row)));
     let seen = look(object, &mut elements, &reads)?;
     let (texts, known) = elements.into_parts();
     let mut report = Report::default();
@@ -151,10 +149,11 @@ impl<E: Events> Case<'_, '_, E> {
         report.count("acknowledged", usize::from(element.acknowledged != NEVER));
         let known = seen.known(element);
         let missed = self.reads.get(seen.absent_in as usize).filter(|read| read.call > known);
+        let is_absent_at_the_end = seen.absent_in == 0;
         match missed {
-            Some(read) if seen.last_ret < read.call => {
+            Some(read) if is_absent_at_the_end => {
                 report.sample("lost_latency_ms", [between(self.object.events, known, seen.last_call)]);
-                report.find("lost", self.text, || self.missed_by(read, "and no read saw it since"));
+                report.find("lost", self.text, || self.missed_by(read, "and no later read saw it"));
             }
             _ if seen.first_in == NO_INDEX => report.count("never_read", 1),
             None => {

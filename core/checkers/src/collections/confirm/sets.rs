@@ -29,8 +29,9 @@ pub fn set_final<E: Events>(object: &Object<'_, E>, report: &mut Report, mark: O
 pub fn set_full<E: Events>(object: &Object<'_, E>, report: &mut Report) {
     confirm(object, report, mentioned_values, |claim| match claim.kind {
         "lost" | "stale-read" => {
-            let later =
-                |read: &Operation<'_>| claim.of(claim.about).iter().any(|op| holds(claim, op) && op.ret >= read.call);
+            let later = |read: &Operation<'_>| {
+                claim.of(claim.about).iter().any(|op| holds(claim, op) && (op.call, op.row) > (read.call, read.row))
+            };
             let known_before = |known: &Operation<'_>, read: &Operation<'_>| {
                 is_missed(claim, known, read) || holds(claim, known) && lacks(claim, read) && known.ret < read.call
             };
