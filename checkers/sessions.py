@@ -7,9 +7,8 @@ A session consists of the operations of one process, up to the first indetermina
 constrains real time, so a store can satisfy them all and still return old values. A compare-and-set counts as a read
 and a write.
 
-Every model except sequential consistency is decided exactly. Deciding sequential consistency is NP-complete. For that
-model, a history fails if its reads imply contradictory orders. The history passes if the checker finds a valid total
-order. Otherwise the result is inconclusive.
+Every model is decided exactly. Deciding sequential consistency is NP-complete, so that search can exhaust its budget,
+and the result is then inconclusive.
 """
 
 from __future__ import annotations

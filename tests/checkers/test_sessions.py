@@ -112,6 +112,18 @@ def test_a_value_from_nowhere_breaks_every_promise() -> None:
     )
 
 
+def test_an_order_of_writes_against_the_recorded_one_is_found() -> None:
+    deeds: list[Deed] = [
+        (0, "w", "x", 1),
+        (1, "w", "y", 2),
+        (2, "w", "x", 3),
+        (2, "r", "y", 2),
+        (3, "w", "y", 4),
+        (3, "r", "x", 1),
+    ]
+    assert check(deeds, sessions.sequential).verdict is Verdict.PASS
+
+
 def test_values_written_twice_are_undecided() -> None:
     result = check([(0, "w", "x", 1), (1, "w", "x", 1), (2, "r", "x", 1)], sessions.causal)
     assert result.verdict is Verdict.INCONCLUSIVE

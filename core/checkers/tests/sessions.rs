@@ -226,7 +226,7 @@ fn limits() -> Limits {
 
 fn differ(guarantee: Guarantee, seed: u64, cases: usize) {
     let mut random = Random(seed);
-    let (mut violated, mut unknown) = (0, 0);
+    let mut violated = 0;
     for case in 0..cases {
         let history = random_history(&mut random);
         let expected = holds(&history, guarantee);
@@ -241,12 +241,10 @@ fn differ(guarantee: Guarantee, seed: u64, cases: usize) {
                 }
                 violated += 1;
             }
-            Outcome::Unknown => unknown += 1,
             Outcome::OutOfBudget => panic!("case {case}"),
         }
     }
     assert!(violated > cases / 50, "{violated} violations");
-    assert!(unknown < cases / 100, "{unknown} unknown");
 }
 
 #[test]

@@ -113,7 +113,6 @@ fn answer(rows: &Timeline<'_>, registers: &[Register<'_, Timeline<'_>>], wanted:
     }
     match judge(&history, wanted, limits) {
         Outcome::Holds => answer.verdict = "holds",
-        Outcome::Unknown => answer.text = "found neither a violation nor a valid order of all operations".to_owned(),
         Outcome::OutOfBudget => answer.text = format!("out of time or memory{}", budget.cap_text()),
         Outcome::Violated(reason) => {
             let events = match prove(&history, wanted, &reason, limits) {

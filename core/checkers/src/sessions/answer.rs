@@ -16,13 +16,12 @@ pub enum Guarantee {
 pub enum Outcome {
     Holds,
     Violated(Reason),
-    /// The guarantee was neither proved nor refuted, which can happen for sequential consistency.
-    Unknown,
     OutOfBudget,
 }
 
 /// The evidence for a violation: a cycle of events in which each event must precede the next. If the cycle follows from
-/// the reads of one session, `reader` is that session.
+/// the reads of one session, `reader` is that session. If a search had to refute several orders of writes, the cycle
+/// is the last one found, and may not prove the violation alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reason {
     pub cycle: Vec<u32>,

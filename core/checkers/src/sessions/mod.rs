@@ -13,8 +13,7 @@
 //! - *Causal memory*: each session sees all writes in an order consistent with causality (Ahamad et al., 1995). It is
 //!   decided by the patterns of Bouajjani, Enea, Guerraoui and Hamza, "On verifying causal consistency" (POPL 2017).
 //! - *Sequential*: all sessions see the same order. This is NP-complete even with distinct values (Gibbons and Korach,
-//!   1997). A cycle of required orderings proves a violation, and a valid order proves that the model holds. Sometimes
-//!   neither is found.
+//!   1997). A search over the order of writes decides it, unless the budget runs out.
 mod answer;
 mod dispatch;
 mod guarantees;

@@ -1,5 +1,8 @@
-//! Checks sequential consistency. A cycle of required orderings proves a violation, and a valid order of all events
-//! proves that the guarantee holds. If neither is found, the result is unknown.
+//! Decides sequential consistency by a search over the order of writes.
+//!
+//! The reads imply some orderings, and a cycle among them proves a violation. Without a cycle, a greedy pass tries to
+//! place all events. It can get stuck only at two writes of one key whose order is still open. The search then assumes
+//! one order of the two, and the other if that leads to a cycle. Most histories need no assumption.
 use super::answer::{Outcome, Reason};
 use super::history::{SessionHistory, NONE};
 use super::order::{Clocks, Order};
@@ -7,13 +10,63 @@ use super::views::saturate;
 use crate::limits::Limits;
 use std::time::Instant;
 
+/// The assumption that one write precedes another write of the same key.
+#[derive(Clone, Copy)]
+struct Assumption {
+    earlier: u32,
+    later: u32,
+    /// Whether the opposite order has been refuted.
+    is_forced: bool,
+}
+
 pub fn judge(history: &SessionHistory, limits: Limits) -> Outcome {
     let writes = history.writes();
     let reads: Vec<u32> =
         (0..history.events.len() as u32).filter(|&e| history.events[e as usize].saw.is_some()).collect();
+    let mut assumptions: Vec<Assumption> = Vec::new();
     let mut order = Order::new(history).with_reads();
     loop {
-        match saturate(history, &mut order, &reads, &writes, limits) {
+        match add_implied(history, &mut order, &reads, &writes, limits) {
+            Outcome::Holds => {
+                let Some(assumption) = place_greedily(history, &order) else { return Outcome::Holds };
+                order.before[assumption.later as usize].push(assumption.earlier);
+                assumptions.push(assumption);
+            }
+            Outcome::Violated(reason) => {
+                if !reverse_last_open(&mut assumptions) {
+                    return Outcome::Violated(reason);
+                }
+                order = Order::new(history).with_reads();
+                for assumption in &assumptions {
+                    order.before[assumption.later as usize].push(assumption.earlier);
+                }
+            }
+            Outcome::OutOfBudget => return Outcome::OutOfBudget,
+        }
+    }
+}
+
+/// Reverses the last assumption whose opposite is untried, and drops those after it. Returns false if there is none.
+fn reverse_last_open(assumptions: &mut Vec<Assumption>) -> bool {
+    while let Some(refuted) = assumptions.pop() {
+        if !refuted.is_forced {
+            assumptions.push(Assumption { earlier: refuted.later, later: refuted.earlier, is_forced: true });
+            return true;
+        }
+    }
+    false
+}
+
+/// Adds every ordering that the reads imply. Returns `Holds` if these form no cycle.
+fn add_implied(
+    history: &SessionHistory,
+    order: &mut Order<'_>,
+    reads: &[u32],
+    writes: &[Vec<Vec<u32>>],
+    limits: Limits,
+) -> Outcome {
+    loop {
+        match saturate(history, order, reads, writes, limits) {
             Outcome::Holds => {}
             other => return other,
         }
@@ -21,8 +74,8 @@ pub fn judge(history: &SessionHistory, limits: Limits) -> Outcome {
             Ok(clocks) => clocks,
             Err(cycle) => return Outcome::Violated(Reason { cycle, reader: None }),
         };
-        if !add_overwrites(history, &mut order, &reads, &writes, &clocks) {
-            return if is_ordered(history, &order) { Outcome::Holds } else { Outcome::Unknown };
+        if !add_overwrites(history, order, reads, writes, &clocks) {
+            return Outcome::Holds;
         }
         if Instant::now() > limits.deadline {
             return Outcome::OutOfBudget;
@@ -57,9 +110,12 @@ fn add_overwrites(
     is_new
 }
 
-/// Returns whether a greedy search finds a valid order of all events. At each step, the search takes the earliest
-/// recorded event that can come next. A write must wait until all reads of the key's current value have been placed.
-fn is_ordered(history: &SessionHistory, order: &Order<'_>) -> bool {
+/// Tries to place all events in a valid order. Each step takes the earliest recorded event that can come next. A write
+/// must wait until all reads of the key's current value have been placed.
+///
+/// Returns `None` if all events were placed. Otherwise, a write waits for the readers of an earlier choice, and the
+/// result is the assumption that this write comes first.
+fn place_greedily(history: &SessionHistory, order: &Order<'_>) -> Option<Assumption> {
     let size = history.events.len();
     let mut after: Vec<Vec<u32>> = vec![Vec::new(); size];
     let mut waiting = vec![0u32; size];
@@ -84,7 +140,6 @@ fn is_ordered(history: &SessionHistory, order: &Order<'_>) -> bool {
         .filter(|&(index, _)| waiting[index as usize] == 0)
         .map(|(index, event)| (event.id, index))
         .collect();
-    let mut done = 0;
     loop {
         let unread = |key: u32, current: &[u32], readers: &[u32], initial: &[u32]| match current[key as usize] {
             NONE => initial[key as usize],
@@ -113,7 +168,9 @@ fn is_ordered(history: &SessionHistory, order: &Order<'_>) -> bool {
                 ready.insert((history.events[next as usize].id, next));
             }
         }
-        done += 1;
     }
-    done == size
+    // The order has no cycle, so some event is ready unless all are placed. A ready read always fits.
+    let &(_, blocked) = ready.first()?;
+    let blocker = current[history.events[blocked as usize].key as usize];
+    Some(Assumption { earlier: blocked, later: blocker, is_forced: false })
 }
