@@ -12,6 +12,7 @@ from cli.test_malformed import MODELS, Model
 
 from splitbrain.harness.cli.check_command import command
 from splitbrain.harness.contracts.errors import HistoryError
+from splitbrain.harness.contracts.history import History
 
 Event = tuple[int, str, str, Any, int]
 """Process, type, function, value, time."""
@@ -102,11 +103,27 @@ def test_operations_logged_when_they_ended_go_by_their_times(judge: Judge, words
     assert judge([*events, *done(2, "read", None, 5 * SECOND + 1, 7 * SECOND)], *words)[0] == 1
 
 
+@pytest.mark.parametrize(("read", "code"), [(1, 0), (None, 1)])
+def test_an_invocation_that_was_logged_late_hides_nothing(judge: Judge, read: int | None, code: int) -> None:
+    write: list[Event] = [(0, "invoke", "write", 1, 2 * SECOND), (3, "invoke", "read", None, 2 * SECOND + 1)]
+    write += [(0, "ok", "write", 1, 3 * SECOND), (3, "ok", "read", None, 3 * SECOND + 1)]
+    late: list[Event] = [(1, "invoke", "write", 2, SECOND), (1, "fail", "write", 2, 6 * SECOND)]
+    assert judge([*write, *done(2, "read", read, 4 * SECOND, 5 * SECOND), *late])[0] == code
+
+
+def test_a_completion_with_another_key_gets_a_note(tmp_path: Path) -> None:
+    file = tmp_path / "history.jsonl"
+    events = [{"process": 0, "type": "invoke", "key": "x"}, {"process": 0, "type": "ok", "key": "y"}]
+    file.write_text("".join(json.dumps(event | {"f": "write", "value": 1}) + "\n" for event in events))
+    [note] = History.read(file).notes
+    assert "names another key than its invocation" in str(note)
+
+
 def test_times_that_run_backwards_are_refused(judge: Judge) -> None:
     first: list[Event] = [(0, "invoke", "write", 1, 5 * SECOND), (1, "invoke", "read", None, 5 * SECOND + 1)]
     events: list[Event] = [*first, (0, "ok", "write", 1, 6 * SECOND), (1, "ok", "read", 1, 7 * SECOND)]
     late = done(2, "read", None, SECOND, 2 * SECOND)
-    with pytest.raises(HistoryError, match=r"jsonl:5: event 4: time goes backwards: .*--lenient") as refused:
+    with pytest.raises(HistoryError, match=r"jsonl:6: event 5: time goes backwards: .*--lenient") as refused:
         judge([*events, *late])
     assert refused.value.exit_code == 2
     code, told = judge([*events, *late], "--lenient")

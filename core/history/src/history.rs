@@ -55,6 +55,7 @@ impl History {
     pub(crate) fn from_columns(columns: Columns, provenance: Provenance) -> Result<History> {
         let mut history = History::unpaired(columns.finish()?, provenance)?;
         history.partner = pairing::pair(&history);
+        history.notes.extend(pairing::changed_keys(&history));
         Ok(history)
     }
 

@@ -12,6 +12,7 @@ use std::collections::HashMap;
 
 use crate::history::History;
 use crate::kind::Kind;
+use crate::note::Note;
 
 /// The partner row of an unpaired event. Normally, an invocation and its completion are each other's partners.
 pub const NONE: u32 = u32::MAX;
@@ -107,6 +108,22 @@ pub fn pair(history: &History) -> Vec<u32> {
         |_, _| {},
     );
     partner
+}
+
+/// Returns a note if some client's completion names another key than its invocation. Checkers use the invocation's key.
+pub(crate) fn changed_keys(history: &History) -> Option<Note> {
+    let is_changed = |&row: &usize| {
+        let Some(call) = history.invocation(row) else { return false };
+        history.process(row) >= 0 && history.key(row).is_some_and(|key| Some(key) != history.key(call))
+    };
+    let mut rows = (0..history.len()).filter(is_changed);
+    let first = rows.next()?;
+    let mut message = "a completion names another key than its invocation; the invocation's key is used".to_owned();
+    let others = rows.count();
+    if others > 0 {
+        message += &format!(" ({} times)", others + 1);
+    }
+    Some(Note { line: history.line(first), message })
 }
 
 /// Returns at most `limit` problems. If the history has more problems than that, decreasing timestamps are omitted

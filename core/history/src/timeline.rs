@@ -3,7 +3,7 @@
 //! Operation A precedes operation B if A completed before B was invoked. Timestamps determine this order. If two
 //! timestamps are equal, the event that was logged first comes first. Operations of one process never overlap,
 //! regardless of their timestamps. A history is therefore already in order if its timestamps ascend or are all equal.
-//! (Tools without timestamps write 0 or -1 for every event.) The events are reordered in two cases:
+//! (Tools without timestamps write 0 or -1 for every event.) The events are reordered in three cases:
 //!
 //! - *Jitter.* A client reads the clock some time before it logs the event, so events of different processes can be out
 //!   of order by microseconds, or by milliseconds after a pause. Operation A then precedes operation B only if the
@@ -11,14 +11,16 @@
 //!   events. An invocation's time is lowered to the earliest time among the later events. The adjustment never makes a
 //!   process overlap with itself. If two processes both began their next operation within the jitter, the timestamps
 //!   decide.
+//! - *Late invocation.* A client may read the clock, spend seconds on connecting, and only then log its invocation. The
+//!   invocation is moved to its timestamp. That can only make the operation concurrent with more others.
 //! - *Logged at completion.* Some tools log an invocation and its completion together, when the operation ends. The
 //!   order of events then carries no information about invocations, so the timestamps decide.
 //!
-//! Timestamps may also decrease by more than the jitter limit, or decrease within one process. Such timestamps indicate
-//! that several clocks were used. Only the order of events is then usable, and the user must explicitly choose to rely
-//! on that order.
+//! The timestamp of a completion may also go back by more than the jitter limit, or timestamps may decrease within one
+//! process. Such timestamps indicate that several clocks were used. Only the order of events is then usable, and the
+//! user must explicitly choose to rely on that order.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use crate::history::History;
@@ -62,10 +64,13 @@ impl Timeline {
         let is_paired = are_pairs(history);
         let counts = |row: usize| !is_paired || history.kind(row) != Kind::Invoke;
         let (mut latest, mut worst, mut events) = (i64::MIN, 0, 0usize);
+        let mut late_invocations = HashSet::new();
         for row in clients(history).filter(|&row| counts(row)) {
             let time = history.time(row);
             let back = latest.saturating_sub(time);
-            if back > JITTER_NS_MAX {
+            if back > JITTER_NS_MAX && history.kind(row) == Kind::Invoke {
+                late_invocations.insert(row);
+            } else if back > JITTER_NS_MAX {
                 return Timeline::Backwards(backwards(history, row, latest, "an earlier event"));
             }
             worst = worst.max(back);
@@ -83,7 +88,7 @@ impl Timeline {
                 worst as f64 / 1e6
             )
         };
-        let places = places(history, is_paired);
+        let places = places(history, is_paired, &late_invocations);
         reordered(history, |row| places[row], Some(note))
     }
 }
@@ -142,12 +147,17 @@ fn are_pairs(history: &History) -> bool {
 ///
 /// Some tools log each invocation together with its completion, so their row order cannot break ties. For such a
 /// history, the flag breaks ties: at equal times, invocations sort before completions.
-fn places(history: &History, are_pairs: bool) -> Vec<(i64, bool)> {
+///
+/// A late invocation does not lower the times of earlier rows, which would hide their order for as long as it was late.
+fn places(history: &History, are_pairs: bool, late_invocations: &HashSet<usize>) -> Vec<(i64, bool)> {
     let mut places = vec![(i64::MAX, false); history.len()];
     let mut earliest = i64::MAX;
     for row in (0..history.len()).rev().filter(|&row| history.process(row) >= 0) {
-        earliest = earliest.min(history.time(row));
-        places[row].0 = if are_pairs { history.time(row) } else { earliest };
+        let time = history.time(row);
+        if !late_invocations.contains(&row) {
+            earliest = earliest.min(time);
+        }
+        places[row].0 = if are_pairs { time } else { earliest.min(time) };
     }
     let (mut latest, mut ended) = (i64::MIN, HashMap::new());
     for row in 0..history.len() {
