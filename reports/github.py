@@ -42,7 +42,10 @@ def commands(answer: Mapping[str, Any]) -> list[str]:
     lines = [_annotation(case) for case in broken[:ANNOTATIONS_MAX]]
     if len(broken) > ANNOTATIONS_MAX:
         lines.append(f"::warning title=splitbrain::{len(broken) - ANNOTATIONS_MAX} more claims did not pass")
-    stale = [entry for entry in answer["baseline"] if entry["state"] in ("absent", "expired", "unknown")]
+    for objection in answer.get("objections", ())[:ANNOTATIONS_MAX]:
+        place = f"file={_property(objection['file'])},line={objection['line']}"
+        lines.append(f"::error {place},title={_property(objection['name'])}::{_data(objection['why'])}")
+    stale = [entry for entry in answer["baseline"] if entry["state"] not in ("shown", "untried")]
     lines += [
         f"::notice file={_property(entry['file'])},line={entry['line']},title=baseline::"
         + _data(f"{entry['claim']}, {entry['anomaly']}: {entry['why']}")

@@ -2,7 +2,7 @@
 
 The format has no standard, so this module writes the subset that Jenkins, GitLab and GitHub Actions read. A violated
 claim is a `failure`. An inconclusive claim or a harness failure is an `error`, because `skipped` would be shown in
-green.
+green. Only an inconclusive claim that the user tolerates is `skipped`. The gate's objections form a suite of their own.
 """
 
 from __future__ import annotations
@@ -20,21 +20,43 @@ from splitbrain.reports.text import neutral
 def junit(answer: Mapping[str, Any]) -> str:
     """Returns the JUnit XML for a result document from `harness.batch.gate.answer`."""
     cases = list(map(worded, answer["cases"]))
-    root = Element("testsuites", {"name": "splitbrain", "time": f"{answer['seconds']:.3f}"} | _counts(cases))
+    objections = list(answer.get("objections", ()))
+    root = Element("testsuites", {"name": "splitbrain", "time": f"{answer['seconds']:.3f}"})
+    root.attrib |= _counts(cases + objections)
     for target in dict.fromkeys(case["target"] for case in cases):
         mine = [case for case in cases if case["target"] == target]
         seconds = sum(case["seconds"] for case in mine)
         suite = SubElement(root, "testsuite", {"name": _legal(target), "time": f"{seconds:.3f}"} | _counts(mine))
         for case in mine:
             _case(suite, case)
+    if objections:
+        suite = SubElement(root, "testsuite", {"name": "gate", "time": "0.000"} | _counts(objections))
+        for objection in objections:
+            _objection(suite, objection)
     ElementTree.indent(root)
     return '<?xml version="1.0" encoding="UTF-8"?>\n' + ElementTree.tostring(root, encoding="unicode") + "\n"
 
 
 def _counts(cases: list[Any]) -> dict[str, str]:
     failures = sum(case["verdict"] == "fail" for case in cases)
-    errors = sum(case["verdict"] in ("error", "inconclusive") for case in cases)
-    return {"tests": str(len(cases)), "failures": str(failures), "errors": str(errors), "skipped": "0"}
+    skipped = sum(bool(case.get("tolerated")) for case in cases)
+    errors = sum(case["verdict"] in ("error", "inconclusive") for case in cases) - skipped
+    return {"tests": str(len(cases)), "failures": str(failures), "errors": str(errors), "skipped": str(skipped)}
+
+
+def _objection(suite: Element, objection: Mapping[str, Any]) -> None:
+    element = SubElement(
+        suite,
+        "testcase",
+        classname="gate",
+        name=_legal(objection["name"]),
+        time="0.000",
+        file=_legal(objection["file"]),
+        line=str(objection["line"]),
+    )
+    kind = "failure" if objection["verdict"] == "fail" else "error"
+    why = _legal(objection["why"])
+    SubElement(element, kind, message=why, type=objection["verdict"]).text = why
 
 
 def _case(suite: Element, case: Mapping[str, Any]) -> None:
@@ -52,6 +74,8 @@ def _case(suite: Element, case: Mapping[str, Any]) -> None:
     if case["verdict"] == "fail":
         failure = SubElement(element, "failure", message=_legal(case["why"]), type=_legal(shown["anomaly"]))
         failure.text = _legal(_proof(case))
+    elif case.get("tolerated"):
+        SubElement(element, "skipped", message=_legal(f"inconclusive: {case['why']}"))
     elif case["verdict"] != "pass":
         SubElement(element, "error", message=_legal(case["why"]), type=case["verdict"]).text = _legal(case["why"])
     if shown and shown["run"]:

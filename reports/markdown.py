@@ -29,6 +29,8 @@ def markdown(answer: Mapping[str, Any]) -> str:
     cases = list(map(worded, answer["cases"]))
     counts = {name: sum(case["verdict"] == name for case in cases) for name in _MARKS}
     summary = ", ".join(f"{number} {name}" for name, number in counts.items() if number)
+    if any(case.get("tolerated") for case in cases):
+        summary += " (inconclusive claims are only warnings)"
     lines = [
         f"## {_MARKS[answer['verdict']]} splitbrain: {answer['verdict']}",
         "",
@@ -37,6 +39,7 @@ def markdown(answer: Mapping[str, Any]) -> str:
         "| claim | target | faults | verdict | evidence |",
         "| --- | --- | --- | --- | --- |",
         *map(_row, sorted(cases, key=lambda case: list(_MARKS).index(case["verdict"]))),
+        *map(_objection, answer.get("objections", ())),
         "",
     ]
     for case in cases:
@@ -71,6 +74,11 @@ def _row(case: Mapping[str, Any]) -> str:
         _cell(case["why"]),
     ]
     return "| " + " | ".join(cells) + " |"
+
+
+def _objection(objection: Mapping[str, Any]) -> str:
+    verdict = objection["verdict"]
+    return f"| {_code(objection['name'])} | | | {_MARKS[verdict]} {verdict} | {_cell(objection['why'])} |"
 
 
 def _counterexample(case: Mapping[str, Any]) -> list[str]:

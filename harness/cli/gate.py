@@ -12,8 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.batch import machines
-from splitbrain.harness.batch.gate import answer, baseline, claims_file, gate_scheduler
+from splitbrain.harness.batch.gate import _conclusion, answer, baseline, claims_file, gate_scheduler
 from splitbrain.harness.batch.gate.answer import broken_seeds
+from splitbrain.harness.batch.gate.baseline import Accepted
 from splitbrain.harness.batch.gate.claims_file import Case
 from splitbrain.harness.cli import gate_table
 from splitbrain.harness.cli.gate_progress import GateProgress
@@ -23,7 +24,7 @@ from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import PlanError, Unsupported, UsageError
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.units import duration_s
-from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning import documents
 from splitbrain.harness.running.planning.experiment import admit, resolve
 
 _OUTPUTS = ("junit", "sarif", "markdown")
@@ -33,9 +34,13 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     """Checks the claims in a file and returns the exit code. Raises `UsageError` for an invalid file."""
     if given["update_baseline"] and given["baseline"] is None:
         raise UsageError("--update-baseline needs --baseline FILE to name the file to update")
+    if given["strict_baseline"] and given["baseline"] is None:
+        echo("splitbrain: --strict-baseline has no effect without --baseline FILE", err=True)
     budget_s = float("inf") if budget is None else duration_s(budget)
     quotas = quotas_from(given)
-    cases = [replace(case, plan=case.plan.with_quotas(quotas)) for case in _admitted(path, given["only"])]
+    in_file = claims_file.load(path)
+    cases = [replace(case, plan=case.plan.with_quotas(quotas)) for case in _admitted(in_file, given["only"])]
+    not_run = {case.name for case in in_file} - {case.name for case in cases}
     accepted = baseline.load(given["baseline"]) if given["baseline"] and _reads_baseline(given) else []
     memory = given["runs_root"] / "gates" / f"{path.stem}.json"
     workers, pool = machines.workers(given["ray"], jobs, [case.plan for case in cases])
@@ -51,13 +56,17 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
     began = time.monotonic()
     with GateProgress(budget_s) as progress:
         standings = gate_scheduler.run_cases(cases, settings, progress.watch)
-    found = answer.document(str(path), standings, accepted, date.today(), time.monotonic() - began)
-    found["exit_code"] = _exit_code(found, given)
-    _write(found, memory, given)
+    found = answer.document(str(path), standings, accepted, date.today(), time.monotonic() - began, not_run)
+    _conclusion.conclude(
+        found, is_baseline_strict=given["strict_baseline"], tolerates_inconclusive=given["inconclusive"] == "warn"
+    )
     if given["update_baseline"]:
         with saving():
             _update(given["baseline"], found, accepted)
-    found["exit_code"] = settled(found["exit_code"])
+    written = _write(found, {"json": memory} | {name: given[name] for name in _OUTPUTS if given[name] is not None})
+    if settled(found["exit_code"]) != found["exit_code"]:
+        _conclusion.note_lost_output(found)
+        _write(found, written)
     _show(found, as_json, given["github"])
     return int(found["exit_code"])
 
@@ -67,9 +76,8 @@ def _reads_baseline(given: dict[str, Any]) -> bool:
     return given["baseline"].exists() or not given["update_baseline"]
 
 
-def _admitted(path: Path, only: tuple[str, ...]) -> list[Case]:
-    """Returns the test cases of a claims file. Raises `UsageError` if a case is invalid or cannot run here."""
-    cases = claims_file.load(path)
+def _admitted(cases: list[Case], only: tuple[str, ...]) -> list[Case]:
+    """Returns the selected cases. Raises `UsageError` if one is invalid or cannot run here."""
     if unknown := sorted(set(only) - {case.claim for case in cases}):
         known = {case.claim for case in cases}
         raise UsageError(f"--only: {no_such('claim', unknown[0], known)}")
@@ -95,31 +103,30 @@ def _remembered(memory: Path) -> dict[str, int]:
     return {}
 
 
-def _update(path: Path, found: dict[str, Any], accepted: list[Any]) -> None:
+def _update(path: Path, found: dict[str, Any], accepted: list[Accepted]) -> None:
     broken = [(case["name"], case["shown"]["anomaly"]) for case in found["cases"] if case["verdict"] == "fail"]
-    states = [entry["state"] for entry in found["baseline"]]
-    gone = [entry for entry, state in zip(accepted, states, strict=True) if state in ("absent", "unknown")]
-    files.write(path, baseline.renewed(accepted, broken, gone, date.today()))
+    passed = {case["name"] for case in found["cases"] if case["verdict"] == "pass"}
+    gone = []
+    for entry, status in zip(accepted, found["baseline"], strict=True):
+        has_lapsed = status["state"] == "expired" and entry.claim in passed
+        if has_lapsed or status["state"] in ("absent", "unknown"):
+            gone.append(entry)
+    text = documents.read_text(path) if path.exists() else ""
+    files.write(path, baseline.renewed(accepted, broken, gone, date.today(), text))
 
 
-def _exit_code(found: dict[str, Any], given: dict[str, Any]) -> int:
-    stale = any(entry["state"] in ("absent", "expired", "unknown") for entry in found["baseline"])
-    if found["verdict"] == "fail" or (given["strict_baseline"] and stale):
-        return 1
-    if given["inconclusive"] == "warn":
-        answered = (Verdict(case["verdict"]) for case in found["cases"] if case["verdict"] != "inconclusive")
-        return Verdict.worst(answered).exit_code  # still 3 if every claim is inconclusive
-    return int(found["exit_code"])
-
-
-def _write(found: dict[str, Any], memory: Path, given: dict[str, Any]) -> None:
-    with saving():
-        memory.parent.mkdir(parents=True, exist_ok=True)
-        files.write(memory, json.dumps(found, indent=1) + "\n")
-    for name in _OUTPUTS:
-        if given[name] is not None:
-            with saving():
-                files.write(given[name], plugins.load("outputs", name)(found))
+def _write(found: dict[str, Any], paths: dict[str, Path]) -> dict[str, Path]:
+    """Writes the result in each format to its path. Returns the paths that could be written."""
+    written = {}
+    for name, path in paths.items():
+        with saving():
+            if name == "json":
+                path.parent.mkdir(parents=True, exist_ok=True)
+                files.write(path, json.dumps(found, indent=1) + "\n")
+            else:
+                files.write(path, plugins.load("outputs", name)(found))
+            written[name] = path
+    return written
 
 
 def _show(found: dict[str, Any], as_json: bool, github: bool | None) -> None:

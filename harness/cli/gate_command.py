@@ -27,7 +27,9 @@ from splitbrain.harness.cli.options import json_option, quota_option, ray_option
 @click.option(
     "--update-baseline", is_flag=True, help="Add new violations to the baseline, and remove those that no longer occur."
 )
-@click.option("--strict-baseline", is_flag=True, help="Fail if a known violation no longer occurs, or has expired.")
+@click.option(
+    "--strict-baseline", is_flag=True, help="Fail if a known violation no longer occurs, has expired or has no reason."
+)
 @click.option(
     "--inconclusive",
     type=click.Choice(["fail", "warn"]),

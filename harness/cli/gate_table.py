@@ -33,6 +33,10 @@ def show_answer(found: dict[str, Any]) -> None:
     show.never_hit(out, found.get("never_hit", ()))
     counts = {name.value: sum(case["verdict"] == name.value for case in found["cases"]) for name in reversed(Verdict)}
     verdicts = ", ".join(f"{number} {name}" for name, number in counts.items() if number)
+    if any(case.get("tolerated") for case in found["cases"]):
+        verdicts += " (inconclusive claims are only warnings)"
+    for objection in found.get("objections", ()):
+        verdicts += f"; {objection['verdict']}: {show.plain(objection['name'])}"
     out.print(f"{show.verdict(found['verdict'])}  {verdicts}; {found['runs']} runs in {found['seconds']:.1f} s")
 
 

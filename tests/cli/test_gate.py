@@ -8,6 +8,7 @@ import shlex
 import signal
 from pathlib import Path
 from typing import Any
+from xml.etree import ElementTree
 
 import pytest
 from cli.conftest import wait_until
@@ -98,6 +99,51 @@ def test_a_baseline_accepts_what_is_known_and_tells_what_is_gone(splitbrain: Any
     assert "holds, diverged: the violation did not occur in 2 runs" in done.stdout
     assert "no case is named 'gone'" in done.stdout
     assert splitbrain("gate", "claims.yaml", "--baseline", "known.yaml", "--strict-baseline").returncode == 1
+
+
+def test_only_leaves_the_baseline_entries_of_other_claims_alone(splitbrain: Any, folder: Path) -> None:
+    known = "accepted:\n  - {claim: broken, anomaly: stale-read, reason: last write wins, expires: 2020-01-01}\n"
+    (folder / "known.yaml").write_text(known)
+    flags = ("--baseline", "known.yaml", "--only", "holds", "--strict-baseline", "--update-baseline", "--jobs", "1")
+    done = splitbrain("gate", claims(folder, HOLDS, BROKEN), *flags)
+    assert done.returncode == 0, done.stdout
+    assert (folder / "known.yaml").read_text() == known
+
+
+@pytest.mark.parametrize(
+    ("entries", "flags", "verdict", "code", "named"),
+    [
+        ([HOLDS], ("--baseline", "known.yaml", "--strict-baseline"), "fail", 1, "holds, diverged"),
+        ([HOLDS, NEVER], ("--inconclusive", "warn"), "pass", 0, "inconclusive"),
+        ([HOLDS], ("--sarif", "claims.yaml/out.sarif"), "error", 4, "output"),
+    ],
+    ids=["strict baseline", "warning", "lost output"],
+)
+def test_every_output_gives_the_verdict_of_the_exit_code(
+    splitbrain: Any, folder: Path, entries: list[str], flags: tuple[str, ...], verdict: str, code: int, named: str
+) -> None:
+    (folder / "known.yaml").write_text("accepted: [{claim: holds, anomaly: diverged, reason: repaired since}]")
+    outputs = ("--junit", "junit.xml", "--markdown", "summary.md", "--jobs", "1")
+    done = splitbrain("gate", claims(folder, *entries), *flags, *outputs)
+    record = json.loads((folder / "runs/gates/claims.json").read_text())
+    assert (done.returncode, record["exit_code"], record["verdict"]) == (code, code, verdict)
+    last_line = done.stdout.splitlines()[-1]
+    assert last_line.split()[1] == verdict
+    summary = (folder / "summary.md").read_text()
+    assert summary.splitlines()[0].endswith(f"splitbrain: {verdict}")
+    junit = (folder / "junit.xml").read_text()
+    totals = ElementTree.fromstring(junit).attrib
+    assert (totals["failures"], totals["errors"]) == (str(int(verdict == "fail")), str(int(verdict == "error")))
+    assert all(named in text for text in (last_line, summary, junit))
+
+
+def test_a_placeholder_is_no_reason(splitbrain: Any, folder: Path) -> None:
+    claims(folder, "  - {id: broken, target: multi-leader, workload: read-write, expect: linearizable, seeds: 1}\n")
+    entry = "{claim: broken, anomaly: stale-read, reason: accepted on 2026-01-01; add a reason}"
+    (folder / "known.yaml").write_text(f"accepted: [{entry}]")
+    found = splitbrain.json("gate", "claims.yaml", "--baseline", "known.yaml", "--strict-baseline", "--jobs", "1")
+    assert (found["exit_code"], found["baseline"][0]["state"]) == (1, "unexplained")
+    assert "without a reason" in found["objections"][0]["why"]
 
 
 @pytest.mark.slow

@@ -4,10 +4,12 @@
     cases[]     name, claim, file, line, target, workload, cluster, nemeses, expect, verdict, why, wanted, runs, clean,
                     inconclusive, errors, confidence, bound (upper bound on the fraction of violating runs; null if
                     not applicable), operations, seconds, shown, known[]
+      tolerated present if the case is inconclusive, and `--inconclusive warn` applies
       shown     the violation that decided the case: seed, anomaly, message, witness (lines), command, run (a path),
                 fingerprint; null if there is none
       known[]   violations that the baseline accepts: as `shown`, plus reason, issue, expires, baseline (file:line)
-    baseline[]  claim, anomaly, state (shown, absent, expired, unknown, untried), why, file, line
+    baseline[]  claim, anomaly, state (shown, unexplained, absent, expired, unknown, untried), why, file, line
+    objections[] name, verdict, why, file, line: the reasons against a pass that belong to no case
     never_hit[] target, kind, message, location: assertions and test commands that no run hit; absent if there are none
 
 A fingerprint uses only values that are equal across runs, so that alerting tools can deduplicate a violation.
@@ -17,7 +19,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import date
 from typing import Any
 
@@ -29,9 +31,17 @@ from splitbrain.harness.contracts.verdict import Verdict
 
 
 def document(
-    file: str, standings: Sequence[CaseStatus], accepted: Sequence[Accepted], today: date, seconds: float
+    file: str,
+    standings: Sequence[CaseStatus],
+    accepted: Sequence[Accepted],
+    today: date,
+    seconds: float,
+    not_run: Collection[str] = (),
 ) -> dict[str, Any]:
-    """Returns the gate's result as the JSON document that the module docstring describes."""
+    """Returns the gate's result as the JSON document that the module docstring describes.
+
+    `not_run` names the cases of the file that were not selected.
+    """
     verdict = Verdict.worst(standing.verdict for standing in standings)
     return {
         "verdict": verdict.value,
@@ -40,7 +50,8 @@ def document(
         "seconds": round(seconds, 3),
         "runs": sum(standing.tried for standing in standings),
         "cases": [_case(standing) for standing in standings],
-        "baseline": [_entry(entry, standings, today) for entry in accepted],
+        "baseline": [_entry(entry, standings, today, not_run) for entry in accepted],
+        "objections": [],
     } | _never_hit(standings)
 
 
@@ -120,8 +131,11 @@ def _shown(standing: CaseStatus, example: Counterexample) -> dict[str, Any]:
     }
 
 
-def _entry(entry: Accepted, standings: Sequence[CaseStatus], today: date) -> dict[str, Any]:
-    state, why = _state(entry, standings, today)
+def _entry(entry: Accepted, standings: Sequence[CaseStatus], today: date, not_run: Collection[str]) -> dict[str, Any]:
+    if entry.claim in not_run:
+        state, why = "untried", "the case was not selected"
+    else:
+        state, why = _state(entry, standings, today)
     return {
         "claim": entry.claim,
         "anomaly": entry.anomaly,
@@ -138,6 +152,8 @@ def _state(entry: Accepted, standings: Sequence[CaseStatus], today: date) -> tup
         return "unknown", f"no case is named {entry.claim!r}: remove the entry, or correct its claim"
     if entry.expired(today):
         return "expired", f"the entry expired on {entry.expires}: fix the violation, or renew the entry with a reason"
+    if entry in standing.known and entry.lacks_reason:
+        return "unexplained", "the violation is accepted without a reason: replace the placeholder"
     if entry in standing.known:
         return "shown", f"known: {entry.reason}"
     if standing.verdict is not Verdict.PASS or not standing.clean:

@@ -9,8 +9,9 @@ entry needs a reason. If the anomaly no longer occurs, the gate reports that the
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date, timedelta
 from pathlib import Path
 from typing import Any
@@ -18,10 +19,13 @@ from typing import Any
 import yaml
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
+from splitbrain.harness.batch.gate import _baseline_edit
 from splitbrain.harness.running.planning import documents
 
 TERM = timedelta(days=90)
 """The time after which a newly generated baseline entry expires."""
+
+_PLACEHOLDER = re.compile(r"accepted on [0-9-]+; add a reason")
 
 
 class _Entry(BaseModel):
@@ -56,6 +60,11 @@ class Accepted:
         """Returns whether the entry has expired. An entry is still valid on its expiry date."""
         return self.expires is not None and today > self.expires
 
+    @property
+    def lacks_reason(self) -> bool:
+        """Whether the entry still has the placeholder that `--update-baseline` wrote."""
+        return _PLACEHOLDER.fullmatch(self.reason) is not None
+
     def covers(self, claim: str, anomaly: str, today: date) -> bool:
         """Returns whether this baseline entry tolerates the given anomaly for the given claim."""
         return (self.claim, self.anomaly) == (claim, anomaly) and not self.expired(today)
@@ -75,19 +84,34 @@ def load(path: Path) -> list[Accepted]:
 
 
 def renewed(
-    standing: Sequence[Accepted], found: Iterable[tuple[str, str]], gone: Iterable[Accepted], today: date
+    standing: Sequence[Accepted],
+    found: Iterable[tuple[str, str]],
+    gone: Iterable[Accepted],
+    today: date,
+    text: str = "",
 ) -> str:
-    """Returns the text of an updated baseline.
+    """Returns the text of an updated baseline. `text` is that of the file with `standing`; its comments are kept.
 
-    Keeps the entries of `standing`, except for expired entries and the entries in `gone`. Each new (case, anomaly) pair
-    in `found` gets an entry that expires after `TERM` and has a placeholder reason.
+    Removes the entries in `gone`. Each (case, anomaly) pair in `found` is accepted for another `TERM`, unless a valid
+    entry accepts it already. An expired entry keeps its reason, and a new entry gets a placeholder.
     """
     dropped = set(gone)
-    kept = [entry for entry in standing if entry not in dropped and not entry.expired(today)]
-    known = {(entry.claim, entry.anomaly) for entry in kept}
+    violations = dict.fromkeys(found)
+    updated: list[dict[str, Any] | None] = []
+    for entry in standing:
+        if entry in dropped:
+            updated.append(None)
+        elif entry.expired(today) and (entry.claim, entry.anomaly) in violations:
+            updated.append(_plain(replace(entry, expires=today + TERM)))
+        else:
+            updated.append(_plain(entry))
+    known = {(entry.claim, entry.anomaly) for entry in standing if entry not in dropped}
     reason = f"accepted on {today}; add a reason"
-    new = [Accepted(*pair, reason, expires=today + TERM) for pair in dict.fromkeys(found) if pair not in known]
-    return yaml.safe_dump({"accepted": [_plain(entry) for entry in [*kept, *new]]}, sort_keys=False, allow_unicode=True)
+    added = [_plain(Accepted(*pair, reason, expires=today + TERM)) for pair in violations if pair not in known]
+    if in_place := _baseline_edit.edited(text, updated, added):
+        return in_place
+    entries = [entry for entry in [*updated, *added] if entry is not None]
+    return yaml.safe_dump({"accepted": entries}, sort_keys=False, allow_unicode=True)
 
 
 def _plain(entry: Accepted) -> dict[str, Any]:
