@@ -12,23 +12,26 @@ from splitbrain.harness.cli.output import echo
 
 
 @click.command("lint")
-@click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path), metavar="CLAIMS.yaml...")
+@click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path), metavar="FILE...")
 @json_option
 def command(files: tuple[Path, ...], as_json: bool) -> int:
-    """Check claims files for errors without running them: syntax, names and options.
+    """Check claims files, target files, compose files and plans without running them: syntax, names and options.
 
     \b
     Examples:
       splitbrain lint claims.yaml
+      splitbrain lint kv.yaml plan.yaml
     """
     from splitbrain.harness.batch.gate import claims_file
+    from splitbrain.harness.cli import _linting
     from splitbrain.harness.contracts.errors import UsageError
 
     mistakes: list[str] = []
     cases = 0
     for file in files:
         try:
-            cases += len(claims_file.load(file))
+            if not _linting.check_unless_claims(file):
+                cases += len(claims_file.load(file))
         except UsageError as problem:
             mistakes += str(problem).splitlines()
     if as_json:
@@ -37,5 +40,5 @@ def command(files: tuple[Path, ...], as_json: bool) -> int:
         for line in mistakes:
             echo(line, err=True)
         if not mistakes:
-            echo(f"{cases} case{'' if cases == 1 else 's'}, no mistakes")
+            echo(f"{cases} case{'' if cases == 1 else 's'}, no mistakes" if cases else "no mistakes")
     return UsageError.exit_code if mistakes else 0

@@ -104,3 +104,15 @@ def test_the_linter_tells_every_mistake_in_every_file_and_runs_nothing(tmp_path:
 def test_the_claims_that_the_benchmark_gates_are_twenty_without_a_mistake(splitbrain: Any) -> None:
     done = splitbrain("lint", str(ROOT / "benchmarks" / "gate.claims.yaml"))
     assert (done.returncode, done.stdout) == (0, "20 cases, no mistakes\n")
+
+
+def test_the_linter_checks_target_files_and_plans_as_what_they_are(splitbrain: Any) -> None:
+    (splitbrain.folder / "web.yaml").write_text("command: python3 -m http.server {port}\n")
+    (splitbrain.folder / "plan.yaml").write_text("target: raft\nnemeses: [kill]\n")
+    assert splitbrain("lint", "web.yaml", "plan.yaml").stdout == "no mistakes\n"
+    (splitbrain.folder / "web.yaml").write_text("command: python3 -m http.server {port}\nprot: 80\n")
+    (splitbrain.folder / "plan.yaml").write_text("target: raft\nnemeses: [kil]\n")
+    first, second = splitbrain.json("lint", "web.yaml", "plan.yaml")["mistakes"]
+    assert "web.yaml:2: there is no field" in first
+    assert second.startswith("plan.yaml")
+    assert "did you mean kill" in second
