@@ -111,7 +111,7 @@ def _as_integers(found: Any) -> Any:
 def has_result(workload: str, f: str) -> bool:
     """Returns whether the operation `f` returns a result.
 
-    For a workload that is not in `OPERATIONS`, only `read` returns a result.
+    For a workload that is not in `OPERATIONS`, only `read` must return a result.
     """
     return OPERATIONS.get(workload, {}).get(f, f == "read")
 
@@ -119,9 +119,11 @@ def has_result(workload: str, f: str) -> bool:
 def completed(workload: str, op: Operation, result: Any) -> Operation:
     """Returns the successful completion of `op`.
 
-    The completion's value is `result`, or `op.value` for an operation that returns no result.
+    The completion's value is `result`, or `op.value` for an operation that returns no result. The results of a
+    plugin's workload are not declared, so any that the client gives is kept.
     """
-    if not has_result(workload, op.f):
+    is_offered = workload not in OPERATIONS and result is not None
+    if not has_result(workload, op.f) and not is_offered:
         return op.ok(op.value)
     if result is None and op.f == "read" and workload in _LIST_READS:  # Go encodes an empty slice as null
         result = []
