@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import subprocess
 import sys
@@ -67,6 +68,49 @@ def test_names_are_imported_when_they_are_used(tmp_path: Path) -> None:
         "module 'splitbrain' has no attribute 'nothing'",
         "module 'splitbrain' has no attribute '_private'",
     ]
+
+
+def test_a_module_can_be_the_first_name_that_a_program_imports() -> None:
+    subprocess.run([sys.executable, "-c", "from splitbrain import generators"], check=True)
+
+
+HASHING_STORE = """\
+from splitbrain import Node, NodeService, Toy
+
+
+class Store(Node):
+    async def on_read(self, source, body):
+        return {"type": "read_ok", "value": hash("text") % 1_000_000}
+
+    async def on_write(self, source, body):
+        return {"type": "write_ok"}
+
+
+def target():
+    return Toy("hashing", NodeService(f"{__name__}:Store"), claims=(), workloads=("read-write",))
+"""
+RUN_HASHING_STORE = """\
+import splitbrain
+outcome = splitbrain.run("{module}:target", workload="read-write", time="1s", seed=1, expect=["linearizable"])
+print(outcome.verdict, outcome.claims[0].why, len(outcome.history))
+"""
+
+
+def test_a_run_from_python_does_not_depend_on_the_hash_seed(tmp_path: Path) -> None:
+    (tmp_path / "hashing.py").write_text(HASHING_STORE)
+    command = [sys.executable, "-c", RUN_HASHING_STORE.format(module="hashing")]
+    first, second = (
+        subprocess.check_output(command, cwd=tmp_path, env=os.environ | {"PYTHONHASHSEED": seed}, text=True)
+        for seed in ("0", "1")
+    )
+    assert first.startswith("fail")
+    assert first == second
+
+
+def test_a_store_that_only_the_calling_process_knows_still_runs(tmp_path: Path) -> None:
+    command = [sys.executable, "-c", HASHING_STORE + RUN_HASHING_STORE.format(module="__main__")]
+    printed = subprocess.check_output(command, cwd=tmp_path, env=os.environ | {"PYTHONHASHSEED": "1"}, text=True)
+    assert printed.startswith("fail")
 
 
 def test_a_run_from_python(tmp_path: Path) -> None:

@@ -32,7 +32,8 @@ def __getattr__(name: str) -> object:
         return sorted(_exports())
     if name.startswith("_") or name not in _exports():
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(_exports()[name]), name)
+    module = import_module(_exports()[name])
+    return getattr(module, name) if hasattr(module, name) else import_module(f"{module.__name__}.{name}")
 
 
 def __dir__() -> list[str]:

@@ -4,6 +4,8 @@ from splitbrain.checkers import check as check
 from splitbrain.checkers.model import Model as Model
 from splitbrain.checkers.model import Steps as Steps
 from splitbrain.checkers.model import Table as Table
+from splitbrain.harness.batch._python_api import Outcome as Outcome
+from splitbrain.harness.batch._python_api import run as run
 from splitbrain.harness.contracts import generators as generators
 from splitbrain.harness.contracts.checker import Anomaly as Anomaly
 from splitbrain.harness.contracts.checker import Budget as Budget
@@ -48,8 +50,6 @@ from splitbrain.harness.node import Body as Body
 from splitbrain.harness.node import Host as Host
 from splitbrain.harness.node import Node as Node
 from splitbrain.harness.node import RpcError as RpcError
-from splitbrain.harness.running.python_api import Outcome as Outcome
-from splitbrain.harness.running.python_api import run as run
 from splitbrain.targets.toy import Toy as Toy
 
 __version__: str
