@@ -25,7 +25,7 @@ def before_run(experiment: Experiment) -> str:
     plan = experiment.plan
     late = (
         []
-        if plan.faults or plan.fault_times
+        if plan.faults or plan.timed_faults
         else [one for one in experiment.nemeses if _first_s(one, experiment) >= plan.time]
     )
     if not late:

@@ -30,10 +30,12 @@ from splitbrain.harness.contracts._arrivals import Arrivals
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.quotas import Quotas
-from splitbrain.harness.contracts.units import duration_s, format_duration, format_size, size_bytes
+from splitbrain.harness.contracts.units import format_size, size_bytes
 from splitbrain.harness.downloads.package import Package
 from splitbrain.harness.running.planning import _overriding as overriding
 from splitbrain.harness.running.planning import _regions, documents, secret_references, target_files, target_paths
+from splitbrain.harness.running.planning._durations import Duration as Duration
+from splitbrain.harness.running.planning._script import entries
 from splitbrain.harness.running.planning._spellings import name_and_options as name_and_options
 from splitbrain.harness.running.planning.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
 
@@ -41,13 +43,6 @@ NODES_MAX = 100
 CONCURRENCY_MAX = 10_000
 
 _FAULT_ID = re.compile(r"[a-z][a-z-]*-[1-9][0-9]{0,5}")
-
-
-def _seconds(value: object) -> float:
-    try:
-        return duration_s(value)
-    except UsageError as problem:
-        raise ValueError(str(problem)) from None
 
 
 def _bytes(value: object) -> int:
@@ -64,7 +59,6 @@ def fault_id(text: str) -> str:
     return text
 
 
-Duration = Annotated[float, BeforeValidator(_seconds), PlainSerializer(format_duration)]
 Size = Annotated[int, BeforeValidator(_bytes)]
 FaultId = Annotated[str, AfterValidator(fault_id)]
 
@@ -140,9 +134,9 @@ class Plan(_Strict):
     - `extend`: the longest time by which the load is extended while the run lacks the coverage for a pass.
     - `infer_leader`: infers the leader from the traffic between nodes if the target reports none.
     - `reuse_disks`: simulated programs begin with the disks of an earlier start and setup, and skip the setup steps.
+    - `script`: faults at given times. A family in the script injects no other faults, and needs no entry in `nemeses`.
     - `faults`: if not empty, the only faults to inject, such as `partition-2`. The other faults keep their time slots.
-    - `fault_times`: explicit start times and durations of faults. If a family appears in this mapping, only the listed
-      faults of that family are injected.
+    - `fault_times`: the older form of a script, which takes the options of its faults from `nemeses`.
     - `load_seed`: the seed of everything except the faults, so that the same faults can be combined with another load.
       Defaults to `seed`.
     - `branch`: replaces the load seed in the middle of a simulated run.
@@ -160,6 +154,7 @@ class Plan(_Strict):
     value_size: Size = 0
     concurrency: int = Field(10, ge=1, le=CONCURRENCY_MAX)
     nemeses: list[Annotated[NamedPart, NEMESIS]] = []
+    script: list[Annotated[entries.Entry, NEMESIS]] = Field([], max_length=entries.ENTRIES_MAX)
     faults: list[FaultId] = []
     fault_times: dict[FaultId, FaultTime] = {}
     time: Duration = 60.0
@@ -228,7 +223,13 @@ class Plan(_Strict):
     @property
     def families(self) -> list[str]:
         """The fault families that the plan injects, in plan order."""
-        return [part.name for part in self.nemeses]
+        return list(dict.fromkeys([*(part.name for part in self.nemeses), *(entry.family for entry in self.script)]))
+
+    @property
+    def timed_faults(self) -> dict[str, FaultTime]:
+        """The times of the faults that do not follow a schedule, by their IDs."""
+        scripted = entries.by_id(self.script).items()
+        return self.fault_times | {id: FaultTime(at=entry.at, lasts=entry.lasts) for id, entry in scripted}
 
     @property
     def quotas_of_run(self) -> Quotas:
@@ -262,6 +263,10 @@ class Plan(_Strict):
             plan = cls.model_validate(fields)
         except ValidationError as problem:
             raise documents.explain(problem, document, cls) from None
+        if "script" not in overrides:
+            entries.remember_lines(plan.script, document)
+            if "nemeses" in overrides:
+                _check_overridden_script(plan)
         if "regions" not in overrides:
             _regions.remember_lines(plan.regions, document)
         return plan
@@ -271,9 +276,17 @@ class Plan(_Strict):
         return yaml.safe_dump(secret_references.pinned(self.model_dump(), {}), sort_keys=False, allow_unicode=True)
 
 
+def _check_overridden_script(plan: Plan) -> None:
+    """Refuses a script that would inject a family which `--nemesis` omits."""
+    named = {part.name for part in plan.nemeses}
+    for entry in plan.script:
+        if entry.family not in named:
+            raise entry.error(f"--nemesis omits {entry.family}: add it there, or remove this entry")
+
+
 def _with_recorded_secrets(fields: Mapping[str, Any], keys: Mapping[str, str]) -> dict[str, Any]:
     """Returns the fields that name plugins, with each secret pinned to its recorded value. `keys` is by variable."""
-    plugins = {name: fields[name] for name in ("target", "cluster", "workload", "nemeses") if name in fields}
+    plugins = {name: fields[name] for name in ("target", "cluster", "workload", "nemeses", "script") if name in fields}
     names = secret_references.variable_names(plugins)
     pinned = secret_references.pinned(plugins, {source: keys[name] for source, name in names.items() if name in keys})
     return dict(pinned)

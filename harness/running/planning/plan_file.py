@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 
 from splitbrain.harness.running.planning import literal_secrets, secret_references, target_paths
+from splitbrain.harness.running.planning._script.entries import Entry
 from splitbrain.harness.running.planning.experiment import secrets_of
 from splitbrain.harness.running.planning.inputs import Inputs, field_hashes
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec, load
@@ -30,10 +31,11 @@ def read(folder: RunFolder) -> Plan:
     """
     plan = load(folder.plan)
     parts = {name: _shown(getattr(plan, name), folder) for name in ("target", "cluster", "workload")}
-    return plan.model_copy(update={**parts, "nemeses": [_shown(part, folder) for part in plan.nemeses]})
+    lists = {name: [_shown(part, folder) for part in getattr(plan, name)] for name in ("nemeses", "script")}
+    return plan.model_copy(update=parts | lists)
 
 
-def _shown(part: PluginSpec, folder: RunFolder) -> PluginSpec:
+def _shown(part: PluginSpec | Entry, folder: RunFolder) -> PluginSpec | Entry:
     options = literal_secrets.withheld(secret_references.pinned(part.options, {}), [folder.plan])
     return part.model_copy(update={"options": options})
 

@@ -56,9 +56,13 @@ class Scene:
         return min(max(PATIENCE_INTERVALS * self.interval_s, least_s), PATIENCE_S_MAX)
 
     async def name_leaders(self, draw: dict[str, Any], excluded: Collection[str] = ()) -> None:
-        """Adds the current leaders to the parameters of a fault whose nodes depend on them."""
+        """Adds the current leaders to the parameters of a fault whose nodes depend on them.
+
+        If there is no leader, the nodes that a script recorded as the leaders remain.
+        """
         if PRIMARIES in draw.values() or FOLLOWERS in draw.values():
-            draw[PRIMARIES] = [node for node in await self.leaders() if node not in excluded]
+            leaders = [node for node in await self.leaders() if node not in excluded]
+            draw[PRIMARIES] = leaders or draw.get(PRIMARIES, [])
             self.deposed = draw[PRIMARIES] or self.deposed
 
 

@@ -1,0 +1,144 @@
+"""The entries of a script.
+
+    - {at: 4s, lasts: 100ms, kill: {targets: [redis]}}
+
+Options and node names can be checked only when the target is known. Each entry therefore remembers its line.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Any
+
+from pydantic import BaseModel, ConfigDict, PrivateAttr, model_serializer, model_validator
+
+from splitbrain.harness.contracts.errors import PlanError, UsageError
+from splitbrain.harness.contracts.suggestions import listed
+from splitbrain.harness.contracts.units import format_duration
+from splitbrain.harness.running.planning._durations import Duration
+from splitbrain.harness.running.planning.documents import Document, Location
+
+ENTRIES_MAX = 1000
+
+_FIELDS = ("at", "lasts", "id", "draw")
+"""The keys of an entry other than the name of its nemesis."""
+
+_EXAMPLE = "{at: 4s, lasts: 100ms, kill: {targets: [n1]}}"
+
+
+@dataclass(frozen=True, slots=True)
+class _Origin:
+    """Where an entry was written. Entries with different origins are still equal."""
+
+    file: str | None = field(default=None, compare=False)
+    line: int | None = field(default=None, compare=False)
+
+
+class Entry(BaseModel):
+    """One fault of a script. `at` counts from the start of the load.
+
+    `id` is needed only if the fault's number does not follow that of the previous entry of its family. `draw` holds the
+    random parameters that the fault had in an earlier run, other than its nodes.
+    """
+
+    model_config = ConfigDict(frozen=True, extra="forbid")
+
+    at: Duration
+    lasts: Duration
+    family: str
+    options: dict[str, Any]
+    id: str | None = None
+    draw: dict[str, Any] | None = None
+    _origin: _Origin = PrivateAttr(default_factory=_Origin)
+
+    @classmethod
+    def of(cls, family: str, options: Mapping[str, Any], *, at_s: float, lasts_s: float, **fields: Any) -> Entry:
+        return cls.model_validate({"at": at_s, "lasts": lasts_s, family: options, **fields})
+
+    @model_validator(mode="before")
+    @classmethod
+    def _from_written(cls, raw: Any) -> Any:
+        if not isinstance(raw, Mapping):
+            raise ValueError(f"expected a mapping such as {_EXAMPLE}, read {raw!r:.80}")
+        names = [str(key) for key in raw if key not in _FIELDS]
+        if len(names) != 1:
+            read = listed(names) if names else "none"
+            raise ValueError(f"expected one nemesis next to `at` and `lasts`, as in {_EXAMPLE}, read {read}")
+        [family] = names
+        options = {} if raw.get(family) is None else raw[family]
+        if not isinstance(options, Mapping):
+            raise ValueError(f"expected a mapping of options after {family}, as in {_EXAMPLE}, read {options!r:.80}")
+        id = raw.get("id")
+        if id is not None and not re.fullmatch(rf"{re.escape(family)}-[1-9][0-9]{{0,5}}", str(id)):
+            raise ValueError(f"expected an id such as {family}-2, read {id!r:.80}")
+        fields = {key: raw[key] for key in _FIELDS if key in raw}
+        return fields | {"family": family, "options": {str(name): value for name, value in options.items()}}
+
+    @model_serializer
+    def _written(self) -> dict[str, Any]:
+        written = {"at": format_duration(self.at), "lasts": format_duration(self.lasts), self.family: self.options}
+        optional = {"id": self.id, "draw": self.draw}
+        return written | {key: value for key, value in optional.items() if value is not None}
+
+    def error(self, message: str) -> PlanError:
+        """Returns an error about this entry, with its line if that is known."""
+        message = message.removeprefix(f"{self.family}: ")
+        text = f"script: {self.family} at {format_duration(self.at)}: {message}"
+        error = PlanError(text, file=self._origin.file, line=self._origin.line)
+        error.fields = ("script",)
+        return error
+
+    @contextmanager
+    def blamed(self) -> Iterator[None]:
+        """Attributes a `UsageError` of the `with` block to this entry."""
+        try:
+            yield
+        except UsageError as problem:
+            raise self.error(str(problem)) from None
+
+
+def remember_lines(script: Sequence[Entry], document: Document | None, location: Location = ("script",)) -> None:
+    """Makes later errors name their lines, if `document` has the script at `location`."""
+    if document is not None and location in document.lines:
+        for place, entry in enumerate(script):
+            entry._origin = _Origin(document.file, document.line((*location, place)))
+
+
+def by_id(script: Sequence[Entry]) -> dict[str, Entry]:
+    """Returns the entries by the IDs of their faults, such as `kill-2`. Raises `PlanError` if two have the same ID."""
+    entries: dict[str, Entry] = {}
+    numbers: dict[str, int] = {}
+    for entry in script:
+        id = entry.id or _next_id(entry.family, numbers)
+        if id in entries:
+            raise entry.error(f"an earlier entry is also {id}: give this one another `id`")
+        entries[id] = entry
+        numbers[entry.family] = number_of(id)
+    return entries
+
+
+def with_ids(entries: Mapping[str, Entry]) -> list[Entry]:
+    """Reverses `by_id`. An entry states its ID only where it must."""
+    script = []
+    numbers: dict[str, int] = {}
+    for id, entry in entries.items():
+        is_implied = id == _next_id(entry.family, numbers)
+        script.append(entry.model_copy(update={"id": None if is_implied else id}))
+        numbers[entry.family] = number_of(id)
+    return script
+
+
+def only(script: Sequence[Entry], ids: Collection[str]) -> list[Entry]:
+    """Returns the entries with the given IDs, which they keep."""
+    return with_ids({id: entry for id, entry in by_id(script).items() if id in ids})
+
+
+def number_of(id: str) -> int:
+    return int(id.rpartition("-")[2])
+
+
+def _next_id(family: str, numbers: Mapping[str, int]) -> str:
+    return f"{family}-{numbers.get(family, 0) + 1}"
