@@ -1,18 +1,16 @@
 """The statistics of a verification.
 
 A fix is confirmed when the new build fails less than a quarter as often as the old one. Two errors can confirm a wrong
-fix, and each gets half of the allowed probability:
-
-1. The old rate is overestimated. Its Clopper-Pearson lower bound prevents that. The bound also holds when measuring
-   stops at a fixed number of failures.
-2. The new build passes by luck. If a share p of its runs fail, n runs all pass with probability (1 - p)^n.
+fix: the old rate is overestimated, or the new build passes by luck. One calculation covers both. The old rate gets a
+gamma distribution with the measured mean and variance, which is exact for a rare failure. The number of failures of a
+build with a quarter of that rate then has a negative binomial distribution. Enough runs have passed when so few
+failures are less likely than the allowed error.
 """
 
 from __future__ import annotations
 
 import math
-
-from splitbrain.harness.batch.gate.confidence import runs_for
+from bisect import bisect_left
 
 RARER = 4
 """The factor by which a fix must make the failure rarer."""
@@ -21,7 +19,7 @@ _BISECTIONS = 50
 
 
 def lowest_rate(failed: int, runs: int, confidence: float) -> float:
-    """Returns a lower bound on the failure rate: the rate at which `failed` or more failures become plausible."""
+    """Returns the Clopper-Pearson lower bound on the failure rate."""
     low, high = 0.0, failed / runs if runs else 0.0
     for _ in range(_BISECTIONS if failed else 0):
         rate = (low + high) / 2
@@ -30,7 +28,28 @@ def lowest_rate(failed: int, runs: int, confidence: float) -> float:
     return low
 
 
-def runs_needed(failed: int, runs: int, confidence: float) -> int | None:
-    """Returns how many runs of the new build must pass. Returns None if the old build never failed."""
-    each = 1 - (1 - confidence) / 2
-    return runs_for(each, lowest_rate(failed, runs, each) / RARER) if failed else None
+def runs_needed(failed: int, runs: int, confidence: float, doubtful: int = 0) -> int | None:
+    """Returns how many runs of the new build must pass. Returns None if the old build never failed.
+
+    `doubtful` is the number of runs of the new build that may have hidden the failure. They count as failures.
+    """
+    if not failed:
+        return None
+    # A frequent failure has a smaller relative variance than 1 / failed. Allowing for all of the difference, without
+    # the square root, exceeds the error at high confidences.
+    shape = failed * math.sqrt(runs / (runs - failed + 1))
+    failures_per_pass = -math.log(1 - failed / runs / RARER)
+
+    def is_enough(passes: int) -> bool:
+        return _chance_of_at_most(doubtful, passes * failures_per_pass, shape) <= 1 - confidence
+
+    return bisect_left(range(1 << 62), True, key=is_enough)
+
+
+def _chance_of_at_most(count: int, mean: float, shape: float) -> float:
+    """Returns the cumulative probability of a negative binomial distribution."""
+    term = total = (1 + mean / shape) ** -shape
+    for seen in range(count):
+        term *= (shape + seen) / (seen + 1) * mean / (shape + mean)
+        total += term
+    return total
