@@ -1,17 +1,20 @@
 """Counts of a run's answered operations, grouped by period, by fault window and by side of a partition.
 
 The timeline is split wherever a fault or a window begins or ends. Each operation is counted for its node, in the
-interval that contains the invocation. The counts of the intervals are then summed.
+interval that contains the invocation. The service time of each node is measured in the same intervals
+(`checkers._liveness.service_time`). The figures of the intervals are then summed.
 """
 
 from __future__ import annotations
 
 import math
-from array import array
-from collections.abc import Mapping, Sequence
+from bisect import bisect_right
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from operator import attrgetter
 from typing import Any
 
+from splitbrain.checkers._liveness.service_time import Lane, Service, ServiceTime
 from splitbrain.checkers.latency_counts import Count, Tally
 from splitbrain.harness.contracts.faults import FaultSpan, Status
 from splitbrain.harness.judging.answers import Answers
@@ -44,6 +47,7 @@ class Survey:
     `judged` counts the operations that decide the verdict: those invoked during a fault, after the grace period, on the
     selected side of a partition. `sides` has the totals for each side. `windows` has the counts per side for each
     fault. `unanswered` lists the event indices of the first judged operations that were not answered.
+    `families` has the judged operations during each family of faults.
     """
 
     judged: Tally
@@ -52,6 +56,7 @@ class Survey:
     sides: Mapping[Side, Tally]
     windows: Sequence[tuple[Window, Mapping[Side, Count]]]
     unanswered: list[int] = field(default_factory=list)
+    families: Mapping[str, Count] = field(default_factory=dict)
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -59,13 +64,14 @@ class Survey:
             "overall": self.overall.to_json(),
             "periods": {name: tally.to_json() for name, tally in self.periods.items()},
             "sides": {side.value: tally.to_json() for side, tally in self.sides.items()},
+            "families": {family: count.to_json() for family, count in self.families.items() if family},
             "windows": [
                 {
                     "fault": window.fault,
                     "family": window.family,
                     "start_s": window.start_ns / 1e9,
                     "end_s": window.end_ns / 1e9,
-                    "sides": {side.value: count.to_json() for side, count in counts.items() if count.ops},
+                    "sides": {side.value: count.to_json() for side, count in counts.items() if count.share is not None},
                 }
                 for window, counts in self.windows
             ],
@@ -73,12 +79,20 @@ class Survey:
 
 
 def take(
-    answers: Answers, faults: Sequence[FaultSpan], windows: Sequence[Window], *, after_ns: int, side: Side | None
+    answers: Answers,
+    faults: Sequence[FaultSpan],
+    windows: Sequence[Window],
+    *,
+    after_ns: int,
+    side: Side | None,
+    service: Service | None = None,
+    excusing: Sequence[FaultSpan] | None = None,
 ) -> Survey:
     """Counts a run's operations by period, by fault window and by side of a partition.
 
     The result's `judged` field counts only the operations on `side`, or on every side if `side` is None. Operations in
-    the first `after_ns` nanoseconds of a fault are not judged.
+    the first `after_ns` nanoseconds of the faults in `excusing`, by default of all faults, are not judged. With
+    `service`, the shares are fractions of time instead of fractions of operations.
     """
     found = Survey(
         judged=Tally(),
@@ -86,20 +100,26 @@ def take(
         periods={name: Tally() for name in PERIODS},
         sides={one: Tally() for one in Side},
         windows=[(window, {one: Count() for one in Side}) for window in windows],
+        families={window.family: Count() for window in windows},
     )
-    for piece in _pieces(answers, faults, windows, after_ns):
-        for node, (tally, unanswered) in _by_node(answers, piece).items():
+    pieces = _pieces(answers, faults, windows, _graces(faults if excusing is None else excusing, after_ns))
+    for piece in pieces:
+        tallies = _by_side(answers, piece)
+        for where, time in _service_times(service, pieces, piece) if service else ():
+            tallies[where][0].count.time.add(time)
+        for where, (tally, unanswered) in tallies.items():
             found.overall.add(tally)
             found.periods[piece.period].add(tally)
-            if not piece.judged:
+            if not piece.windows or piece.is_excused:
                 continue
-            where = piece.regime.sides.get(answers.nodes[node], Side.UNKNOWN) if node >= 0 else Side.UNKNOWN
             found.sides[where].add(tally)
             for window in piece.windows:
                 found.windows[window][1][where].add(tally.count)
             if side in (None, where):
                 found.judged.add(tally)
                 found.unanswered.extend(unanswered)
+                for family in {windows[window].family for window in piece.windows}:
+                    found.families[family].add(tally.count)
     found.unanswered.sort()
     del found.unanswered[WITNESSES_MAX:]
     return found
@@ -112,18 +132,25 @@ class _Piece:
     period: str
     regime: Regime
     windows: Sequence[int]
-    judged: bool
+    is_excused: bool
+
+    def side_of(self, node: str | None) -> Side:
+        return Side.UNKNOWN if node is None else self.regime.sides.get(node, Side.UNKNOWN)
+
+
+def _graces(faults: Sequence[FaultSpan], after_ns: int) -> list[tuple[int, int]]:
+    tried = [fault for fault in faults if fault.status is not Status.SKIPPED]
+    return [(fault.injected_at_ns, fault.start_ns + after_ns) for fault in tried] if after_ns else []
 
 
 def _pieces(
-    answers: Answers, faults: Sequence[FaultSpan], windows: Sequence[Window], after_ns: int
+    answers: Answers, faults: Sequence[FaultSpan], windows: Sequence[Window], graces: Sequence[tuple[int, int]]
 ) -> Sequence[_Piece]:
     tried = [fault for fault in faults if fault.status is not Status.SKIPPED]
     timeline = regimes(faults, cluster_nodes(answers.nodes, faults))
     first = min((fault.injected_at_ns for fault in tried), default=None)
     healed = [math.inf if fault.healed_at_ns is None else fault.healed_at_ns for fault in tried]
     last = max(healed, default=0)
-    graces = [(fault.injected_at_ns, fault.start_ns + after_ns) for fault in tried] if after_ns else []
     edges = {regime.start_ns for regime in timeline}
     edges.update(edge for window in windows for edge in (window.start_ns, window.end_ns))
     edges.update(edge for grace in graces for edge in grace)
@@ -137,27 +164,33 @@ def _pieces(
             period = "before"
         else:
             period = "between" if start_ns < last else "after"
-        judged = bool(inside) and not any(begin <= start_ns < end for begin, end in graces)
-        pieces.append(_Piece(start_ns, end_ns, period, regime_at(timeline, start_ns), inside, judged))
+        is_excused = any(begin <= start_ns < end for begin, end in graces)
+        pieces.append(_Piece(start_ns, end_ns, period, regime_at(timeline, start_ns), inside, is_excused))
     return pieces
 
 
-def _by_node(answers: Answers, piece: _Piece) -> dict[int, tuple[Tally, list[int]]]:
-    asked: dict[int, int] = {}
-    latencies: dict[int, array[int]] = {}
-    unanswered: dict[int, list[int]] = {}
-    node_of, served = answers.node, answers.served
-    invoked, completed = answers.invoked_ns, answers.completed_ns
+def _by_side(answers: Answers, piece: _Piece) -> dict[Side, tuple[Tally, list[int]]]:
+    """Returns the tally of each side, and the event indices of its first unanswered operations."""
+    found: dict[Side, tuple[Tally, list[int]]] = {side: (Tally(), []) for side in Side}
+    of_node = [found[piece.side_of(node)] for node in (*answers.nodes, None)]  # the last entry is for `NO_NODE`
     for row in answers.between(piece.start_ns, piece.end_ns):
-        node = node_of[row]
-        if node not in asked:
-            asked[node], latencies[node], unanswered[node] = 0, array("q"), []
-        asked[node] += 1
-        if served[row]:
-            latencies[node].append(completed[row] - invoked[row])
-        elif len(unanswered[node]) < WITNESSES_MAX:
-            unanswered[node].append(answers.index[row])
-    return {
-        node: (Tally(Count(ops, len(latencies[node])), latencies[node]), unanswered[node])
-        for node, ops in asked.items()
-    }
+        tally, unanswered = of_node[answers.node[row]]
+        tally.count.ops += 1
+        if answers.served[row]:
+            tally.count.ok += 1
+            tally.latencies_ns.append(answers.completed_ns[row] - answers.invoked_ns[row])
+        elif len(unanswered) < WITNESSES_MAX:
+            unanswered.append(answers.index[row])
+    return found
+
+
+def _service_times(service: Service, pieces: Sequence[_Piece], piece: _Piece) -> Iterator[tuple[Side, ServiceTime]]:
+    def is_alike(lane: Lane, time_ns: int) -> bool:
+        earlier = pieces[max(0, bisect_right(pieces, time_ns, key=attrgetter("start_ns")) - 1)]
+        return not earlier.is_excused and earlier.side_of(lane.node) is piece.side_of(lane.node)
+
+    end_ns = service.end_ns if piece.end_ns is None else piece.end_ns
+    for side in Side:
+        lanes = [lane for lane in service.lanes if piece.side_of(lane.node) is side]
+        for time in service.measure(lanes, piece.start_ns, end_ns, is_alike):
+            yield side, time

@@ -8,21 +8,27 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from splitbrain.checkers._liveness.service_time import ServiceTime
+
 
 @dataclass(slots=True)
 class Count:
-    """A count of operations: how many were invoked, and how many were answered."""
+    """A count of operations: how many were invoked, and how many were answered. `time` is what they stand for."""
 
     ops: int = 0
     ok: int = 0
+    time: ServiceTime = field(default_factory=ServiceTime)
 
     def add(self, other: Count) -> None:
         self.ops += other.ops
         self.ok += other.ok
+        self.time.add(other.time)
 
     @property
     def share(self) -> float | None:
-        """The fraction of operations answered, or None if there are no operations."""
+        """The fraction of the time that was served. If no time was measured, the fraction of operations, or None."""
+        if self.time.observed_ns:
+            return self.time.share
         return self.ok / self.ops if self.ops else None
 
     def to_json(self) -> dict[str, Any]:

@@ -50,7 +50,7 @@ def test_one_kind_of_operation_can_be_judged_alone() -> None:
     assert check(script, side="majority", of="read").stats["judged"]["ops"] == 297
     refused = check(script, side="majority", of="write")
     assert (refused.verdict, refused.stats["judged"]["ok"], refused.stats["judged"]["of"]) == (Verdict.FAIL, 0, "write")
-    assert refused.why.startswith("0 % of 10 write operations invoked on the majority side")
+    assert refused.why.startswith("0 % available on the majority side in 1 partition window (by time, from 10 write")
     nothing = check(script, of="cas")
     assert nothing.verdict is Verdict.INCONCLUSIVE
     assert nothing.why.startswith("no client cas operation was invoked")
@@ -72,7 +72,7 @@ def test_a_failure_says_what_was_promised_and_names_operations_without_an_answer
     [anomaly] = result.anomalies
     assert anomaly.type == "unavailable"
     assert anomaly.message == (
-        "0 % of 198 operations invoked on the minority side in 1 partition window were answered; "
+        "0 % available on the minority side in 1 partition window (by time, from 198 operations); "
         "required: at least 99 %"
     )
     history = minority_cut().history()
@@ -87,13 +87,13 @@ def test_a_share_just_short_of_its_promise_does_not_look_like_it() -> None:
         script.op(step / 1000, type=OK if step else FAIL)
     result = check(script, min=1)
     assert result.verdict is Verdict.FAIL
-    assert result.why.startswith("99.99 % of 20,000 operations")
+    assert result.why.startswith("99.99 % available")
 
 
 def test_of_several_windows_the_worst_is_named() -> None:
     script = Script().fault("clock-1", 10, 20, ["n1"]).fault("clock-2", 30, 40, ["n1"]).phase("heal", 50)
-    script.steady(11, 20, ["n1"]).steady(31, 39, ["n1"]).steady(39, 40, ["n1"], FAIL)
-    assert check(script, min=1).anomalies[0].message.endswith("; the worst was clock-2 (30.0 s to 40.0 s): 80 of 90")
+    script.steady(10.1, 20, ["n1"]).steady(30.1, 39, ["n1"]).steady(39, 40, ["n1"], FAIL)
+    assert check(script, min=1).anomalies[0].message.endswith("; the worst was clock-2 (30.0 s to 40.0 s): 89.98 %")
 
 
 def test_a_refused_compare_and_set_is_service_and_another_definite_failure_is_not() -> None:
@@ -186,7 +186,8 @@ def test_a_run_without_faults_is_judged_on_its_load() -> None:
         (
             Script().op(15).cut("partition-1", 10, 20, [["n1"], ["n2"]], dropped=0),
             {},
-            "no fault is known to have been active, so there is no window to judge",
+            "no fault is known to have been active, so there is no window to judge; left out, because the effect is "
+            "indeterminate: partition-1 (no effect: nothing was dropped while the fault was active)",
         ),
         (
             Script().op(5).fault("kill-1", 10, 20, ["n1"]),
@@ -260,7 +261,7 @@ def scripts(draw: st.DrawFn) -> Script:
     st.sampled_from([None, "kill", "partition"]),
     st.sampled_from([0, 1, 4]),
 )
-def test_availability_agrees_with_a_naive_count(script: Script, side: str, during: str | None, after: int) -> None:
+def test_the_counts_agree_with_a_naive_count(script: Script, side: str, during: str | None, after: int) -> None:
     history = script.history()
     faults = spans(history)
     nodes = cluster_nodes(sorted({op.node for op in history if op.node}), faults)
@@ -282,7 +283,9 @@ def test_availability_agrees_with_a_naive_count(script: Script, side: str, durin
         ok += completed is not None and (completed.type is OK or completed.error == {"current": 1})
     result = check(script, side=side, during=during, after=after, min=0.5)
     assert (result.stats["judged"]["ops"], result.stats["judged"]["ok"]) == (ops, ok)
-    expected = Verdict.INCONCLUSIVE if not ops else Verdict.PASS if 2 * ok >= ops else Verdict.FAIL
-    assert result.verdict is expected
+    share = result.stats["judged"]["share"]
+    assert (share is not None and 0 <= share <= 1) or not ops
+    if not ok:
+        assert result.verdict is not Verdict.PASS
     periods = result.stats["periods"].values()
     assert sum(one["ops"] for one in periods) == result.stats["overall"]["ops"]

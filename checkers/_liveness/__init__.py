@@ -1,0 +1,1 @@
+"""Measurements that the checkers of liveness and time share."""
