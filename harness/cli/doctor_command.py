@@ -39,8 +39,9 @@ def command(as_json: bool, **given: Any) -> None:
         for reason, powers in _by_reason(reasons).items():
             does_not = "may do" if reason == doctor.ASK_THE_MACHINES else "cannot do"
             out.print(f"{cluster} {does_not} {', '.join(powers)}: {show.plain(reason)}")
-    if not machines and (caveat := doctor.simulator_caveat()):
-        out.print(show.plain(caveat))
+    if not machines:
+        for caveat in doctor.simulator_caveat().splitlines():
+            out.print(show.plain(caveat))
 
 
 def _word(answer: str | None) -> str:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from functools import cache
+from typing import Any, NamedTuple
 
-from splitbrain.harness.clusters.supervised import machine
+from splitbrain.harness.clusters.supervised import folder, machine
+from splitbrain.harness.clusters.supervised._layers import storage
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.cluster import CAPABILITIES, HasKinds
-from splitbrain.harness.contracts.errors import SplitbrainError
+from splitbrain.harness.contracts.errors import ClusterError, SplitbrainError
 
 POWERS = ("available", *CAPABILITIES)
 """The columns of the `doctor` table: whether the cluster is available, and then one column per capability."""
@@ -34,6 +36,9 @@ def examine() -> Mapping[str, Mapping[str, str | None]]:
             continue
         kinds = cluster.kinds() if isinstance(cluster, HasKinds) else {}
         found |= {name: _probe(cluster)} | {f"{name}, {kind}": _probe(each) for kind, each in kinds.items()}
+        if name == "sim" and (programs := found.get("sim, programs")):
+            obstacle = programs["available"] or _containers().obstacle
+            found["sim, compose"] = dict.fromkeys(POWERS, obstacle) if obstacle else programs
     return found
 
 
@@ -48,10 +53,31 @@ def examine_machines(options: Mapping[str, Any]) -> Mapping[str, Mapping[str, st
 
 
 def simulator_caveat() -> str:
-    """Returns a warning if a simulation that is recorded on this machine may not replay on another machine. Otherwise
-    returns an empty string."""
-    leaks = machine.describe(machine.support().leaks)
-    return leaks and f"sim runs real programs here, but such runs may not replay exactly: {leaks}"
+    """Returns a line for each way in which simulations on this machine differ from those on others, if any."""
+    lines = []
+    if leaks := machine.describe(machine.support().leaks):
+        lines.append(f"sim runs real programs here, but such runs may not replay exactly: {leaks}")
+    if _containers().in_memory:
+        lines.append(f"sim keeps what services write outside their volumes in memory; to use a disk, {storage.REMEDY}")
+    return "\n".join(lines)
+
+
+class _Containers(NamedTuple):
+    """Why containers cannot be simulated, if so, and whether their writable layers are kept in memory."""
+
+    obstacle: str | None = None
+    in_memory: bool = False
+
+
+@cache
+def _containers() -> _Containers:
+    if not machine.support().isolated:
+        return _Containers(f"the simulator needs namespaces to run images: {machine.namespaces_remedy()}")
+    try:
+        with folder.taken() as home:
+            return _Containers(in_memory=storage.are_in_memory(home))
+    except ClusterError as problem:
+        return _Containers(str(problem))
 
 
 def _probe(cluster: Any) -> dict[str, str | None]:

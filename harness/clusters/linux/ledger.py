@@ -79,7 +79,18 @@ class Record:
     @property
     def scratch(self) -> Path:
         """Returns the run's directory for large temporary files."""
-        return SCRATCH / self.run
+        return _scratch_root(self.run) / self.run
+
+
+def _scratch_root(run: str) -> Path:
+    """Returns the parent of a run's scratch directory.
+
+    Only simulations can be moved: what a killed one leaves is found without its record, and is nothing but files.
+    """
+    chosen = os.environ.get("SPLITBRAIN_SIM_DIR")
+    if chosen and run.startswith("sim-"):
+        return Path(chosen, f"splitbrain-{os.geteuid()}").absolute()
+    return SCRATCH
 
 
 def write(record: Record) -> None:
@@ -108,7 +119,7 @@ def make_scratch(record: Record) -> Path:
     """Creates and returns the run's empty scratch directory. Raises `ClusterError`."""
     try:
         with _exclusive():
-            _claim(SCRATCH)
+            _claim(record.scratch.parent)
             record.scratch.mkdir(mode=0o755)
     except OSError as problem:
         raise ClusterError(f"cannot create {record.scratch}: {problem.strerror}") from problem
@@ -117,7 +128,7 @@ def make_scratch(record: Record) -> Path:
 
 def remove_scratch(record: Record) -> None:
     """Removes the run's scratch directory, if it exists. Raises `ClusterError`."""
-    if not _ours(SCRATCH):  # e.g. a symbolic link, which `make_scratch` has refused to use
+    if not _ours(record.scratch.parent):  # e.g. a symbolic link, which `make_scratch` has refused to use
         return
     deadline = time.monotonic() + RESIST_S
     shutil.rmtree(record.scratch, ignore_errors=True)
@@ -150,7 +161,7 @@ def strike(record: Record) -> None:
     except OSError as problem:
         raise ClusterError(f"cannot remove {record.directory}: {problem.strerror}") from problem
     with suppress(OSError), _exclusive():
-        SCRATCH.rmdir()  # succeeds only after the last run
+        record.scratch.parent.rmdir()  # succeeds only after the last run
 
 
 def _remove_entry(entry: Path) -> None:
@@ -189,8 +200,9 @@ def records() -> list[Record]:
 def scratch_names(pattern: str) -> list[str]:
     """Returns the names of the runs that have a scratch directory. Only names that match the glob `pattern` are
     included."""
+    root = _scratch_root(pattern)
     with suppress(FileNotFoundError):  # the last run has just removed the directory
-        entries = SCRATCH.glob(pattern) if _ours(SCRATCH) else ()
+        entries = root.glob(pattern) if _ours(root) else ()
         return sorted(entry.name for entry in entries if _RUN.fullmatch(entry.name) and not entry.is_symlink())
     return []
 
@@ -250,7 +262,7 @@ def _claim(place: Path) -> None:
 def _ours(place: Path) -> bool:
     try:
         found = place.lstat()
-    except FileNotFoundError:
+    except OSError:
         return False
     writable_by_others = bool(found.st_mode & 0o022)
     return stat.S_ISDIR(found.st_mode) and found.st_uid == os.geteuid() and not writable_by_others

@@ -17,6 +17,7 @@ from typing import Any, NoReturn
 
 from splitbrain.harness import _core
 from splitbrain.harness.clusters.linux.namespaces import die_with_parent
+from splitbrain.harness.clusters.supervised._layers import storage
 from splitbrain.harness.contracts.errors import ClusterError
 
 LOG_LINES_SHOWN = 10
@@ -77,10 +78,14 @@ class Supervisor:
 
 def serve(parent: int, home: str) -> NoReturn:
     """Runs the simulation configured in the directory `home`, in the current process."""
+    folder = Path(home)
+    try:
+        storage.join(folder)
+    except OSError as problem:
+        sys.exit(f"cannot reach the services' files in memory: {problem.strerror}; {storage.REMEDY}")
     die_with_parent()
     if os.getppid() != parent:  # the parent has already died
         sys.exit(1)
-    folder = Path(home)
     try:
         report = _core.supervise((folder / _CONFIGURATION).read_text(encoding="utf-8"))
     except (RuntimeError, ValueError) as problem:

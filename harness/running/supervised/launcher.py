@@ -16,6 +16,7 @@ from typing import Any
 from splitbrain.harness.clusters.linux.interruption import termination_as_interrupt, undisturbed
 from splitbrain.harness.clusters.supervised import folder as folders
 from splitbrain.harness.clusters.supervised import refusals
+from splitbrain.harness.clusters.supervised._layers import storage as layer_storage
 from splitbrain.harness.clusters.supervised.cluster import collect_logs
 from splitbrain.harness.clusters.supervised.supervisor import Supervisor
 from splitbrain.harness.contracts.cluster import SupervisedCluster
@@ -82,6 +83,7 @@ def simulate(
     with termination_as_interrupt(), installed(experiment) as ready, ExitStack() as stack:
         disks = disks_for(ready, _images(ready), _first_start) if experiment.plan.reuse_disks else None
         home = stack.enter_context(folders.taken())
+        stack.enter_context(layer_storage.provided(home, _images(ready)))
         (home / inner_harness.PLAN).write_text(experiment.plan.to_yaml(), encoding="utf-8")
         (home / inner_harness.RUN).symlink_to(run.path.resolve(), target_is_directory=True)
         reader = events.Reader(home / events.FILE, progress)
@@ -124,7 +126,7 @@ def simulate(
 def _first_start(plan: Plan) -> Disks:
     """Simulates the first start and a planned stop of a system, and returns its disks."""
     experiment = resolve(plan)
-    with folders.taken() as home:
+    with folders.taken() as home, layer_storage.provided(home, _images(experiment)):
         (home / inner_harness.PLAN).write_text(plan.to_yaml(), encoding="utf-8")
         reader = events.Reader(home / events.FILE, None)
         configuration, _ = recorded_layout.settle(_configuration(experiment, home, inner_harness.FIRST_START), home)

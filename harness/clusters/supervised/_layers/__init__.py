@@ -1,0 +1,1 @@
+"""Storage for the writable layers of simulated containers."""
