@@ -29,13 +29,15 @@ def _private_secret_store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         yield
 
 
-def pytest_configure() -> None:
+def pytest_configure(config: pytest.Config) -> None:
     """Restores the default handler of SIGINT, and tunes the garbage collector as the command line does.
 
     A shell's background jobs start with SIGINT ignored, and every process that a test interrupts would inherit that.
     """
     signal.signal(signal.SIGINT, signal.default_int_handler)
     collect_rarely()
+    # From Python 3.14, Hypothesis takes its own generator for garbage if only frozen objects refer to it.
+    config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed")
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.target import NOBODY
 from splitbrain.harness.images import sources
 from tests import images
 from tests.cli.conftest import Splitbrain
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces
 from tests.tiers import needs
 
 SERVICES = """\
@@ -88,7 +88,7 @@ def removed_from_the_engine(splitbrain: Splitbrain, cluster: str) -> Iterator[No
 
 
 @pytest.mark.parametrize(
-    "cluster", [pytest.param("sim", marks=needs_supervisor), pytest.param("docker", marks=pytest.mark.docker)]
+    "cluster", [pytest.param("sim", marks=needs_namespaces), pytest.param("docker", marks=pytest.mark.docker)]
 )
 def test_services_start_in_order_and_share_only_their_volumes(splitbrain: Splitbrain, cluster: str) -> None:
     with removed_from_the_engine(splitbrain, cluster):
@@ -97,7 +97,7 @@ def test_services_start_in_order_and_share_only_their_volumes(splitbrain: Splitb
     assert (splitbrain.folder / "host" / "word").read_text() == "original\n"
 
 
-@needs_supervisor
+@needs_namespaces
 @pytest.mark.slow
 def test_the_writable_layer_survives_a_kill_and_the_run_replays_without_the_file(splitbrain: Splitbrain) -> None:
     found = splitbrain.json("run", "compose.yaml", *KILLS)
@@ -109,7 +109,7 @@ def test_the_writable_layer_survives_a_kill_and_the_run_replays_without_the_file
     assert "identical" in done.stdout
 
 
-@needs_supervisor
+@needs_namespaces
 @pytest.mark.system
 @pytest.mark.skipif(os.geteuid() != 0, reason="the other tests already run without root")
 def test_the_simulator_needs_no_root_for_an_image_and_its_disk_faults(tmp_path: Path) -> None:
@@ -123,7 +123,7 @@ def test_the_simulator_needs_no_root_for_an_image_and_its_disk_faults(tmp_path: 
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@needs_supervisor
+@needs_namespaces
 @pytest.mark.slow
 def test_the_commands_that_execute_many_runs_accept_it(splitbrain: Splitbrain) -> None:
     claim = {"id": "once", "nemeses": [{"name": "kill", "interval": "500ms"}], "expect": "exit-codes"}
@@ -153,7 +153,7 @@ int main(void) {
 @needs("cc")
 @pytest.mark.parametrize(
     "cluster",
-    [pytest.param("sim", marks=needs_supervisor), pytest.param("docker", marks=[pytest.mark.docker, pytest.mark.slow])],
+    [pytest.param("sim", marks=needs_namespaces), pytest.param("docker", marks=[pytest.mark.docker, pytest.mark.slow])],
 )
 def test_a_program_that_is_linked_with_the_vendors_stub_reports_assertions(
     splitbrain: Splitbrain, cluster: str
@@ -173,7 +173,7 @@ def test_a_program_that_is_linked_with_the_vendors_stub_reports_assertions(
     assert {claim["id"]: claim["verdict"] for claim in found["claims"]} == {"exit-codes": "pass", "assertions": "fail"}
 
 
-@needs_supervisor
+@needs_namespaces
 @pytest.mark.slow
 def test_a_run_that_crashes_can_be_shrunk(splitbrain: Splitbrain) -> None:
     script = "test ! -e /tmp/lock && : >/tmp/lock && exec sleep 1000"
@@ -186,7 +186,7 @@ def test_a_run_that_crashes_can_be_shrunk(splitbrain: Splitbrain) -> None:
     assert "1 s, was 2 s" in done.stdout
 
 
-@needs_supervisor
+@needs_namespaces
 @pytest.mark.slow
 def test_a_file_without_settings_gets_a_starting_point(
     splitbrain: Splitbrain, refused: Callable[[subprocess.CompletedProcess[str], int], str]

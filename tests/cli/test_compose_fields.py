@@ -10,7 +10,7 @@ import pytest
 from splitbrain.harness.images import sources
 from tests import images
 from tests.cli.conftest import Splitbrain
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces
 from tests.tiers import needs
 
 COMPOSE = """\
@@ -86,7 +86,7 @@ exit $failed
 """
 
 CLUSTERS = [
-    pytest.param("sim", marks=[needs_supervisor, pytest.mark.system]),
+    pytest.param("sim", marks=[needs_namespaces, pytest.mark.system]),
     pytest.param("docker", marks=pytest.mark.docker),
 ]
 

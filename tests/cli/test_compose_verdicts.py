@@ -13,10 +13,10 @@ from splitbrain.targets.program.suite import TEMPLATES
 from tests import images
 from tests.cli.conftest import Splitbrain
 from tests.cli.test_compose import removed_from_the_engine
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces, needs_supervisor
 from tests.tiers import needs
 
-CLUSTERS = [pytest.param("sim", marks=needs_supervisor), pytest.param("docker", marks=pytest.mark.docker)]
+CLUSTERS = [pytest.param("sim", marks=needs_namespaces), pytest.param("docker", marks=pytest.mark.docker)]
 
 SDK = r"""
 #include <dlfcn.h>
@@ -97,7 +97,7 @@ def test_no_assertion_of_a_program_on_the_host_is_lost(splitbrain: Splitbrain) -
     assert subjects(assertions, "message") == {"cleared", "moved", "first", "second", "third", "fourth"}
 
 
-@needs_supervisor
+@needs_namespaces
 @pytest.mark.slow
 def test_mounted_templates_run(splitbrain: Splitbrain) -> None:
     (main := splitbrain.folder / "v1" / "main").mkdir(parents=True)

@@ -14,19 +14,16 @@ from pathlib import Path
 import pytest
 from cli.conftest import Splitbrain
 
-from splitbrain.harness.clusters.supervised import machine
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.replay import differences, importing
 from splitbrain.harness.running.run import decide
 from tests import images
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces, needs_supervisor
 from tests.tiers import needs
 
 STORED = Path(__file__).parents[1] / "stored"
 SHORT = "nodes: 1\nconcurrency: 1\ntime: 300ms\nsettle: 0s\nseed: 7\n"
-
-needs_namespaces = pytest.mark.skipif(not machine.support().isolated, reason="nodes cannot have namespaces here")
 
 
 @dataclass(frozen=True)
@@ -75,7 +72,6 @@ def recorded(original: Recorded) -> Recorded:
     return original
 
 
-@needs_supervisor
 @needs_namespaces
 def test_an_export_with_programs_needs_none_of_the_senders_files(recorded: Recorded, splitbrain: Splitbrain) -> None:
     shutil.rmtree(recorded.home)
@@ -84,7 +80,6 @@ def test_an_export_with_programs_needs_none_of_the_senders_files(recorded: Recor
     assert not recorded.home.exists()
 
 
-@needs_supervisor
 @needs_namespaces
 def test_included_files_replace_different_ones(
     recorded: Recorded, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -242,7 +237,6 @@ x-splitbrain:
 """
 
 
-@needs_supervisor
 @needs_namespaces
 @pytest.mark.slow
 def test_a_compose_run_travels_with_its_files_and_image_ids(splitbrain: Splitbrain, tmp_path: Path) -> None:

@@ -13,11 +13,10 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.clusters.supervised import machine
 from splitbrain.reports.serve import gates
 from splitbrain.reports.serve.store import Store
 from tests import images
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces
 
 STORED = Path(__file__).parents[1] / "stored" / "format1"
 SECOND = STORED.with_name("aecc8a2")
@@ -110,8 +109,7 @@ def test_a_run_of_a_compose_file_is_judged_and_reported_again(splitbrain: Any) -
     assert "exit-codes" in (run / "report.html").read_text(encoding="utf-8")
 
 
-@needs_supervisor
-@pytest.mark.skipif(not machine.support().isolated, reason="nodes cannot have namespaces here")
+@needs_namespaces
 def test_the_plan_of_a_compose_file_still_runs(splitbrain: Any) -> None:
     """The plan refers to a password in the compose file. The image is built from this machine's programs."""
     folder = splitbrain.folder

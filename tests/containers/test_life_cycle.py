@@ -14,7 +14,7 @@ from splitbrain.harness.images.container_options import options_of
 from tests import images
 from tests.containers import probe_images
 from tests.containers.services import in_simulator, simulate
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces
 from tests.tiers import unavailable
 
 _IDLE = ["sleep", "1000"]
@@ -28,7 +28,7 @@ def tools(*more: images.Entry) -> list[bytes]:
     return [images.programs("sh", "sleep", "stat", "ls", "grep", "rm", "mkdir", "sync"), images.layer(more)]
 
 
-@needs_supervisor
+@needs_namespaces
 def test_each_start_has_the_same_process_ids_and_empty_memory(tmp_path: Path) -> None:
     script = (
         "echo $$ $(ls /scratch /dev/shm /dev/log 2>&-) $(grep -c added /etc/hosts) $(stat -c %u /data/owned);"
@@ -45,7 +45,7 @@ def test_each_start_has_the_same_process_ids_and_empty_memory(tmp_path: Path) ->
         assert set(starts) == {f"{pid} /dev/shm: /scratch: 0 70"}
 
 
-@needs_supervisor
+@needs_namespaces
 def test_a_file_that_a_power_loss_restores_keeps_its_owner(tmp_path: Path) -> None:
     script = "stat -c '%u %a' /data/owned; rm /data/owned; exec sleep 1000"
     services = {"app": {"command": shell(script), "volumes": ["/data"]}}
@@ -55,7 +55,7 @@ def test_a_file_that_a_power_loss_restores_keeps_its_owner(tmp_path: Path) -> No
     assert logs["app"].splitlines()[:2] == ["70 4750"] * 2
 
 
-@needs_supervisor
+@needs_namespaces
 @pytest.mark.slow
 def test_a_stale_pid_file_stops_a_restart(tmp_path: Path) -> None:
     script = 'read -r old </pid && kill -0 "$old" && echo "running as $old" && exit 1; echo $$ >/pid; exec sleep 1000'
@@ -65,7 +65,7 @@ def test_a_stale_pid_file_stops_a_restart(tmp_path: Path) -> None:
     assert outcome.verdict is Verdict.FAIL, outcome.problem
 
 
-@needs_supervisor
+@needs_namespaces
 def test_a_crash_of_pid_1_ends_its_container(tmp_path: Path) -> None:
     services = {"app": {"command": ["/probe", "crash"]}}
     outcome, _ = simulate(tmp_path, probe_images.without_shell(tmp_path), services, {})
@@ -74,7 +74,7 @@ def test_a_crash_of_pid_1_ends_its_container(tmp_path: Path) -> None:
     assert outcome.verdict is not Verdict.PASS
 
 
-@needs_supervisor
+@needs_namespaces
 @pytest.mark.slow
 def test_limits_may_exceed_those_of_the_host(tmp_path: Path) -> None:
     command = shell("ulimit -Hn; ulimit -n; ulimit -l; ulimit -c unlimited; grep -c . /sys/fs/cgroup/cpu.max")
@@ -88,7 +88,7 @@ def test_limits_may_exceed_those_of_the_host(tmp_path: Path) -> None:
     }
 
 
-@needs_supervisor
+@needs_namespaces
 def test_a_bind_mount_keeps_only_owners_that_were_chosen(tmp_path: Path) -> None:
     if os.geteuid() != 0:
         unavailable("only root can give a file away")

@@ -13,7 +13,7 @@ import pytest
 from tests.containers import probe_images
 from tests.containers.services import Services, in_docker, in_simulator
 from tests.harness.clusters.nobody import pass_as_nobody
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces
 from tests.tiers import needs
 
 EXPECTED = probe_images.HERE / "probe.expected"
@@ -21,7 +21,7 @@ EXPECTED = probe_images.HERE / "probe.expected"
 _ULIMITS = {"nofile": {"soft": 4096, "hard": 8192}, "memlock": 65536}
 _PROBE = {"probe": {"command": ["/probe"], "ulimits": _ULIMITS, "shm_size": "2m"}}
 
-pytestmark = needs_supervisor
+pytestmark = needs_namespaces
 
 
 def scripts(probes: str) -> Services:

@@ -10,7 +10,7 @@ import pytest
 import shell
 
 from tests.docs import guide_example
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces
 from tests.tiers import needs
 
 GUIDE = pages.read(Path(__file__).parents[2] / "docs" / "guide.md")
@@ -28,7 +28,7 @@ def test_the_files_that_the_guide_shows_are_those_of_the_example() -> None:
 
 
 @needs(*guide_example.PROGRAMS)
-@needs_supervisor
+@needs_namespaces
 def test_the_example_passes_its_first_run_and_loses_an_order_without_its_database(example: Path) -> None:
     shell.holds(GUIDE.commands[0], example)
     done = shell.run("splitbrain run fault-test.yaml --nemesis kill@db --interval 1s --time 5s --seed 1", example)
@@ -40,7 +40,7 @@ def test_the_example_passes_its_first_run_and_loses_an_order_without_its_databas
 @pytest.mark.alone  # the commands have budgets of wall time
 @pytest.mark.timeout(3600)
 @needs(*guide_example.PROGRAMS, "patch")
-@needs_supervisor
+@needs_namespaces
 def test_the_guide_works_from_the_first_run_to_the_gate(example: Path) -> None:
     run = ""
     for command in GUIDE.commands:

@@ -16,7 +16,7 @@ from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.replay.differences import explain
 from splitbrain.reports.finding import write_finding
 from tests import images
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces, needs_supervisor
 
 SERVER = """
 read -r format < {data}/format
@@ -109,7 +109,7 @@ def compose_file(folder: Path, new: str) -> str:
 
 @pytest.mark.system
 @pytest.mark.parametrize(
-    "cluster", [pytest.param("sim", marks=needs_supervisor), pytest.param("docker", marks=pytest.mark.docker)]
+    "cluster", [pytest.param("sim", marks=needs_namespaces), pytest.param("docker", marks=pytest.mark.docker)]
 )
 @pytest.mark.parametrize(
     ("new", "verdict"), [("2 1", Verdict.PASS), pytest.param("2", Verdict.FAIL, marks=pytest.mark.slow)]
@@ -128,7 +128,7 @@ def test_a_compose_file_is_upgraded(tmp_path: Path, cluster: str, new: str, verd
 
 
 @pytest.mark.slow
-@needs_supervisor
+@needs_namespaces
 def test_other_faults_follow_an_upgraded_service_and_the_run_replays(tmp_path: Path) -> None:
     nemeses = [{"name": name, "interval": 0.7} for name in ("kill", "power", "pause", "clock", "restart")]
     fields = {**PLAN, "nemeses": [*nemeses, {"name": "upgrade", "interval": 0.5, "back": True}], "time": 8}

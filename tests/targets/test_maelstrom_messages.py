@@ -87,7 +87,7 @@ def test_a_refused_commit_loses_no_messages(tmp_path: Path) -> None:
     outcome = run_kafka(tmp_path, "refuses")
     assert outcome.verdict.value == "pass", outcome.claims
     assert outcome.stats["by_f"]["commit"]["fail"] > 0
-    assert not outcome.notes
+    assert not [note for note in outcome.notes if "namespaces are unavailable" not in note]
 
 
 @needs_supervisor

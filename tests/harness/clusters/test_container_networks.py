@@ -10,7 +10,7 @@ import pytest
 
 import splitbrain
 from tests import images
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces
 
 PROBE = ["perl", "/probe.pl"]
 
@@ -52,7 +52,7 @@ EXPECTED = {
 }
 
 
-@needs_supervisor
+@needs_namespaces
 def test_containers_see_their_networks_as_in_docker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     script = images.entry("probe.pl", Path(__file__).with_name("network_probe.pl").read_bytes())

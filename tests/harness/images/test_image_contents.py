@@ -8,13 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.clusters.supervised import machine
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import decide
 from splitbrain.targets.program import start_dates
 from tests.images import Entry, directory, entry, layer, oci_archive, programs
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces
 
 MARCH_S = 1_772_323_200
 """2026-03-01, which is after the default start of a simulation."""
@@ -60,8 +59,7 @@ def test_a_simulation_begins_once_the_certificates_in_its_images_are_valid(
     assert resolve(_plan(tmp_path, image)).system.start_s == start_s
 
 
-@needs_supervisor
-@pytest.mark.skipif(not machine.support().isolated, reason="nodes cannot have namespaces here")
+@needs_namespaces
 def test_a_node_sees_all_layers_and_the_volumes_of_its_image(tmp_path: Path) -> None:
     lower = [entry("d/gone"), entry("d/kept"), entry("opaque/gone"), entry("filled/gone"), entry("filled/lower")]
     upper = [directory("d"), entry("d/.wh.gone"), entry("opaque/.wh..wh..opq"), entry("opaque/new")]

@@ -84,6 +84,8 @@ def test_the_result_is_usable_without_root_and_grants_no_privileges(tmp_path: Pa
         "implied/su": (0o755, 7),
     }
     assert {one.st_uid for one in found.values()} == {os.geteuid()}
+    if not owners.are_kept(root):
+        pytest.skip("owners are recorded only on Linux, in extended attributes")
     assert {name: owners.recorded(root / name) for name in found} == {
         "closed": ((0, 0), 0),
         "closed/shadow": ((42, 0), 0),

@@ -20,7 +20,7 @@ from splitbrain.harness.running.supervised import launcher
 from splitbrain.harness.running.supervised.disk_copy import DiskCopy
 from tests import images
 from tests.harness.batch.campaign.test_measuring import described, first_plans
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces, needs_supervisor
 
 PLAN: dict[str, Any] = {"workload": "commands", "time": 1, "settle": 0, "concurrency": 1, "reuse_disks": True}
 
@@ -82,7 +82,7 @@ def test_a_failed_first_start_is_explained(tmp_path: Path) -> None:
 
 
 @pytest.mark.system
-@needs_supervisor
+@needs_namespaces
 def test_a_container_keeps_its_volumes_removals_and_owners(tmp_path: Path) -> None:
     script = "ls /old /kept; stat -c %u:%a /data/owned; exec sleep 600"
     files = images.layer([images.entry("old"), images.entry("kept")])

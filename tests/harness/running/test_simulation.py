@@ -29,7 +29,7 @@ from splitbrain.harness.running.replay import replay_until
 from splitbrain.harness.running.run import Outcome, attempt, conclude, explain, keep
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.harness.clusters.waiting import until
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces, needs_supervisor
 from tests.targets.runs import fault
 from tests.tiers import needs, sampled
 
@@ -54,6 +54,7 @@ def run(tmp_path: Path, **fields: Any) -> Outcome:
     return attempt(resolve(plan), run)
 
 
+@needs_namespaces
 def test_equal_seeds_give_equal_histories(tmp_path: Path) -> None:
     nemeses = [{"name": "partition", "interval": "1s"}, {"name": "kill", "interval": "1500ms"}]
     first, again = (run(tmp_path, nemeses=nemeses) for _ in range(2))

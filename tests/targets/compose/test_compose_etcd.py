@@ -15,7 +15,7 @@ from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces
 from tests.tiers import needs
 
 VERSION = "3.7.1"
@@ -40,7 +40,7 @@ def run(folder: Path, compose_file: Path, **fields: Any) -> Outcome:
     return outcome
 
 
-@needs_supervisor
+@needs_namespaces
 def test_the_simulator_passes_it_and_repeats_the_run(tmp_path: Path, compose_file: Path) -> None:
     first, second = (json.loads(run(tmp_path, compose_file).folder.simulation.read_text()) for _ in range(2))
     assert first["hash"] == second["hash"]

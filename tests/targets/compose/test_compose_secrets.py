@@ -14,7 +14,6 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
-from splitbrain.harness.clusters.supervised.machine import support
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning import plan as plans
 from splitbrain.harness.running.planning import plan_file
@@ -25,10 +24,8 @@ from splitbrain.harness.running.replay.exporting import export
 from splitbrain.harness.running.run import Outcome, conclude, decide
 from splitbrain.harness.running.run_directory import RunFolder
 from tests import images
-from tests.supervised import needs_supervisor
+from tests.supervised import needs_namespaces
 from tests.tiers import examples
-
-needs_namespaces = pytest.mark.skipif(not support().isolated, reason="nodes cannot have namespaces here")
 
 
 @pytest.fixture(scope="module")
@@ -167,7 +164,6 @@ x-splitbrain:
 }
 
 
-@needs_supervisor
 @needs_namespaces
 @pytest.mark.system
 def test_no_value_is_in_a_run_or_its_export_and_variables_supply_them(tmp_path: Path, image: str) -> None:
@@ -226,7 +222,6 @@ PASSWORDS = st.sampled_from(
 ) | st.text(st.characters(min_codepoint=33, max_codepoint=300, exclude_categories=["C", "Z"]), min_size=1, max_size=20)
 
 
-@needs_supervisor
 @needs_namespaces
 @pytest.mark.system
 @settings(max_examples=examples(1, 60), suppress_health_check=list(HealthCheck))
