@@ -111,13 +111,14 @@ class HealthCheck:
 
     The command runs `interval_s` after the node's start and after each failure. The start fails after `retries`
     failures, not counting those within `start_period_s` of the node's start. If `retries` is None, only
-    `System.ready_timeout_s` limits the attempts.
+    `System.ready_timeout_s` limits the attempts. Within the start period, `start_interval_s` replaces `interval_s`.
     """
 
     command: PlacedCommand
     interval_s: float = 0.5
     retries: int | None = None
     start_period_s: float = 0.0
+    start_interval_s: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -224,6 +225,8 @@ class SystemNode:
       settings have no effect.
     - `stop_signal`, `stop_grace_s`: the number of the signal that asks the programs to exit, and the time after which
       they are killed.
+    - `ports`: the ports on which the node is declared to listen, if any are known.
+    - `idle`: whether the node only waits for commands to be run on it.
     """
 
     name: str
@@ -246,6 +249,8 @@ class SystemNode:
     network_of: str | None = None
     stop_signal: int = 15
     stop_grace_s: float = 10.0
+    ports: tuple[int, ...] = ()
+    idle: bool = False
 
     @property
     def names(self) -> tuple[str, ...]:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from pathlib import PurePosixPath
 from typing import Annotated, Any, Literal
 
 from pydantic import BaseModel, ConfigDict, Field
@@ -38,10 +39,12 @@ class PlannedHealth(_Strict):
     timeout: float
     retries: int
     start_period: float = 0.0
+    start_interval: float | None = None
 
     def check(self) -> HealthCheck:
         """Converts the check to the `HealthCheck` of a node."""
-        return HealthCheck(Command(self.argv, timeout_s=self.timeout), self.interval, self.retries, self.start_period)
+        command = Command(self.argv, timeout_s=self.timeout)
+        return HealthCheck(command, self.interval, self.retries, self.start_period, self.start_interval)
 
     @property
     def longest_s(self) -> float:
@@ -150,7 +153,14 @@ class PlannedService(_Strict):
             network_of=self.network_of,
             stop_signal=self.stop_signal,
             stop_grace_s=self.stop_grace,
+            ports=tuple(first for first, _ in self.ports),
+            idle=_only_waits(self.argv),
         )
+
+
+def _only_waits(argv: Sequence[str]) -> bool:
+    """Returns whether a command is one of the usual ways to keep a container running."""
+    return PurePosixPath(argv[0]).name in ("sleep", "tail")
 
 
 def role_of(service: str) -> str:

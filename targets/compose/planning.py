@@ -36,6 +36,9 @@ _CONDITIONS: Mapping[str, Condition] = {
 _HEALTH_S, _HEALTH_RETRIES = 30.0, 3
 """Docker's defaults for a health check. `_HEALTH_S` is both the interval and the timeout."""
 
+_START_INTERVAL_S = 5.0
+"""Docker's default interval within the start period."""
+
 
 def planned(
     project: Project, images: Mapping[str, tuple[Image, str]], one_shot: Collection[str] = ()
@@ -174,14 +177,14 @@ def _health(service: Service, defaults: Defaults) -> PlannedHealth | None:
     interval_s = own.interval or inherited.interval / 1e9 or _HEALTH_S
     start_s = own.start_period or inherited.start_period / 1e9
     retries = own.retries or inherited.retries or _HEALTH_RETRIES
-    if start_s and (sooner_s := own.start_interval or inherited.start_interval / 1e9):
-        start_s, interval_s = start_s + retries * interval_s, sooner_s
+    start_interval_s = own.start_interval or inherited.start_interval / 1e9 or _START_INTERVAL_S
     return PlannedHealth(
         argv=(*((defaults.shell or ["/bin/sh", "-c"]) if kind == "CMD-SHELL" else ()), *words),
         interval=interval_s,
         timeout=own.timeout or inherited.timeout / 1e9 or _HEALTH_S,
         retries=retries,
         start_period=start_s,
+        start_interval=start_interval_s if start_s else None,
     )
 
 

@@ -60,6 +60,7 @@ class Compose(Described):
         self.node_names = list(services)
         self.nodes_needed = len(services)
         nodes = tuple(_node(node, services[node], planned) for node in services)
+        nodes = tuple(replace(node, idle=True) if node.name in self._test_services else node for node in nodes)
         checks_s = sum(service.health.longest_s for service in services.values() if service.health)
         system = self.completed(System(nodes, ready_timeout_s=READY_S + checks_s, subnet=planned.subnet))
         self._clients = system.select(planned.clients)

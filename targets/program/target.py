@@ -134,6 +134,8 @@ class Program(Described):
             one_shot=fields.one_shot,
             spared=frozenset([ALL_FAULTS] if fields.idle else []),
             serves_clients=member.port is not None,
+            ports=() if member.port is None else (member.port,),
+            idle=fields.idle,
         )
 
     def _programs_of(self, node: Member) -> dict[str, ProgramFields]:

@@ -14,8 +14,13 @@ from splitbrain.harness.running.execution.active_faults import InForce
 LOOK_S = 0.1
 
 PAUSE_S, PAUSE_S_MAX = 0.1, 10.0
-"""The initial and the maximum delay before a restart. The delay doubles with each restart. It resets after a node stays
-up for `PAUSE_S_MAX`."""
+"""The initial and the maximum delay before a restart. The delay doubles with each restart."""
+
+_CONTAINER_PAUSE_S_MAX = 60.0
+"""The maximum delay for a container, as in Docker."""
+
+_RECOVERED_S = 10.0
+"""The time for which a node must stay up for the delay to begin at `PAUSE_S` again, as in Docker."""
 
 
 class Restarts:
@@ -108,6 +113,7 @@ class Restarts:
     def _pause_s(self, node: str) -> float:
         now_s = asyncio.get_running_loop().time()
         last_s, started_s = self._pauses.get(node, (0.0, now_s))
-        pause_s = min(2 * last_s, PAUSE_S_MAX) if last_s and now_s - started_s < PAUSE_S_MAX else PAUSE_S
+        longest_s = _CONTAINER_PAUSE_S_MAX if self._system.node(node).container else PAUSE_S_MAX
+        pause_s = min(2 * last_s, longest_s) if last_s and now_s - started_s < _RECOVERED_S else PAUSE_S
         self._pauses[node] = pause_s, now_s + pause_s
         return pause_s

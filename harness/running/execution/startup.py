@@ -6,7 +6,8 @@
 4. Every container that has a restart policy but no health check keeps running for `STEADY_S`.
 5. The target's own `ready` returns.
 
-A program that exits meanwhile ends the run with an error, unless its node has finished or is restarted.
+A program that exits meanwhile ends the run with an error, unless its node has finished or is restarted. So does a
+node that keeps exiting in the same way while nothing else is starting.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ from splitbrain.harness.contracts.system import (
     SystemNode,
 )
 from splitbrain.harness.contracts.target import Target
+from splitbrain.harness.running.execution._crash_loops import CrashLoops
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.restarts import LOOK_S, Restarts
 
@@ -56,6 +58,9 @@ class Startup:
         self._deadline_s = asyncio.get_running_loop().time() + system.ready_timeout_s
         self._reached: dict[tuple[str, Condition], asyncio.Event] = {}
         self._starting: set[str] = set()
+        self._launched: list[str] = []
+        self._in_setup = False
+        self._crash_loops = CrashLoops(cluster, system)
 
     async def run(self, target: Target) -> None:
         """Returns once the system is ready. Raises `NodeError`, or `Unsupported` if the cluster lacks a capability."""
@@ -65,6 +70,7 @@ class Startup:
                 await asyncio.wait([work], timeout=LOOK_S)
                 await self._restarts.look()
                 self._check_exits()
+                await self._check_crash_loops()
             await work
         finally:
             await _cancel([work])
@@ -74,8 +80,10 @@ class Startup:
         if together := not any(node.after or node.restart.when != "no" for node in nodes):
             await self._start(self._system.names)
         await _all(self._bring_up(node, is_started=together) for node in nodes)
+        self._in_setup = True
         for step in self._system.setup:
             await self._set_up(step)
+        self._in_setup = False
         unchecked = [node for node in nodes if node.container and not node.health and not node.one_shot]
         await _all(self._await_steady(node.name) for node in unchecked if node.restart.when != "no")
         await target.ready(self._cluster)
@@ -86,12 +94,20 @@ class Startup:
                 failure = f"{ended.node} stopped before the system was ready: {ended.program} ended with status"
                 raise NodeError(f"{failure} {ended.status}{_quoted('its log', ended.log)}")
 
+    async def _check_crash_loops(self) -> None:
+        ready = [node for node in self._launched if self._event(node, "completed").is_set()]
+        if loop := await self._crash_loops.hopeless(self._launched, ready, in_setup=self._in_setup):
+            last = loop.exits[-1]
+            problem = f"keeps exiting at its start: {last.program} ended with status {last.status}"
+            raise NodeError(f"{last.node} {problem} {len(loop.exits)} times in a row{_quoted('its log', last.log)}")
+
     def _event(self, node: str, condition: Condition) -> asyncio.Event:
         return self._reached.setdefault((node, condition), asyncio.Event())
 
     async def _bring_up(self, node: SystemNode, *, is_started: bool) -> None:
         for other, condition in node.after.items():
             await self._event(other, condition).wait()
+        self._launched.append(node.name)
         if not is_started:
             await self._start_with_restarts(node)
         self._event(node.name, "started").set()
@@ -136,7 +152,8 @@ class Startup:
         command, failures = self._placed(node.name, check.command), 0
         counted_from_s = asyncio.get_running_loop().time() + check.start_period_s
         while True:
-            await asyncio.sleep(min(check.interval_s, self._left_s()))
+            pause_s = _pause_s(check, counted_from_s - asyncio.get_running_loop().time())
+            await asyncio.sleep(min(pause_s, self._left_s()))
             finished = await self._attempt(node.name, command)
             if finished.status == 0 or (node.may_finish and self._has_finished(node.name)):
                 return
@@ -221,6 +238,13 @@ class Startup:
 
     def _within(self) -> str:
         return f"within {self._system.ready_timeout_s:g} s (ready_timeout)"
+
+
+def _pause_s(check: HealthCheck, period_left_s: float) -> float:
+    """Returns the time until the next health check. `period_left_s` is what remains of the start period."""
+    if check.start_interval_s is None or period_left_s <= 0:
+        return check.interval_s
+    return min(check.start_interval_s, period_left_s)
 
 
 def _failure(command: Command, finished: Finished) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import io
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -40,6 +41,7 @@ class Scripted:
         self.events: list[str] = []
         self.running: set[str] = set()
         self.ended: list[Exit] = []
+        self.listens_after_s = 0.0
         self.in_force = InForce(system.names)
         self.restarts = Restarts(self, system, self.in_force)
 
@@ -66,6 +68,11 @@ class Scripted:
 
     async def exits(self, since: int = 0) -> Sequence[Exit]:
         return self.ended[since:]
+
+    async def dial(self, node: str, port: int) -> io.BytesIO:
+        if asyncio.get_running_loop().time() < self.listens_after_s:
+            raise ConnectionRefusedError
+        return io.BytesIO()
 
     def place(self, node: str) -> Place:
         return Place(node, {}, "/data")
@@ -133,6 +140,21 @@ def test_failed_checks_within_the_start_period_do_not_count() -> None:
     assert in_virtual_time(cluster.live()).count("check") == 6
 
 
+@pytest.mark.parametrize(("failures", "ready_s"), [(0, 5), (2, 12), (3, 312)])
+def test_the_start_interval_applies_only_within_the_start_period(failures: int, ready_s: float) -> None:
+    check = HealthCheck(Command(("check",)), interval_s=300, retries=3, start_period_s=12, start_interval_s=5)
+    cluster = Scripted(
+        System((SystemNode("a", health=check),), ready_timeout_s=999), statuses={"check": [1] * failures}
+    )
+
+    async def main() -> float:
+        began_s = asyncio.get_running_loop().time()
+        await cluster.live()
+        return asyncio.get_running_loop().time() - began_s
+
+    assert in_virtual_time(main()) == pytest.approx(ready_s, abs=0.2)
+
+
 @pytest.mark.parametrize(
     ("restart", "statuses", "starts"),
     [
@@ -174,12 +196,59 @@ def test_a_container_stops_with_its_program() -> None:
     assert in_virtual_time(cluster.live(5))[-2:] == ["exit a", "kill a"]
 
 
+def restarting(name: str, **fields: Any) -> SystemNode:
+    return SystemNode(name, container=Container("image"), restart=Restart("always"), **fields)
+
+
 @pytest.mark.parametrize("health", [None, CHECK])
-def test_a_container_that_only_ever_crashes_is_an_error_with_its_log(health: HealthCheck | None) -> None:
-    node = SystemNode("db", container=Container("image"), health=health, restart=Restart("always"))
-    cluster = Scripted(System((node,), ready_timeout_s=20), {"db": [(0.3, 1)] * 100}, {"check": [1] * 100})
-    with pytest.raises(NodeError, match=r"(?s)db did not .* within 20 s.*last ended with status 1.*out of luck"):
+def test_a_container_that_crashes_in_varying_ways_is_an_error_with_its_log(health: HealthCheck | None) -> None:
+    system = System((restarting("db", health=health),), ready_timeout_s=20)
+    cluster = Scripted(system, {"db": [(0.3, 2), (0.3, 1)] * 50}, {"check": [1] * 100})
+    with pytest.raises(NodeError, match=r"(?s)db did not .* within 20 s.*last ended with status [12].*out of luck"):
         in_virtual_time(cluster.live())
+
+
+@pytest.mark.parametrize("health", [None, CHECK])
+@pytest.mark.parametrize(
+    "other",
+    [
+        SystemNode("other", idle=True),
+        SystemNode("other", ports=(80,)),
+        SystemNode("other", health=HealthCheck(Command(("ping",)))),
+        SystemNode("other", after={"web": "completed"}),
+        restarting("other"),
+    ],
+    ids=["idle", "listening", "healthy", "waiting", "crashing too"],
+)
+def test_a_crash_loop_is_reported_early_if_nothing_else_is_starting(health: Any, other: SystemNode) -> None:
+    lives = {"web": [(0.05, 1)] * 100, "other": [(0.05, 1)] * 100 if other.container else []}
+    cluster = Scripted(System((restarting("web", health=health), other)), lives, {"check": [1] * 1000})
+    with pytest.raises(NodeError, match=r"(?s)keeps exiting at its start: .* status 1 \d times in a row.*out of luck"):
+        in_virtual_time(cluster.live())
+
+
+@pytest.mark.parametrize("how", ["health check", "port", "unknown", "setup", "recovered"])
+def test_a_crash_loop_may_last_while_another_node_is_starting(how: str) -> None:
+    """`web` exits for 25 s, and its database needs 20 s."""
+    db = {
+        "health check": SystemNode("db", health=CHECK),
+        "port": SystemNode("db", ports=(5432,)),
+        "unknown": SystemNode("db"),
+        "setup": SystemNode("db", idle=True),
+        "recovered": restarting("db", health=CHECK),
+    }[how]
+    setup = (SetupStep("db", Command(("create",))),) if how == "setup" else ()
+    lives = {"web": [(0.05, 1)] * 8, "db": [(0.05, 1)] * 4 if how == "recovered" else []}
+    cluster = Scripted(System((restarting("web"), db), setup), lives, {"check": [1] * 40, "create": [1] * 8})
+    cluster.listens_after_s = 20
+    assert in_virtual_time(cluster.live())[-1] == "ready"
+
+
+@pytest.mark.parametrize(("container", "starts"), [(Container("image"), 13), (None, 34)])
+def test_the_delay_before_a_restart_grows_to_a_minute_for_a_container(container: Container | None, starts: int) -> None:
+    node = SystemNode("a", container=container, restart=Restart("always"))
+    cluster = Scripted(System((node,)), {"a": [(2, 1)] + [(0.01, 1)] * 100})
+    assert in_virtual_time(cluster.live(280)).count("start a") == starts
 
 
 @pytest.mark.parametrize(("lives", "starts"), [([(0.3, 1)] * 4, 5), ([(0.3, 0)] * 9, 1), ([(1.5, 1)] * 9, 1)])
