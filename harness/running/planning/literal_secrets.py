@@ -54,6 +54,9 @@ _NOT_LITERAL = re.compile(
 )
 """Matches a value that is not a secret: a reference, a placeholder, a shell variable, a path or an on/off keyword."""
 
+_ESCAPED_VARIABLE = re.compile(r"\$\\+\{")
+"""Matches the form in which a plan stores a `${` that a service's own shell expands."""
+
 _ORDINARY = re.compile(r"(?:proxy|fastcgi|uwsgi|scgi|grpc|memcached)_pass\b|(?m:^)[ \t]*cookie[ \t]+\w+ +\w")
 """Matches the directives of nginx and HAProxy whose names only resemble those of secrets."""
 
@@ -83,7 +86,11 @@ def is_secret_name(name: str) -> bool:
 
 def replaced(value: Any, replace: _Replace) -> Any:
     """Applies `replace` to each secret in a JSON value."""
-    return _replaced(value, "", replace, _is_secret_match)
+
+    def unless_expanded(secret: str, location: str) -> str:
+        return secret if _ESCAPED_VARIABLE.search(secret) else replace(secret, location)
+
+    return _replaced(value, "", unless_expanded, _is_secret_match)
 
 
 def spans(text: str) -> list[tuple[int, int]]:
