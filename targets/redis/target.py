@@ -15,6 +15,7 @@ from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageErr
 from splitbrain.harness.contracts.options import duration, integer
 from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, OperatorCommand, Trial
 from splitbrain.targets.operator_commands import operator_command
+from splitbrain.targets.redis import _background
 from splitbrain.targets.redis.clients import CLIENTS, RedisClient
 from splitbrain.targets.redis.daemons import GROUP, SENTINEL_PORT, sentinel, server, server_port
 from splitbrain.targets.redis.resp import Line
@@ -77,9 +78,9 @@ class Redis:
     def operator_commands(self) -> Mapping[str, OperatorCommand]:
         """The commands that rewrite the append-only file, save a snapshot, and force a failover."""
         return {
-            "rewrite-aof": operator_command(partial(_command, ["BGREWRITEAOF"])),
-            "snapshot": operator_command(partial(_command, ["BGSAVE", "SCHEDULE"])),
-            "failover": operator_command(partial(_command, ["SENTINEL", "FAILOVER", GROUP])),
+            "rewrite-aof": operator_command(_background.REWRITE.run),
+            "snapshot": operator_command(_background.SNAPSHOT.run),
+            "failover": operator_command(_fail_over),
         }
 
     def client(self, workload: str, cluster: Cluster, node: str) -> RedisClient:
@@ -222,7 +223,6 @@ async def _latest(cluster: Cluster, node: str) -> tuple[int, str] | None:
         return None
 
 
-async def _command(words: Sequence[str], cluster: Cluster, node: str) -> None:
-    port = SENTINEL_PORT if words[0] == "SENTINEL" else server_port(cluster.nodes, node)
-    with closing(await Line.open(partial(cluster.dial, node, port))) as line:
-        await line.call(*words)
+async def _fail_over(cluster: Cluster, node: str) -> None:
+    with closing(await Line.open(partial(cluster.dial, node, SENTINEL_PORT))) as line:
+        await line.call("SENTINEL", "FAILOVER", GROUP)
