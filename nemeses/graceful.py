@@ -8,6 +8,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
+from splitbrain.harness.contracts._containers import as_running
+from splitbrain.harness.contracts._signals import signal_name
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, Signals, whole
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.faults import Evidence, Status
@@ -40,15 +42,15 @@ async def stop(
     assert isinstance(processes, Signals), "a run is refused before it starts on a cluster without signals"
 
     async def one(node: SystemNode) -> Evidence:
-        sent = signal.Signals(number or node.stop_signal)
+        sent = number or node.stop_signal
         limit_s = min(node.stop_grace_s if grace_s is None else grace_s, GRACE_S_MAX)
-        if sent is signal.SIGKILL:
+        if sent == signal.SIGKILL:
             return (await processes.kill([node.name]))[node.name]
-        found = await processes.signal(node.name, sent.value, limit_s, main_only=node.container is not None)
+        found = await processes.signal(node.name, sent, limit_s, main_only=node.container is not None)
         if found.status is not Status.APPLIED:
             return found
         killed = (await processes.kill([node.name]))[node.name]
-        measured = {"signal": sent.name, **found.measured, "killed_after_grace": not found.measured["exited"]}
+        measured = {"signal": signal_name(sent), **found.measured, "killed_after_grace": not found.measured["exited"]}
         return replace(killed if killed.status is Status.INDETERMINATE else found, measured=measured)
 
     down.want(cluster, fault, nodes)
@@ -81,7 +83,7 @@ async def start(
 
 
 def _node(cluster: Cluster, target: Target, name: str) -> SystemNode:
-    return system_of(target, whole(cluster).nodes).node(name)
+    return as_running(cluster, system_of(target, whole(cluster).nodes).node(name))
 
 
 async def ready(cluster: Cluster, target: Target, node: SystemNode) -> None:

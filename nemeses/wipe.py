@@ -10,7 +10,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import ClassVar
 
-from splitbrain.harness.contracts.cluster import Cluster, WipesDisks, whole
+from splitbrain.harness.contracts._containers import replace_disk
+from splitbrain.harness.contracts.cluster import Cluster, whole
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.service import system_of
@@ -22,7 +23,7 @@ from splitbrain.nemeses.victims import resolve
 
 
 class Wipe(Targeted):
-    """Wipes: a node is killed, and returns with an empty data directory, or with empty volumes if it is a container."""
+    """Wipes: a node is killed, and returns with an empty data directory, or with new volumes if it is a container."""
 
     family: ClassVar[str] = "wipe"
     description = FaultDescription(
@@ -43,15 +44,13 @@ class Wipe(Targeted):
             raise Unsupported(f"{self.family} erases volumes, but none of {', '.join(nodes)} has a volume of its own")
 
     async def inject(self, cluster: Cluster, fault: Fault) -> Injection:
-        disks: object = cluster.disks
-        assert isinstance(disks, WipesDisks), "a run is refused before it starts on any other cluster"
         nodes, system = resolve(fault.draw, cluster.nodes), system_of(self._target, whole(cluster).nodes)
         evidence = dict.fromkeys(nodes, Evidence(Status.SKIPPED, why="the node has no volume of its own"))
         stored = [node for node in nodes if own_volumes(system, node) != {}]
         down.want(cluster, fault.id, stored)
         for node, killed in (await down.processes(cluster).kill(stored)).items():
             is_stopped = killed.status is not Status.INDETERMINATE
-            evidence[node] = await disks.wipe(node, own_volumes(system, node)) if is_stopped else killed
+            evidence[node] = await replace_disk(cluster, system, node) if is_stopped else killed
             if evidence[node].status is Status.SKIPPED and killed.status is Status.APPLIED:
                 evidence[node] = replace(evidence[node], status=Status.INDETERMINATE)  # the node is down nevertheless
         return Injection({"nodes": nodes}, evidence)

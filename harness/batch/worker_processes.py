@@ -37,6 +37,7 @@ from types import TracebackType
 from typing import Any, NoReturn, Self
 
 from splitbrain.harness.clusters.linux.interruption import repeat_lost_interrupts, undisturbed
+from splitbrain.harness.contracts._signals import signal_name
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.running.execution.gc_tuning import collect_rarely
 
@@ -257,7 +258,7 @@ def _remove(folder: str | None) -> None:
 def _end(code: int) -> str:
     if code >= 0:
         return f"the worker exited with code {code}"
-    return f"the worker was killed by {signal.Signals(-code).name}"
+    return f"the worker was killed by {signal_name(-code)}"
 
 
 # The worker side

@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.contracts._containers import FillsVolumes
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, Unsupported
 from splitbrain.harness.contracts.faults import Evidence
@@ -20,6 +21,7 @@ from splitbrain.harness.contracts.service import CommandService, Daemon, Deploya
 from splitbrain.harness.contracts.simulated_disks import Aim, SimulatedDisks
 from splitbrain.harness.contracts.system import Command, Exit, Finished, Place, System, SystemNode
 from splitbrain.harness.contracts.versions import ReplacesPrograms, Successor
+from splitbrain.harness.contracts.volumes import Volumes
 
 _SUFFIX = "-upgraded"
 
@@ -95,6 +97,16 @@ class TwoVersions:
         for node, messages in (await self._inner.reports(last)).items():
             merged.setdefault(self.logical(node), []).extend(messages)
         return merged
+
+    async def fill_volumes(self, node: str, volumes: Volumes) -> None:
+        """See `harness.contracts._containers.FillsVolumes`."""
+        if isinstance(self._inner, FillsVolumes):
+            await self._inner.fill_volumes(self.running(node), volumes)
+
+    def upgraded(self, node: str) -> SystemNode | None:
+        """See `harness.contracts._containers.KnowsVersions`."""
+        is_new = self.running(node) != node or node in self._replaced
+        return system_of(self._successor.target, self.nodes).node(node) if is_new else None
 
     def running(self, node: str) -> str:
         """Returns the container that currently stands for a node."""

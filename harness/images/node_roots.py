@@ -13,7 +13,7 @@ from typing import Any
 
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.system import Container, Mount
-from splitbrain.harness.images import cache, owners
+from splitbrain.harness.images import _refilling, cache, owners
 from splitbrain.harness.images.bind_mounts import BindMounts
 from splitbrain.harness.images.container_options import options_of
 from splitbrain.harness.images.image import Image
@@ -62,6 +62,7 @@ def lay_out(directory: Path, containers: Mapping[str, Container]) -> dict[str, d
             stored = {mount.at: str(path) for mount, path in places.items() if not mount.read_only and path.is_dir()}
             disk = {"/": str(layer["upper"]), **stored}
             (directory / "layers" / name / _DISK).write_text(json.dumps(disk), encoding="utf-8")
+            _refilling.remember(directory, name, cache.stack(container.image))
             image = {
                 "layers": list(map(str, cache.stack(container.image).layers)),
                 **{key: str(one) for key, one in layer.items()},

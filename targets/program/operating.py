@@ -9,13 +9,13 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from splitbrain.harness.contracts._containers import replace_disk
 from splitbrain.harness.contracts.client import Failed, Indeterminate
-from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, WipesDisks, whole
+from splitbrain.harness.contracts.cluster import Cluster, RunsCommands, whole
 from splitbrain.harness.contracts.errors import NodeError, Unsupported
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.system import Command, System
 from splitbrain.harness.contracts.target import OperatorCommand
-from splitbrain.harness.contracts.volumes import own_volumes
 from splitbrain.targets.operator_commands import operator_command
 from splitbrain.targets.program.http import Requests
 from splitbrain.targets.program.operator_fields import MembershipFields, OperatorEntry
@@ -94,10 +94,8 @@ class DescribedMembership:
     async def join(self, cluster: Cluster, node: str) -> None:
         assert cluster.processes is not None, "a cluster that runs commands can kill and start nodes"
         if self._fields.fresh:
-            disks: object = cluster.disks
-            assert isinstance(disks, WipesDisks), "a run is refused before it starts on any other cluster"
             await cluster.processes.kill([node])
-            await disks.wipe(node, own_volumes(self._system(cluster), node))
+            await replace_disk(cluster, self._system(cluster), node)
         try:
             await self._run(cluster, self._fields.join, node)
         finally:  # the command may have taken effect, and a removed member may have exited

@@ -8,7 +8,6 @@ machine takes about a millisecond.
 from __future__ import annotations
 
 import os
-import signal
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -125,7 +124,7 @@ def number_of(inner: int, inode: int) -> int:
     raise ProcessLookupError(inner)
 
 
-def send(pids: Iterable[int], number: signal.Signals) -> None:
+def send(pids: Iterable[int], number: int) -> None:
     """Sends a signal to each process that still exists."""
     for pid in pids:
         try:

@@ -285,7 +285,7 @@ def _ask_to_exit(node: ServiceNode, number: int, main_only: bool) -> tuple[list[
     first = node.before_signal() if isinstance(node, TrackedNode) else {}
     if main_only:
         pids = [pid for pid in pids if pid in first.values()] or pids
-    processes.send(pids, Signals(number))
+    processes.send(pids, number)
     return list(first), pids
 
 
