@@ -26,7 +26,7 @@ SYSTEM := $(TEST) $(VENV)/.extra-test-system
 LINT := $(TEST) $(VENV)/.extra-lint
 
 demo: $(VENV)/.built
-	$(BIN)/splitbrain compare raft multi-leader --nemesis partition --time 60s --seed 7
+	$(BIN)/splitbrain compare raft multi-leader --plan examples/compare/regions.yaml --seed 7 --seeds 3
 
 setup: $(SYSTEM) $(LINT)
 

@@ -1,18 +1,23 @@
 """Lost writes: no acknowledged write to a register disappears.
 
-A stale read during the load does not prove a loss, because the replica may only be lagging.
+A stale read during the load does not prove a loss, because the replica may only be lagging. The option
+`discarded` infers further losses from the pattern of such reads (see `checkers._discarded`).
 """
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
+from splitbrain.checkers import _discarded
 from splitbrain.checkers.core_results import refusal
+from splitbrain.checkers.findings import at
+from splitbrain.checkers.requests import requests
 from splitbrain.checkers.values import json_text
 from splitbrain.harness import _core
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
-from splitbrain.harness.contracts.option_signatures import ANY, COUNT, Takes, declared
+from splitbrain.harness.contracts.option_signatures import ANY, COUNT, FLAG, Takes, declared
 from splitbrain.harness.contracts.verdict import Verdict
 
 if TYPE_CHECKING:
@@ -28,10 +33,13 @@ class LostWrites:
     Args:
         max: number of acknowledged writes that may be lost; `{lost_writes: 0}` is short for `{lost_writes: {max: 0}}`.
         initial: value of every register before the first write.
+        discarded: whether a write also counts as lost if reads during the load show that the store discarded it,
+            although a later write replaced the value before the final reads.
     """
 
     judges_final_reads = True
     measures: ClassVar[Mapping[str, Sequence[str]]] = {"lost_writes": ("lost",)}
+    measuring_options: ClassVar[Mapping[str, Any]] = {"discarded": True}
 
     @declared("lost_writes")
     def __init__(
@@ -39,8 +47,10 @@ class LostWrites:
         *,
         max: Annotated[int, Takes(COUNT)] = 0,
         initial: Annotated[Any, Takes(ANY)] = None,
+        discarded: Annotated[bool, Takes(FLAG)] = False,
     ) -> None:
         self.max = max
+        self.discarded = discarded
         self.initial = json_text("lost_writes", initial)
 
     def check(self, history: History, *, budget: Budget) -> Result:
@@ -52,10 +62,13 @@ class LostWrites:
         The check takes near-linear time and ignores the budget. Raises `HistoryError` if the history is not a register
         history.
         """
+        witnesses_max = len(history) if self.discarded else WITNESSES_MAX  # so that no write is counted twice
         try:
-            keys = _core.lost_register_writes(history.core, initial=self.initial, witnesses_max=WITNESSES_MAX)
+            keys = _core.lost_register_writes(history.core, initial=self.initial, witnesses_max=witnesses_max)
         except _core.MalformedHistory as malformed:
             raise refusal(malformed) from None
+        if self.discarded:
+            self._add_discarded(keys, history)
         lost = sum(key["lost"] for key in keys)
         acknowledged = sum(key["acknowledged"] for key in keys)
         stats = {
@@ -68,7 +81,7 @@ class LostWrites:
         anomalies = [
             Anomaly("lost-write", message, tuple(events), key["key"])
             for key in keys
-            for message, events in key["witnesses"]
+            for message, events in key["witnesses"][:WITNESSES_MAX]
         ]
         if lost > self.max:
             why = f"{lost:,} of {acknowledged:,} acknowledged writes were lost; {anomalies[0].message}"
@@ -90,3 +103,17 @@ class LostWrites:
             stats,
             within_limit or f"none of {acknowledged:,} acknowledged writes was lost",
         )
+
+    def _add_discarded(self, keys: Sequence[Any], history: History) -> None:
+        by_key = {key["key"]: key for key in keys}
+        counted = {event for key in keys for _, events in key["witnesses"] for event in events}
+        operations = requests(history, "read", "write", "cas")
+        for missed in _discarded.discarded(operations, repr(json.loads(self.initial))):
+            write, read = missed.write, missed.latest
+            if counted.isdisjoint(write.ops):
+                message = (
+                    f"the {write.f} of {json.dumps(write.asked)} on {write.node} was acknowledged at "
+                    f"{at(write.end_ns)} and then discarded: {read.node} returned an older value at {at(read.start_ns)}"
+                )
+                by_key[write.key]["lost"] += 1
+                by_key[write.key]["witnesses"].append((message, sorted({*write.ops, *read.ops})))

@@ -14,13 +14,17 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+from splitbrain.harness.batch._comparing import cells
 from splitbrain.harness.batch.tradeoff import turned_away
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.reports import figures, lanes
+from splitbrain.reports._choosing.advice import choices
+from splitbrain.reports._choosing.latency_chart import latency_chart
+from splitbrain.reports._choosing.layout_picture import layout_picture
 from splitbrain.reports.backdrop import Backdrop
 from splitbrain.reports.data import RunData
 from splitbrain.reports.html import save
-from splitbrain.reports.page import render, write
+from splitbrain.reports.page import STYLES, Shell, render, write
 from splitbrain.reports.series import Series, series
 from splitbrain.reports.text import count, neutral, percent, show
 
@@ -49,6 +53,7 @@ QUESTIONS = (
     ("calm", "Latency without faults, median and p99", "Latency, no faults"),
     ("faults", "Latency during faults, median and p99", "Latency, faults"),
     ("stalest", "Stalest read", "Stalest read"),
+    ("stale", "Reads that were stale", "Stale reads"),
     ("converged", "Time to converge after healing", "Converged"),
     ("lost", "Acknowledged writes lost", "Writes lost"),
     ("recovery", "Longest recovery after healing", "Recovery"),
@@ -58,6 +63,7 @@ QUESTIONS = (
 When each target has its own row, the page omits metrics whose column heading is empty.
 """
 
+_SHELL = Shell(styles=(*STYLES, "compare.css"))
 _UNSAFE = re.compile(r"[^A-Za-z0-9._-]+")
 
 
@@ -85,6 +91,7 @@ class ComparisonRow:
         figures: Counts from the workload's own checkers, by label.
         unmeasured: The reason for each missing measurement.
         report: The path of the run's report, relative to the page.
+        measured: The target's whole entry in `compare --json`, which also has its regions and the spread of its runs.
     """
 
     target: str
@@ -110,6 +117,7 @@ class ComparisonRow:
     undecided: str = ""
     report: str | None = None
     problem: str = ""
+    measured: Mapping[str, Any] = field(default_factory=dict)
 
     @classmethod
     def of(cls, target: str, column: Mapping[str, Any], folder: Path) -> ComparisonRow:
@@ -141,6 +149,7 @@ class ComparisonRow:
             undecided=str(column.get("undecided") or ""),
             report=report,
             problem=str(column.get("problem") or problem),
+            measured=column,
         )
 
     def differing(self, side: str) -> Mapping[str, float]:
@@ -152,6 +161,11 @@ class ComparisonRow:
         return shares if shares and max(shares.values()) - min(shares.values()) >= DIFFERENCE_MIN else {}
 
     @property
+    def serves_both_sides(self) -> bool:
+        majority = 1.0 if self.available_majority is None else self.available_majority
+        return min(majority, self.available_minority or 0.0) >= AVAILABLE_MIN
+
+    @property
     def stance(self) -> str | None:
         """The target's behaviour under partition: `CP` (consistent), `AP` (available) or `neither`.
 
@@ -159,9 +173,7 @@ class ComparisonRow:
         """
         if self.available_minority is None:
             return None
-        majority = 1.0 if self.available_majority is None else self.available_majority
-        available = min(majority, self.available_minority) >= AVAILABLE_MIN
-        consistent = self.strongest_model in CONSISTENT
+        available, consistent = self.serves_both_sides, self.strongest_model in CONSISTENT
         if available and consistent:
             return None  # no store can be both: the partition did not cut clients off from their data
         return "CP" if consistent else "AP" if available else "neither"
@@ -204,11 +216,13 @@ def comparison(rows: Sequence[ComparisonRow]) -> str:
     """Renders the comparison page. The charts of all targets share their scales."""
     runs = [row.run for row in rows if row.run]
     back, panels = side_by_side(runs)
+    has_share = any("stale_reads" in row.measured for row in rows)
     return render(
         "compare.html.j2",
+        shell=_SHELL,
         footer=f"splitbrain - {' - '.join(row.target for row in rows)}",
         rows=rows,
-        questions=QUESTIONS,
+        questions=[question for question in QUESTIONS if has_share or question[0] != "stale"],
         across=len(rows) <= TARGETS_ACROSS_MAX,
         workloads=list(dict.fromkeys(run.workload for run in runs)),
         refusals=_shared(rows, lambda row: row.refusals),
@@ -218,12 +232,31 @@ def comparison(rows: Sequence[ComparisonRow]) -> str:
         bugs=list(dict.fromkeys(run.bug for run in runs if run.bug)),
         sentences=[sentence(row) for row in rows],
         back=back,
-        panels=[(run.target, drawn) for run, drawn in panels],
+        panels=list(zip((row.target for row in rows if row.run), (drawn for _, drawn in panels), strict=True)),
         legend={words: key for _, drawn in panels for one in drawn for key, words in one.legend},
         link=link,
         stances=_stances(rows),
         same_faults=len({(tuple(sorted(run.nemeses)), run.seed) for run in runs}) == 1,
+        **_choice(rows),
     )
+
+
+def _choice(rows: Sequence[ComparisonRow]) -> dict[str, Any]:
+    """Returns the variables of the sections that help to choose."""
+    measured = {row.target: row.measured for row in rows if row.measured.get("models") is not None}
+    consistent = [row.target for row in rows if row.strongest_model in CONSISTENT and not row.undecided]
+    available = [row.target for row in rows if row.serves_both_sides]
+    layout = next((figures["regions"] for figures in measured.values() if figures["regions"]), {})
+    return {
+        "cells": cells,
+        "measured": measured,
+        "choices": choices(measured, consistent, available),
+        "pictures": list(filter(None, [latency_chart(measured), layout_picture(layout)])),
+        "regions": cells.region_names(measured.values()),
+        "operations": cells.operations(measured.values()),
+        "seeds": max((figures.get("seeds", ()) for figures in measured.values()), key=len, default=()),
+        "notes": list(cells.notes(measured)),
+    }
 
 
 def side_by_side(runs: Sequence[RunData]) -> tuple[Backdrop | None, list[tuple[RunData, list[figures.Figure]]]]:
@@ -290,7 +323,7 @@ def link(report: str) -> str:
 
 def sentence(row: ComparisonRow) -> str:
     minority = row.available_minority
-    target = show(row.target, 80) if row.run is None else row.run.subject
+    target = row.run.subject if row.run and row.run.target == row.target else show(row.target, 80)
     answered = f"answered {percent(minority)} of operations on the minority side during partitions"
     if row.run is None:
         return f"{target} could not be measured: {show(row.problem, 400) or 'nothing was recorded'}"

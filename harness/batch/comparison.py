@@ -13,15 +13,23 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.batch import tradeoff
+from splitbrain.harness.batch._comparing import conditions, contenders
+from splitbrain.harness.batch._comparing.regions import Requests
 from splitbrain.harness.batch.measure import MEASURES, PERIODS, Measure
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.target import NodeService, Target
+from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.consistency_models import LADDER
 from splitbrain.harness.running.execution.live_checks import Standings
+from splitbrain.harness.running.execution.streaming import ending
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._narrower_workloads import widened
 from splitbrain.harness.running.planning.experiment import make, resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import Outcome, execute
+from splitbrain.harness.running.run import Outcome, attempt, execute
+from splitbrain.harness.running.run_directory import RunFolder
 
 TELL_S = 0.25
 """The interval between progress reports of a run."""
@@ -32,6 +40,17 @@ SIDES = ("majority", "minority")
 def measured(plan: Plan, runs_root: Path, tell: Callable[[tuple[str, float]], None]) -> dict[str, Any]:
     """Runs a plan and returns the target's metrics. Calls `tell((phase, elapsed seconds))` to report progress."""
     return columns(execute(resolve(plan), runs_root, _ProgressReporter(tell)))
+
+
+def _measured_again(plan: Plan, runs_root: Path, tell: Callable[[tuple[str, float]], None]) -> dict[str, Any]:
+    """Measures a further seed of a plan. The run is stored without a report, which `splitbrain report` can add."""
+    experiment = resolve(plan)
+    folder = RunFolder.create(runs_root, plan.target.name, plan.seed)
+    plan_file.write(folder, experiment.plan)
+    outcome = attempt(experiment, folder, _ProgressReporter(tell), ending(experiment) if plan.stop_on_violation else {})
+    folder.write_faults(outcome.faults)
+    folder.write_verdict(outcome.to_json())
+    return columns(outcome)
 
 
 class _ProgressReporter:
@@ -77,6 +96,7 @@ def judged_on_something(plan: Plan) -> Plan:
     Every run needs a claim, although a comparison ignores the verdict.
     """
     target: Target = make("targets", plan.target)
+    plan = widened(plan, target)
     if plan.expect or any(claim.speaks_for(plan.workload.name, plan.families) for claim in target.claims):
         return plan
     return plan.model_copy(update={"expect": ["availability"]})
@@ -94,23 +114,34 @@ def rank(column: Mapping[str, Any]) -> tuple[int, float]:
 
 def columns(outcome: Outcome) -> dict[str, Any]:
     """Returns one target's metrics in the format of `compare --json`. docs/cap-table.md lists the fields."""
+    plan = outcome.experiment.plan
     measured: dict[str, Any] = {
+        "target": plan.target.name,
+        "options": contenders.shown_options(plan.target.options),
+        "seed": plan.seed,
         "verdict": outcome.verdict.value,
         "run": str(outcome.folder.path),
         "workload": outcome.experiment.workload.name,
         "strongest_model": None,
         "undecided": None,
+        "models": None,
+        "doubts": {},
         "violation": None,
         "availability": dict.fromkeys(SIDES),
         "asked": dict.fromkeys(SIDES),
         "availability_by_f": {side: {} for side in SIDES},
         "latency_ms": {period: {"p50": None, "p99": None} for period in PERIODS},
+        "latency_ms_by_f": {},
+        "regions": {},
+        "stale_reads": None,
         "converged": None,
         **dict.fromkeys(MEASURES),
         "refusals": {},
         "figures": {},
         "summary": "",
         "unmeasured": {},
+        "unconfirmed_faults": 0,
+        "limits": list(conditions.limits(outcome.experiment)),
         "problem": outcome.problem,
     }
     if outcome.history is None or len(outcome.history) == 0:
@@ -121,7 +152,11 @@ def columns(outcome: Outcome) -> dict[str, Any]:
     refusals = tradeoff.refusals(outcome.experiment.workload, outcome.history)
     sides = {side: measure.side(side) for side in SIDES}
     numbers = {name: measure.number(name) for name in MEASURES}
+    models = measure.models()
+    requests = Requests(outcome.history)
     measured |= {
+        "models": {name: result.verdict.value for name, result in models.items()},
+        "doubts": {name: result.why for name, result in models.items() if result.verdict is Verdict.INCONCLUSIVE},
         "strongest_model": model,
         "undecided": undecided,
         "violation": violation or harm,
@@ -129,6 +164,10 @@ def columns(outcome: Outcome) -> dict[str, Any]:
         "asked": {side: judged.get("ops") for side, judged in sides.items()},
         "availability_by_f": {side: measure.by_f(side) for side in SIDES},
         "latency_ms": measure.latencies(),
+        "latency_ms_by_f": requests.latencies(),
+        "regions": requests.by_region(outcome.experiment.layout),
+        "stale_reads": measure.stale_reads(),
+        "unconfirmed_faults": conditions.unconfirmed(spans(outcome.history)),
         "converged": measure.converged(),
         **{name: number for name, (number, _) in numbers.items()},
         "refusals": refusals,
@@ -137,7 +176,7 @@ def columns(outcome: Outcome) -> dict[str, Any]:
     measured["unmeasured"] = {name: why for name, (number, why) in numbers.items() if number is None} | dict(
         _unmeasured(measured)
     )
-    return measured | {"summary": tradeoff.sentence(outcome.experiment.plan.target.name, measured)}
+    return measured | {"summary": tradeoff.sentence(plan.target.name, measured)}
 
 
 def _unmeasured(column: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
@@ -147,6 +186,8 @@ def _unmeasured(column: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """
     if column["strongest_model"] is None:
         yield "strongest_model", "every applicable model was violated"
+    if column["stale_reads"] is None:
+        yield "stale_reads", f"no checker of the workload {column['workload']} measures it"
     for side in SIDES:
         if column["availability"][side] is None:
             yield f"availability.{side}", f"no operation was invoked on the {side} side of a partition"

@@ -7,16 +7,18 @@ measures (`harness.contracts.checker.HasMeasures`). None means that a value coul
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from bisect import bisect_left
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Result
 from splitbrain.harness.contracts.errors import SplitbrainError
+from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import flows
-from splitbrain.harness.judging.consistency_models import LADDER
+from splitbrain.harness.judging.consistency_models import LADDER, Rung
 from splitbrain.harness.running.planning.experiment import Experiment, checker_factory
 
 PERIODS = ("calm", "faults")
@@ -28,6 +30,9 @@ MEASURES = ("recovery_s", "convergence_s", "staleness_ms", "lost_writes")
 stopped missing earlier data. `staleness_ms` is the age of the stalest read. `lost_writes` is the number of acknowledged
 writes that were lost.
 """
+
+_IMPLYING_ALL = ("strict serializable", "linearizable")
+"""The models that imply every weaker one, which then need not be checked."""
 
 
 class Measure:
@@ -47,22 +52,53 @@ class Measure:
         a stronger model, or None.
         """
         violation = None
-        for rung in LADDER:
-            if not set(rung.checkers) <= set(self._expectations):
-                continue
-            names = [*rung.checkers, *(self._measuring("lost_writes") if rung.keeps_writes else ())]
-            if rung.keeps_writes and len(names) == len(rung.checkers):
-                continue
-            results = [self._check(name) for name in names]
+        for model, result in self._models():
+            if result.verdict is not Verdict.FAIL:
+                return model, result.why or None, violation
+            if violation is None and result.anomalies:
+                violation = _violation(model, result)
+        return None, None, violation
+
+    def models(self) -> dict[str, Result]:
+        """Returns the result of every model that applies. Only an inconclusive or failed result has a reason."""
+        results: dict[str, Result] = {}
+        for model, result in self._models():
+            results[model] = result
+            if result.verdict is Verdict.PASS and model in _IMPLYING_ALL:
+                return {rung.name: results.get(rung.name, result) for rung, _ in self._rungs()}
+        return results
+
+    def _models(self) -> Iterator[tuple[str, Result]]:
+        """Checks the models that apply, one at a time, from the strongest to the weakest."""
+        for rung, checkers in self._rungs():
+            results = [self._check(name) for name in checkers]
             if any(result.verdict is Verdict.ERROR for result in results):
                 continue
             refuted = next((result for result in results if result.verdict is Verdict.FAIL), None)
-            if refuted is None:
-                unsure = [result.why for result in results if result.verdict is Verdict.INCONCLUSIVE]
-                return rung.name, "; ".join(unsure) or None, violation
-            if violation is None and refuted.anomalies:
-                violation = _violation(rung.name, refuted)
-        return None, None, violation
+            unsure = [result.why for result in results if result.verdict is Verdict.INCONCLUSIVE]
+            verdict = Verdict.INCONCLUSIVE if unsure else Verdict.PASS
+            yield rung.name, refuted or Result(verdict, rung.name, why="; ".join(unsure))
+
+    def _rungs(self) -> Iterator[tuple[Rung, list[str]]]:
+        losses = self._measuring("lost_writes")
+        for rung in LADDER:
+            if set(rung.checkers) <= set(self._expectations) and (losses or not rung.keeps_writes):
+                yield rung, [*rung.checkers, *(losses if rung.keeps_writes else ())]
+
+    def stale_reads(self) -> dict[str, Any] | None:
+        """Counts the `reads` of the load and the `stale` ones. Returns None if the workload cannot tell them apart.
+
+        The final reads are left out, because their number depends on the number of clients.
+        """
+        if "staleness" in self._expectations:
+            load = Measure(self._experiment, _before_final_reads(self._history))
+            counts: Any = load._check("stale_reads").stats
+        else:
+            counts = self._check("catches_up").stats.get("load") if "catches_up" in self._expectations else None
+        if not counts:
+            return None
+        reads, stale = counts["reads"], counts["stale"]
+        return {"reads": reads, "stale": stale, "share": round(stale / reads, 6) if reads else None}
 
     def side(self, side: str, **options: Any) -> Mapping[str, Any]:
         """Returns availability statistics for the majority or minority side of partitions.
@@ -90,10 +126,16 @@ class Measure:
         return {period: {name: stats[period]["latency_ms"][name] for name in ("p50", "p99")} for period in PERIODS}
 
     def converged(self) -> bool | None:
-        """Returns whether all nodes agreed at the end, or None if that is unknown."""
+        """Returns whether all nodes agreed at the end, or None if that is unknown.
+
+        The final reads of a linearizable store differ only if an indeterminate write takes effect between them.
+        """
         if "converges" not in self._expectations:
             return None
         verdict = self._check("converges").verdict
+        model, undecided, _ = self.strongest_model()
+        if verdict is Verdict.FAIL and model in _IMPLYING_ALL and not undecided:
+            return True
         return {Verdict.PASS: True, Verdict.FAIL: False}.get(verdict)
 
     def number(self, measure: str) -> tuple[Any, str]:
@@ -135,13 +177,19 @@ class Measure:
         if known not in self._results:
             workload = self._experiment.workload
             flow, given = flows.separate({**workload.checker_options(name), **options}, workload)
-            checker = checker_factory(name)(**given)
+            factory = checker_factory(name)
+            checker = factory(**{**getattr(factory, "measuring_options", {}), **given})
             try:
                 history = flows.select(self._history, flow)
                 self._results[known] = checker.check(history, budget=self._experiment.budget)
             except SplitbrainError as problem:
                 self._results[known] = Result(Verdict.ERROR, name, why=str(problem))
         return self._results[known]
+
+
+def _before_final_reads(history: History) -> History:
+    final = phases(history).get("final")
+    return history.select(range(bisect_left(history.column("index"), final.index))) if final else history
 
 
 def _violation(model: str, result: Result) -> Mapping[str, str]:

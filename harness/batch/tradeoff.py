@@ -11,6 +11,7 @@ import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
+from splitbrain.harness.contracts._arrivals import SPARE_PROCESS
 from splitbrain.harness.contracts.faults import load_end_ns
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging import flows
@@ -37,15 +38,17 @@ def refusals(workload: Any, history: History) -> Refusals:
     """Counts the requests that were sent during the load phase and were not served.
 
     A rejection that reports the store's state, such as "sold out", counts as served. A request without a response is
-    indeterminate and is counted as `unanswered`.
+    indeterminate and is counted as `unanswered`. So is a request that found every client still waiting for a response.
     """
+    events = zip(history.column("index"), history.column("process"), strict=True)
+    unsent = {index for index, process in events if process >= SPARE_PROCESS}
     found: dict[str, dict[str, int]] = {}
     for name, noun in (workload.asks_for if isinstance(workload, AsksFor) else {}).items():
         flow, _, f = name.rpartition("/")
         answers = client_answers(flows.select(history, flow or None)).of(f)
         load = answers.between(0, load_end_ns(history))
-        lacking = [answers.outcome[row] for row in load if not answers.served[row]]
-        refused = lacking.count(Type.FAIL)
+        lacking = [row for row in load if not answers.served[row]]
+        refused = sum(answers.outcome[row] == Type.FAIL and answers.index[row] not in unsent for row in lacking)
         found[noun] = {"asked": len(load), "refused": refused, "unanswered": len(lacking) - refused}
     return found
 

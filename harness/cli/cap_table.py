@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.batch._comparing import cells
 from splitbrain.harness.batch.tradeoff import turned_away
 from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts.errors import UsageError
@@ -37,12 +38,17 @@ class Question:
 
 PARTS = ("consistency", "availability")
 
+_STALE_READS = Question(
+    "reads that were stale", "stale reads", "consistency", lambda column: cells.share(column, "stale_reads", "share")
+)
+
 QUESTIONS = (
     Question("strongest model not refuted", "strongest model", "consistency", lambda column: _model(column)),
     Question("violation found", "violation", None, lambda column: _violation(column)),
     Question("stalest read", "stalest read", "consistency", lambda column: _stalest(column)),
     Question("converged after healing, within", "converged", "consistency", lambda column: _converged(column)),
-    Question("acknowledged writes lost", "lost", "consistency", lambda column: _count(column["lost_writes"])),
+    Question("acknowledged writes lost", "lost", "consistency", lambda column: cells.count(column, "lost_writes")),
+    _STALE_READS,
     Question("answered on the majority side", "majority", "availability", lambda column: _side(column, "majority")),
     Question("answered on the minority side", "minority", "availability", lambda column: _side(column, "minority")),
     Question(
@@ -57,13 +63,13 @@ QUESTIONS = (
 
 def across(columns: Mapping[str, Column]) -> list[list[str]]:
     """Returns the rows of a table with one column per target. Each row starts with the metric's label."""
-    rows = [[one.words, *map(one.answer, columns.values())] for one in QUESTIONS]
+    rows = [[one.words, *map(one.answer, columns.values())] for one in _questions(columns)]
     rows += [
         [f"{noun} refused or left unanswered", *(_turned_away(column, noun) for column in columns.values())]
         for noun in _named(columns, "refusals")
     ]
     rows += [
-        [words, *(_count(column["figures"].get(words)) for column in columns.values())]
+        [words, *(cells.count(column, "figures", words) for column in columns.values())]
         for words in _named(columns, "figures")
     ]
     return [*rows, ["its own claims", *(column["verdict"] for column in columns.values())]]
@@ -76,17 +82,17 @@ def unmeasured(columns: Mapping[str, Column]) -> list[tuple[str, str, str]]:
     """
     grouped: dict[tuple[str, str], list[str]] = {}
     for target, column in columns.items():
-        cells: dict[str, list[str]] = {}
+        by_reason: dict[str, list[str]] = {}
         for cell, why in column["unmeasured"].items():
-            cells.setdefault(why, []).append(cell)
-        for why, empty in cells.items():
+            by_reason.setdefault(why, []).append(cell)
+        for why, empty in by_reason.items():
             grouped.setdefault((", ".join(empty), why), []).append(target)
-    return [(cells, ", ".join(targets), why) for (cells, why), targets in grouped.items()]
+    return [(names, ", ".join(targets), why) for (names, why), targets in grouped.items()]
 
 
 def heads(columns: Mapping[str, Column], *parts: str) -> list[str]:
     """Returns the column headings for the table that has one row per target."""
-    metrics = [one.head for one in QUESTIONS if one.part in parts]
+    metrics = [one.head for one in _questions(columns) if one.part in parts]
     refusals = [f"{noun} not served" for noun in _of_all(columns, "refusals", "availability" in parts)]
     return ["target", *metrics, *refusals, *_of_all(columns, "figures", "consistency" in parts), "claims"]
 
@@ -101,13 +107,36 @@ def down(columns: Mapping[str, Column], *parts: str) -> list[list[str]]:
     return [
         [
             target,
-            *(one.answer(column) for one in QUESTIONS if one.part in parts),
+            *(one.answer(column) for one in _questions(columns) if one.part in parts),
             *(_turned_away(column, noun) for noun in refusals),
-            *(_count(column["figures"].get(words)) for words in figures),
+            *(cells.count(column, "figures", words) for words in figures),
             column["verdict"],
         ]
         for target, column in columns.items()
     ]
+
+
+def _questions(columns: Mapping[str, Column]) -> list[Question]:
+    """Returns the metrics to show. The results of earlier releases have no share of stale reads."""
+    has_share = any("stale_reads" in column for column in columns.values())
+    return [question for question in QUESTIONS if has_share or question is not _STALE_READS]
+
+
+def _by_region(columns: Mapping[str, Column]) -> list[list[str]]:
+    """Returns the headings and the rows of the table of regions, or no rows at all if the plan has no regions."""
+    operations = cells.operations(columns.values())
+    rows = [
+        [
+            region,
+            target,
+            *(cells.median(column, "regions", region, "latency_ms", f) for f in operations),
+            *(cells.served(column, region, period) for period in ("during_faults", "cut_off")),
+        ]
+        for region in cells.region_names(columns.values())
+        for target, column in columns.items()
+    ]
+    head = ["region", "target", *(f"{f} ms" for f in operations), "served during faults", "served while cut off"]
+    return [head, *rows] if rows else []
 
 
 def _named(columns: Mapping[str, Column], field: str) -> list[str]:
@@ -126,10 +155,15 @@ def _of_all(columns: Mapping[str, Column], field: str, wanted: bool) -> list[str
 
 
 def markdown(columns: Mapping[str, Column], caption: str) -> str:
-    """Returns a Markdown table with one row per target."""
-    head = heads(columns, *PARTS)
-    rows = [head, ["---"] * len(head), *down(columns, *PARTS)]
-    return "\n".join([caption, "", *("| " + " | ".join(map(_cell, row)) + " |" for row in rows), ""])
+    """Returns a Markdown table with one row per target, followed by the table of regions and the notes."""
+    tables = [[heads(columns, *PARTS), *down(columns, *PARTS)], _by_region(columns)]
+    blocks = [caption, *map(_markdown_table, filter(None, tables)), " ".join(map(_cell, cells.notes(columns)))]
+    return "\n\n".join(filter(None, blocks)) + "\n"
+
+
+def _markdown_table(table: list[list[str]]) -> str:
+    head, *rows = table
+    return "\n".join("| " + " | ".join(map(_cell, row)) + " |" for row in (head, ["---"] * len(head), *rows))
 
 
 def write_markdown(file: Path, columns: Mapping[str, Column], caption: str) -> None:
@@ -169,46 +203,39 @@ def _violation(column: Column) -> str:
 
 
 def _stalest(column: Column) -> str:
-    return _duration(column["staleness_ms"], 1e-3, "never stale")
+    return _duration(column, "staleness_ms", 1e-3, "never stale")
 
 
 def _recovery(column: Column) -> str:
-    return _duration(column["recovery_s"], 1)
+    return _duration(column, "recovery_s", 1)
 
 
 def _side(column: Column, side: str) -> str:
-    share = column["availability"][side]
-    return "not measured" if share is None else f"{100 * share:.1f} %"
+    return cells.share(column, "availability", side)
 
 
 def _latency(column: Column, period: str) -> str:
     found = column["latency_ms"][period]
     if found["p50"] is None:
-        return "not measured"
-    return f"{_three(found['p50'])} / {_three(found['p99'])}"
+        return cells.NOT_MEASURED
+    return " / ".join(
+        cells.beside(cells.digits(found[name]), cells.spread(column, ("latency_ms", period, name), cells.digits))
+        for name in ("p50", "p99")
+    )
 
 
 def _converged(column: Column) -> str:
-    return "never" if column["converged"] is False else _duration(column["convergence_s"], 1)
+    return "never" if column["converged"] is False else _duration(column, "convergence_s", 1)
 
 
-def _duration(number: float | None, unit_s: float, nothing: str = "at once") -> str:
-    if number is None:
-        return "not measured"
-    if not number:
+def _duration(column: Column, field: str, unit_s: float, nothing: str = "at once") -> str:
+    if column[field] is None:
+        return cells.NOT_MEASURED
+    if not column[field]:
         return nothing
-    seconds = number * unit_s
-    return f"{_three(seconds * 1e3)} ms" if seconds < 0.9995 else f"{_three(seconds)} s"
-
-
-def _three(number: float) -> str:
-    return f"{number:,.{2 if number < 9.995 else 1 if number < 99.95 else 0}f}"
+    return cells.beside(cells.duration(column[field] * unit_s), cells.time_spread(column, field))
 
 
 def _turned_away(column: Column, noun: str) -> str:
     counts = column["refusals"].get(noun)
-    return "not measured" if counts is None else turned_away(counts)
-
-
-def _count(number: int | None) -> str:
-    return "not measured" if number is None else f"{number:,}"
+    return cells.NOT_MEASURED if counts is None else cells.beside(turned_away(counts), cells.refused(column, noun))

@@ -3,22 +3,28 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.batch import comparison, parallel
-from splitbrain.harness.cli import cap_table, show
+from splitbrain.harness.batch._comparing import cells, conditions, contenders, pooling
+from splitbrain.harness.cli import _comparison_csv, cap_table, plan_from_options, show
 from splitbrain.harness.cli.live import Live, Overview
 from splitbrain.harness.cli.output import echo, saving
-from splitbrain.harness.cli.plan_from_options import plan_from
-from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running import advice
 from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import execute
+
+_SIMULATED_SEEDS = 3
+"""The default number of seeds in the simulator: the fewest whose median is not one of the extremes."""
+
+_UNWRAPPED_COLUMNS = 1000
+"""The width of the output in a file or a pipe, where each row of a table should be one line."""
 
 
 def compare(
@@ -30,38 +36,76 @@ def compare(
     jobs: int | None,
     markdown_file: Path | None,
     as_json: bool,
+    csv_file: Path | None = None,
+    seeds: int | None = None,
     **given: Any,
 ) -> int:
     """Compares the targets and returns the exit code.
 
     `every` selects all targets that can be simulated. `given` holds the command's plan options.
     """
-    if every == bool(targets):
-        raise UsageError("compare takes the names of targets, or --all" + (", not both" if targets else ""))
-    names = list(dict.fromkeys(targets)) or comparison.everybody()
-    if given["seed"] is None:
-        given["seed"] = plan_from(names[0], plan_file, given).seed
-    plans = [comparison.judged_on_something(plan_from(name, plan_file, given)) for name in names]
-    experiments = [resolve(plan) for plan in plans]
-    for experiment in experiments:
-        admit(experiment)
-    if note := advice.before_run(experiments[0]):
-        echo(f"note: {note}", err=True)
-    measured = _measure(experiments, runs_root, jobs or parallel.processors())
+    listed = contenders.listed_in(plan_file)
+    if every and targets:
+        raise UsageError("compare takes the names of targets, or --all, not both")
+    chosen = contenders.named(comparison.everybody() if every else targets, listed) or listed.contenders
+    if not chosen:
+        raise UsageError("compare takes the names of targets, or --all, or a plan with `contenders`")
+    experiments = _experiments(chosen, plan_file, given, is_mixed=every)
+    plans = [experiment.plan for experiment in experiments.values()]
+    has_seed = given["seed"] is not None or "seed" in plan_from_options._planned(plan_file)
+    count = seeds or listed.seeds or (_SIMULATED_SEEDS if plans[0].cluster.name == "sim" and not has_seed else 1)
+    used = [(plans[0].seed + number) % (1 << 63) for number in range(count)]
+    runs = _measure(experiments, used, runs_root, jobs or parallel.processors())
+    measured = {label: pooling.pooled(label, of_target) for label, of_target in runs.items()}
     if every:
         measured = dict(sorted(measured.items(), key=lambda item: comparison.rank(item[1])))
     page = None
     with saving():
         page = plugins.load("outputs", "compare")(measured, runs_root)
-    caption = _caption(plans)
+    caption = _caption(plans, used)
     if as_json:
-        echo(json.dumps({"targets": measured, "seed": plans[0].seed, "report": page and str(page)}))
+        echo(json.dumps({"targets": measured, "seed": used[0], "seeds": used, "report": page and str(page)}))
     else:
         _show(measured, caption, page)
     if markdown_file is not None:
         with saving():
             cap_table.write_markdown(markdown_file, measured, caption)
+    if csv_file is not None:
+        with saving():
+            files.write(csv_file, _comparison_csv.text(measured))
     return Verdict.worst(map(_verdict, measured.values())).exit_code
+
+
+def _experiments(
+    chosen: Sequence[contenders.Contender], plan_file: Path | None, given: dict[str, Any], *, is_mixed: bool
+) -> dict[str, Experiment]:
+    """Returns the experiment of each contender by its label. With `is_mixed`, each keeps its default workload."""
+    targets = [contender.target() for contender in chosen]
+    plans = [plan_from_options._plan(target, plan_file, given) for target in targets]
+    planned = plan_from_options._planned(plan_file)
+    plan_from_options._note_replaced(targets, plan_file, given)
+    if planned.get("arrivals", "fixed") != "fixed":
+        echo(f"note: a comparison uses fixed arrivals, not the `arrivals` of {plan_file}", err=True)
+    for contender, plan in zip(chosen, plans, strict=True):
+        with contender.located():
+            conditions.check_target(plan)
+    has_workload = given["workload"] is not None or "workload" in planned
+    if is_mixed and not has_workload:
+        plans = [conditions.with_default_workload(plan) for plan in plans]
+    elif not has_workload:
+        plans = conditions.with_one_workload(plans)
+        if len({plan.workload.name for plan in plans}) > 1:
+            echo("note: the targets have no default workload in common, so each runs its own", err=True)
+    experiments = {}
+    labels = contenders.labels(chosen, [plan.target for plan in plans])
+    for label, contender, plan in zip(labels, chosen, plans, strict=True):
+        with contender.located():
+            measuring = conditions.for_measuring(plan.model_copy(update={"seed": plans[0].seed}))
+            experiments[label] = resolve(comparison.judged_on_something(measuring))
+            admit(experiments[label])
+    if note := advice.before_run(experiments[labels[0]]):
+        echo(f"note: {note}", err=True)
+    return experiments
 
 
 def _verdict(column: Mapping[str, Any]) -> Verdict:
@@ -75,38 +119,68 @@ def _verdict(column: Mapping[str, Any]) -> Verdict:
     return Verdict.PASS if answered else Verdict.INCONCLUSIVE
 
 
-def _measure(experiments: Sequence[Experiment], runs_root: Path, jobs: int) -> dict[str, dict[str, Any]]:
-    """Measures each target. Simulated runs execute in parallel, and real-time runs execute one at a time."""
-    if jobs == 1 or len(experiments) == 1 or experiments[0].plan.cluster.name != "sim":
-        measured = {}
-        for experiment in experiments:
-            with Live(experiment.plan) as live:
-                measured[experiment.plan.target.name] = comparison.columns(execute(experiment, runs_root, live))
-        return measured
-    plans = {experiment.plan.target.name: experiment.plan for experiment in experiments}
-    with Overview(list(plans)) as live:
-        tasks = [parallel.Task(name, comparison.measured, (plan, runs_root)) for name, plan in plans.items()]
-        return dict(parallel.spread(tasks, jobs, live.hear, live.done))
+def _measure(
+    experiments: Mapping[str, Experiment], seeds: Sequence[int], runs_root: Path, jobs: int
+) -> dict[str, list[dict[str, Any]]]:
+    """Measures each target with each seed. Simulated runs execute in parallel, and real-time runs one at a time."""
+    plans = {
+        (label, seed): experiment.plan.model_copy(update={"seed": seed})
+        for seed in seeds
+        for label, experiment in experiments.items()
+    }
+    is_simulated = all(plan.cluster.name == "sim" for plan in plans.values())
+    if is_simulated and (len(seeds) > 1 or (jobs > 1 and len(plans) > 1)):
+        tasks = [
+            parallel.Task(
+                label if len(seeds) == 1 else f"{label}, seed {seed}",
+                comparison.measured if seed == seeds[0] else comparison._measured_again,
+                (plan, runs_root),
+            )
+            for (label, seed), plan in plans.items()
+        ]
+        with Overview([task.name for task in tasks]) as overview:
+            results = list(parallel.spread(tasks, jobs, overview.hear, overview.done).values())
+    else:
+        results = [_measured_here(plan, runs_root) for plan in plans.values()]
+    by_run = dict(zip(plans, results, strict=True))
+    return {label: [by_run[label, seed] for seed in seeds] for label in experiments}
 
 
-def _caption(plans: Sequence[Plan]) -> str:
+def _measured_here(plan: Plan, runs_root: Path) -> dict[str, Any]:
+    with Live(plan) as live:
+        return comparison.columns(execute(resolve(plan), runs_root, live))
+
+
+def _caption(plans: Sequence[Plan], seeds: Sequence[int]) -> str:
     plan = plans[0]
     workloads = ", ".join(dict.fromkeys(each.workload.name for each in plans))
+    nodes = " or ".join(map(str, sorted({each.nodes for each in plans})))
+    regions = f" in {len(plan.regions)} regions" if len(plan.regions) > 1 else ""
     faults = ", ".join(plan.families) or "none"
-    return (
-        f"{workloads} on {plan.cluster.name}, {plan.nodes} nodes, {plan.time:g} s, faults: {faults}, seed {plan.seed}"
-    )
+    used = f"seed {seeds[0]}" if len(seeds) == 1 else f"seeds {seeds[0]} to {seeds[-1]}"
+    return f"{workloads} on {plan.cluster.name}, {nodes} nodes{regions}, {plan.time:g} s, faults: {faults}, {used}"
+
+
+def _fit_across(labels: Collection[str], width: int) -> bool:
+    """Returns whether each label fits above its column, if the columns share the width equally."""
+    return (len(labels) + 1) * (max(map(len, labels)) + 2) <= width
 
 
 def _show(measured: Mapping[str, Mapping[str, Any]], caption: str, page: Path | None) -> None:
     out = show.console()
+    if not out.is_terminal:
+        out.width = _UNWRAPPED_COLUMNS
     out.print(show.plain(caption))
-    if len(measured) <= cap_table.TARGETS_ACROSS_MAX:
+    if len(measured) <= cap_table.TARGETS_ACROSS_MAX and _fit_across(measured, out.width):
         tables = [(["", *measured], cap_table.across(measured))]
     else:  # two tables, since one is wider than most terminals
         tables = [(cap_table.heads(measured, part), cap_table.down(measured, part)) for part in cap_table.PARTS]
+    if regions := cap_table._by_region(measured):
+        tables.append((regions[0], regions[1:]))
     for heads, rows in tables:
         table = show.table(*map(show.plain, heads))
+        for column, head in zip(table.columns, heads, strict=True):
+            column.no_wrap = head == "target"
         for row in rows:
             table.add_row(*map(show.plain, row))
         out.print(table)
@@ -116,7 +190,9 @@ def _show(measured: Mapping[str, Mapping[str, Any]], caption: str, page: Path | 
             out.print(show.plain(column["summary"]))
         if column["problem"]:
             out.print(f"{show.plain(target)}: {show.plain(column['problem'])}")
-    for cells, which, why in cap_table.unmeasured(measured):
-        out.print(f"not measured: {show.plain(cells)} of {show.plain(which)}: {show.plain(why)}", style="dim")
+    for names, which, why in cap_table.unmeasured(measured):
+        out.print(f"not measured: {show.plain(names)} of {show.plain(which)}: {show.plain(why)}", style="dim")
+    for note in cells.notes(measured):
+        out.print(show.plain(note), style="dim")
     if page:
-        out.print(show.plain(page), style="dim")
+        out.print(show.plain(page), style="dim", soft_wrap=True)

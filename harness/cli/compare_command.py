@@ -16,6 +16,11 @@ from splitbrain.harness.cli.options import json_option, plan_options, runs_optio
 @click.option("--all", "every", is_flag=True, help="Compare all installed targets that run in the simulator.")
 @plan_options
 @click.option(
+    "--seeds",
+    type=click.IntRange(1, 1000),
+    help="Number of runs of each target, with consecutive seeds.  [default: 3 in the simulator without --seed, else 1]",
+)
+@click.option(
     "--jobs", type=click.IntRange(1), help="Number of simulated runs in parallel.  [default: number of cores]"
 )
 @click.option(
@@ -24,10 +29,19 @@ from splitbrain.harness.cli.options import json_option, plan_options, runs_optio
     type=click.Path(dir_okay=False, path_type=Path),
     help="Also write the table to this Markdown file, replacing its previous table.",
 )
+@click.option(
+    "--csv",
+    "csv_file",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="Also write every figure to this CSV file.",
+)
 @runs_option
 @json_option
 def command(targets: tuple[str, ...], plan_file: Path | None, runs_root: Path, **given: Any) -> int:
     """Test several TARGETs under the same load and faults, and compare their consistency and availability.
+
+    A TARGET is a compose file, a target file or a name, optionally followed by :OPTION=VALUE,... The option `label`
+    names it in the results. Without TARGETs, the plan's `contenders` are compared.
 
     Violations do not fail the command. The exit code is 0 if all targets were measured, 3 if a target served no
     request, and 4 if a target could not be measured.
@@ -35,6 +49,8 @@ def command(targets: tuple[str, ...], plan_file: Path | None, runs_root: Path, *
     \b
     Examples:
       splitbrain compare raft multi-leader --nemesis partition --time 60s --seed 7
+      splitbrain compare quorum:n=5,r=3,w=3 quorum:n=5,r=1,w=1 raft --plan regions.yaml --seeds 10
+      splitbrain compare old/compose.yaml:label=before new/compose.yaml:label=after --nemesis kill
       splitbrain compare --all --nemesis partition --time 30s --seed 7
     """
     from splitbrain.harness.cli.compare import compare

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from splitbrain.harness.contracts.errors import UsageError
+
 ANY, ALL, NONE = "any", "all", "none"
 SYNCHRONOUS = (ANY, ALL, NONE)
 
@@ -16,7 +18,7 @@ READS = (PRIMARY, LOCAL)
 class Replication:
     """The replication options of a multi-node cluster. See the function `postgresql` for the meaning of each option."""
 
-    synchronous: str = ANY
+    synchronous: str | int = ANY
     failover: bool = False
     reads: str = PRIMARY
     version: str | None = None
@@ -29,7 +31,10 @@ class Replication:
         others = [name for name in addresses if name != node]
         if not others:
             return {}
-        waits_for = {ANY: 1, ALL: len(others), NONE: 0}[self.synchronous]
+        named = {ANY: 1, ALL: len(others), NONE: 0}
+        waits_for = named[self.synchronous] if isinstance(self.synchronous, str) else self.synchronous
+        if waits_for > len(others):
+            raise UsageError(f"postgresql: synchronous is {waits_for}, which needs at least {waits_for + 1} nodes")
         names = ", ".join(f'"{name}"' for name in others)
         is_before_13 = str(self.version).partition(".")[0] in ("10", "11", "12")
         return {

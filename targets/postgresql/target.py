@@ -9,7 +9,7 @@ from socket import socket
 from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.options import duration, flag
+from splitbrain.harness.contracts.options import duration, flag, integer
 from splitbrain.harness.contracts.target import CommandService, Daemon
 from splitbrain.targets.postgresql.cancelling import Impatient
 from splitbrain.targets.postgresql.daemons import DEBIAN, PORT, server
@@ -57,7 +57,7 @@ def postgresql(
     writes: str = "upsert",
     for_update: bool = False,
     scan: bool = False,
-    synchronous: str = ANY,
+    synchronous: str | int = ANY,
     failover: bool = False,
     reads: str = PRIMARY,
     patience: float | str | None = None,
@@ -75,7 +75,8 @@ def postgresql(
         for_update: whether read-write transactions lock the rows that they read (`SELECT ... FOR UPDATE`).
         scan: whether consecutive reads in a transaction are combined into one range query (`WHERE id BETWEEN ...`),
             which can expose phantoms.
-        synchronous: which standbys must confirm a commit before it is acknowledged: `any` (one), `all` or `none`.
+        synchronous: which standbys must confirm a commit before it is acknowledged: `any` (one), `all`, `none`,
+            or their number.
         failover: whether a failed primary is replaced before it restarts. The most advanced standby is promoted, and
             the former primary is rebuilt as its copy. Without failover, writes wait for the primary to restart.
         reads: where read-only transactions run: `primary`, or `local` for the client's own node. Standbys
@@ -89,7 +90,7 @@ def postgresql(
     made = sql_tables(NAME, count=tables, index=index, writes=writes, for_update=for_update, scan=scan)
     given = options.settings(NAME, settings)
     replication = Replication(
-        _one_of("synchronous", synchronous, SYNCHRONOUS),
+        _synchronous(synchronous),
         flag(NAME, "failover", failover),
         _one_of("reads", reads, READS),
         version=version,
@@ -132,6 +133,15 @@ def _impatient(patience: float | str) -> Callable[[Dial], Awaitable[Session]]:
         return Impatient(await PostgresSession.open(dial), dial, seconds)
 
     return connect
+
+
+def _synchronous(value: Any) -> str | int:
+    if isinstance(value, int):
+        return integer(NAME, "synchronous", value, min=1, max=100)
+    try:
+        return _one_of("synchronous", value, SYNCHRONOUS)
+    except UsageError as problem:
+        raise UsageError(f"{problem}; it may also be a number of standbys") from None
 
 
 def _one_of(name: str, value: Any, allowed: Sequence[str]) -> str:

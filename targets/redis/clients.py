@@ -4,19 +4,22 @@ Like an application, a client asks the sentinel on its assigned node which serve
 that server and verifies the server's role. The client asks again every second, and after any error that suggests a new
 primary.
 
-Each operation is one command, script or MULTI/EXEC block, and is never resent. All reads go to the primary.
+Each operation is one command, script or MULTI/EXEC block, and is never resent. Reads go to the primary, unless the
+client is `local`.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from typing import Any, ClassVar
 
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.operation import Operation
+from splitbrain.targets.redis.daemons import server_port
 from splitbrain.targets.redis.errors import STALE, failure
 from splitbrain.targets.redis.resp import Line, Reply, Word
 from splitbrain.targets.redis.sentinel import open_primary, primary_of
@@ -53,12 +56,16 @@ return {found}
 class RedisClient:
     """The base class of the Redis clients. A client connects to the primary and dispatches operations to its methods.
 
-    Locks expire after `lock_ms` milliseconds. `copies` is the number of replicas that must acknowledge a write.
+    Locks expire after `lock_ms` milliseconds. `copies` is the number of replicas that must acknowledge a write. A
+    `local` client uses the server on its own node instead, which may be a replica, and so can only read.
     """
 
     does: ClassVar[dict[str, Callable[[Any, Operation], Awaitable[Any]]]]
 
-    def __init__(self, cluster: Cluster, node: str, *, lock_ms: int = 10_000, copies: int = 0) -> None:
+    def __init__(
+        self, cluster: Cluster, node: str, *, lock_ms: int = 10_000, copies: int = 0, local: bool = False
+    ) -> None:
+        self._is_local = local
         self.lock_ms = lock_ms
         self.copies = copies
         self._cluster = cluster
@@ -126,6 +133,10 @@ class RedisClient:
         now = asyncio.get_running_loop().time()
         if self._line is not None and self._line.ended:
             self._drop()
+        if self._is_local:
+            port = server_port(self._cluster.nodes, self._node)
+            self._line = self._line or await Line.open(partial(self._cluster.dial, self._node, port))
+            return
         if self._line is not None and now - self._looked_up_at < FOLLOW_S:
             return
         try:

@@ -1,0 +1,73 @@
+"""The conditions under which contenders run, so that their figures describe the systems, and what those leave out."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from splitbrain.harness.contracts.cluster import SupervisedCluster
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import FaultSpan, Status
+from splitbrain.harness.contracts.target import Target
+from splitbrain.harness.running.planning._narrower_workloads import can_run
+from splitbrain.harness.running.planning.experiment import Experiment, cluster_class, first_workload, make
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+_WITHOUT_CAS = "read-write"
+
+
+def check_target(plan: Plan) -> None:
+    """Raises a `UsageError` about the field `target` if the plan's target cannot be created."""
+    try:
+        make("targets", plan.target)
+    except UsageError as problem:
+        problem.fields = ("target",)
+        raise
+
+
+def with_one_workload(plans: Sequence[Plan]) -> list[Plan]:
+    """Gives all plans the default workload of one of the targets, if every target can run it.
+
+    A store whose default is `read-write` has no compare-and-set, and would fail the requests of `register`.
+    """
+    targets: list[Target] = [make("targets", plan.target) for plan in plans]
+    defaults = [name for target in targets for name in target.workloads[:1]]
+    shared = [name for name in defaults if all(can_run(target, name) for target in targets)]
+    if not shared:
+        return [with_default_workload(plan) for plan in plans]
+    return [_with_workload(plan, _WITHOUT_CAS if _WITHOUT_CAS in shared else shared[0]) for plan in plans]
+
+
+def with_default_workload(plan: Plan) -> Plan:
+    return _with_workload(plan, first_workload(plan.target))
+
+
+def _with_workload(plan: Plan, name: str) -> Plan:
+    return plan.model_copy(update={"workload": PluginSpec(name=name, options=plan.workload.options)})
+
+
+def for_measuring(plan: Plan) -> Plan:
+    """Returns the plan with fixed arrivals, and without thread stalls unless it asks for them."""
+    cluster = plan.cluster
+    runs_programs = issubclass(cluster_class(cluster, make("targets", plan.target)), SupervisedCluster)
+    if runs_programs and not any(option.startswith("stall_") for option in cluster.options):
+        cluster = PluginSpec(name=cluster.name, options=cluster.options | {"stall_reads": 0})
+    return plan.model_copy(update={"arrivals": "fixed", "cluster": cluster})
+
+
+def limits(experiment: Experiment) -> Iterator[str]:
+    """Yields what a reader must know about the latencies of a run."""
+    plan = experiment.plan
+    if plan.cluster.name == "sim":
+        yield (
+            "Latencies are in virtual time, which counts network delays, disk syncs and timers. It leaves out "
+            "computation, contention for processors and disks, and limited bandwidth."
+        )
+    if issubclass(experiment.cluster_class, SupervisedCluster) and plan.cluster.options.get("stall_reads") != 0:
+        yield "The plan enables thread stalls, which exist to find bugs. They add to the latencies."
+    if plan.regions and plan.cluster.name != "ssh":
+        yield "The round trips between regions are those of the plan, without the variation of a real network."
+
+
+def unconfirmed(faults: Sequence[FaultSpan]) -> int:
+    """Returns the number of faults whose effect is unknown. Their requests count neither as calm nor as faulty."""
+    return sum(fault.status is Status.INDETERMINATE for fault in faults)

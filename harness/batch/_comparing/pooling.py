@@ -1,0 +1,162 @@
+"""Pools the figures of one target's runs into figures of the same form, with the spread of each.
+
+Counts are added, shares are those of all requests together, worst cases stay worst cases, and a latency percentile is
+the median of the runs' percentiles. `spread` has the same structure as the figures, and holds the `min` and `max` of
+the single runs in place of each number.
+"""
+
+from __future__ import annotations
+
+import statistics
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from splitbrain.harness.batch import tradeoff
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.consistency_models import LADDER
+
+Figures = Mapping[str, Any]
+
+NUMERIC = (
+    "availability",
+    "asked",
+    "availability_by_f",
+    "latency_ms",
+    "latency_ms_by_f",
+    "recovery_s",
+    "convergence_s",
+    "staleness_ms",
+    "stale_reads",
+    "lost_writes",
+    "refusals",
+    "figures",
+    "regions",
+)
+"""The fields that hold measurements."""
+
+_LAYOUT = ("nodes", "round_trip_ms")
+
+
+def pooled(label: str, runs: Sequence[Figures]) -> dict[str, Any]:
+    """Returns the figures of all runs together. `run` remains the directory of the first."""
+    measured = [run for run in runs if run["models"] is not None]
+    figures = dict(runs[0]) | {
+        "verdict": Verdict.worst(Verdict(run["verdict"]) for run in runs).value,
+        "problem": _first(runs, "problem"),
+    }
+    if measured:
+        figures |= _numbers(measured) | _model(measured)
+        figures["unmeasured"] = _unmeasured(measured, figures["strongest_model"])
+        figures["summary"] = tradeoff.sentence(label, figures)
+    return figures | {
+        "seeds": [run["seed"] for run in runs],
+        "spread": {field: _each([_figure(run, field) for run in measured], _range) for field in NUMERIC},
+        "runs": [{field: run[field] for field in _OF_EACH_RUN} for run in runs],
+    }
+
+
+_OF_EACH_RUN = ("seed", "run", "verdict", "problem", "strongest_model", "violation", "converged", *NUMERIC)
+
+
+def _numbers(runs: Sequence[Figures]) -> dict[str, Any]:
+    def of(field: str, combine: Callable[[list[Any]], Any]) -> Any:
+        return _each([run[field] for run in runs], combine)
+
+    converged = [run["converged"] for run in runs if run["converged"] is not None]
+    return {
+        **{field: of(field, sum) for field in ("asked", "lost_writes", "refusals", "figures", "unconfirmed_faults")},
+        **{field: of(field, max) for field in ("recovery_s", "convergence_s", "staleness_ms")},
+        **{field: of(field, _median) for field in ("latency_ms", "latency_ms_by_f")},
+        **{field: _weighted(runs, field) for field in ("availability", "availability_by_f")},
+        "stale_reads": _with_share(of("stale_reads", sum), "stale", "reads"),
+        "converged": all(converged) if converged else None,
+        "regions": {name: _region([run["regions"][name] for run in runs]) for name in runs[0]["regions"]},
+    }
+
+
+def _region(runs: Sequence[Figures]) -> dict[str, Any]:
+    region = dict(runs[0]) | {"latency_ms": _each([run["latency_ms"] for run in runs], _median)}
+    for period in ("during_faults", "cut_off"):
+        counts = _each([run[period] for run in runs], sum)
+        by_f = {f: _with_share(of_f, "served", "asked") for f, of_f in counts["by_f"].items()}
+        region[period] = _with_share(counts, "served", "asked") | {"by_f": by_f}
+    return region
+
+
+def _weighted(runs: Sequence[Figures], field: str) -> dict[str, Any]:
+    """Returns the mean of the shares on each side. A run counts by the number of its requests on that side."""
+
+    def mean(pairs: list[tuple[float, int]]) -> float:
+        shares, weights = zip(*pairs, strict=True)
+        return round(statistics.fmean(shares, weights), 6)
+
+    def weighed(shares: Any, weight: int) -> Any:
+        if isinstance(shares, Mapping):
+            return {f: weighed(share, weight) for f, share in shares.items()}
+        return None if shares is None else (shares, weight)
+
+    sides = runs[0][field]
+    return {side: _each([weighed(run[field][side], run["asked"][side] or 1) for run in runs], mean) for side in sides}
+
+
+def _model(runs: Sequence[Figures]) -> dict[str, Any]:
+    """Finds the strongest model that no run refuted.
+
+    That may be none of the runs' own strongest models, because some models are not comparable.
+    """
+    tried = [rung.name for rung in LADDER if all(rung.name in run["models"] for run in runs)]
+    models = {name: Verdict.worst(Verdict(run["models"][name]) for run in runs).value for name in tried}
+    strongest = next((name for name in tried if models[name] != Verdict.FAIL.value), None)
+    is_undecided = models.get(strongest or "") == Verdict.INCONCLUSIVE.value
+    doubts = (run["doubts"].get(strongest) for run in runs)
+    violating = next((run for run in runs if run["violation"]), None)
+    return {
+        "models": models,
+        "doubts": {name: why for run in runs for name, why in run["doubts"].items()},
+        "strongest_model": strongest,
+        "undecided": next(filter(None, doubts), None) if is_undecided else None,
+        "violation": violating and {**violating["violation"], "seed": violating["seed"], "run": violating["run"]},
+    }
+
+
+def _unmeasured(runs: Sequence[Figures], model: str | None) -> dict[str, str]:
+    reasons = {
+        field: why for field, why in runs[0]["unmeasured"].items() if all(field in run["unmeasured"] for run in runs)
+    }
+    return reasons | ({} if model else {"strongest_model": "every applicable model was violated"})
+
+
+def _figure(run: Figures, field: str) -> Any:
+    if field != "regions":
+        return run[field]
+    return {name: {key: region[key] for key in region if key not in _LAYOUT} for name, region in run[field].items()}
+
+
+def _each(values: Sequence[Any], combine: Callable[[list[Any]], Any]) -> Any:
+    """Combines the corresponding numbers of nested mappings. A number that no run measured stays None."""
+    known = [value for value in values if value is not None]
+    if not known:
+        return None
+    if not isinstance(known[0], Mapping):
+        return combine(known)
+    keys = dict.fromkeys(key for mapping in known for key in mapping)
+    return {key: _each([mapping.get(key) for mapping in known], combine) for key in keys}
+
+
+def _with_share(counts: Any, part: str, whole: str) -> Any:
+    return counts and counts | {"share": round(counts[part] / counts[whole], 6) if counts[whole] else None}
+
+
+def _first(runs: Sequence[Figures], field: str) -> str | None:
+    run = next((run for run in runs if run[field]), None)
+    if run is None:
+        return None
+    return str(run[field]) if len(runs) == 1 else f"seed {run['seed']}: {run[field]}"
+
+
+def _median(numbers: list[float]) -> float:
+    return round(statistics.median(numbers), 3)
+
+
+def _range(numbers: list[float]) -> dict[str, float]:
+    return {"min": min(numbers), "max": max(numbers)}

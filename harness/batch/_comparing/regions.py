@@ -1,0 +1,109 @@
+"""What the clients of each region saw: latency without faults, and the share served during faults and while cut off."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from typing import Any
+
+from splitbrain.harness.contracts._layout import Layout
+from splitbrain.harness.contracts.faults import FaultSpan, Status, load_end_ns, spans
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.judging.answers import OPEN, client_answers
+
+Latencies = dict[str, dict[str, float]]
+"""The percentiles `p50` and `p99` of each kind of operation, in milliseconds."""
+
+
+class Requests:
+    """The requests of a run's load. With fixed arrivals, each stands for the same amount of time."""
+
+    def __init__(self, history: History) -> None:
+        self._answers = client_answers(history)
+        self._faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
+        self._end_ns = load_end_ns(history)
+        disturbed = {
+            row for fault in self._faults for row in self._answers.between(fault.injected_at_ns, fault.healed_at_ns)
+        }
+        self._calm = [row for row in self._answers.between(0, self._end_ns) if row not in disturbed]
+
+    def latencies(self, nodes: Collection[str] | None = None) -> Latencies:
+        """Returns the latencies of the operations that succeeded without a fault, on the given nodes or on all."""
+        answers = self._answers
+        taken_ns = defaultdict(list)
+        for row in self._calm if nodes is None else self._on(nodes, self._calm):
+            if answers.outcome[row] == Type.OK:
+                taken_ns[answers.fs[answers.f[row]]].append(answers.completed_ns[row] - answers.invoked_ns[row])
+        return {f: _percentiles(sorted(taken_ns[f])) for f in sorted(taken_ns, key=operation_order)}
+
+    def by_region(self, layout: Layout) -> dict[str, dict[str, Any]]:
+        """Returns the field `regions` of a target's figures."""
+        everyone = {node for nodes in layout.regions.values() for node in nodes}
+        applied = [fault for fault in self._faults if fault.applied]
+        return {
+            region: {
+                "nodes": list(nodes),
+                "round_trip_ms": {
+                    other: round(seconds * 1000, 3)
+                    for (origin, other), seconds in layout.round_trips_s.items()
+                    if origin == region
+                },
+                "latency_ms": self.latencies(nodes),
+                "during_faults": self._served(nodes, applied),
+                "cut_off": self._served(nodes, [fault for fault in applied if _cuts_off(fault, nodes, everyone)]),
+            }
+            for region, nodes in layout.regions.items()
+        }
+
+    def _served(self, nodes: Collection[str], faults: Sequence[FaultSpan]) -> dict[str, Any]:
+        """Counts the requests during the faults. One that was answered only after the fault was not served during it.
+
+        A request that was still waiting at the end is left out if an equal wait was usual without faults.
+        """
+        answers = self._answers
+        usual_ns = {f: percentiles["p99"] * 1e6 for f, percentiles in self.latencies(nodes).items()}
+        served: dict[int, bool] = {}
+        for fault in faults:
+            end_ns = min(fault.end_ns, self._end_ns)
+            for row in self._on(nodes, answers.between(fault.start_ns, end_ns)):
+                if answers.completed_ns[row] != OPEN and answers.completed_ns[row] <= end_ns:
+                    served[row] = bool(answers.served[row])
+                elif end_ns - answers.invoked_ns[row] > usual_ns.get(answers.fs[answers.f[row]], 0):
+                    served.setdefault(row, False)
+        by_f = defaultdict(list)
+        for row, was_served in served.items():
+            by_f[answers.fs[answers.f[row]]].append(was_served)
+        shares = {f: _share(by_f[f]) for f in sorted(by_f, key=operation_order)}
+        return _share(list(served.values())) | {"by_f": shares}
+
+    def _on(self, nodes: Collection[str], rows: Iterable[int]) -> list[int]:
+        codes = {code for code, node in enumerate(self._answers.nodes) if node in nodes}
+        return [row for row in rows if self._answers.node[row] in codes]
+
+
+def operation_order(f: str) -> tuple[bool, bool, str]:
+    """Returns the sort key that puts reads first and writes second."""
+    return f != "read", f != "write", f
+
+
+def _cuts_off(fault: FaultSpan, nodes: Collection[str], everyone: Collection[str]) -> bool:
+    """Returns whether the fault leaves the nodes no working link to another region. A link needs both directions."""
+    drops = fault.resolved.get("drops", {})
+    others = [other for other in everyone if other not in nodes]
+    links = [(node, other) for node in nodes for other in others]
+    return bool(links) and all(other in drops.get(node, ()) or node in drops.get(other, ()) for node, other in links)
+
+
+def _share(served: Sequence[bool]) -> dict[str, Any]:
+    return {
+        "asked": len(served),
+        "served": sum(served),
+        "share": round(sum(served) / len(served), 6) if served else None,
+    }
+
+
+def _percentiles(ranked_ns: Sequence[int]) -> dict[str, float]:
+    ranks = {"p50": math.ceil(0.5 * len(ranked_ns)), "p99": math.ceil(0.99 * len(ranked_ns))}
+    return {name: round(ranked_ns[rank - 1] / 1e6, 3) for name, rank in ranks.items()}
