@@ -22,6 +22,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from splitbrain.harness.clusters import damage
+from splitbrain.harness.clusters.sim import _power_loss
 from splitbrain.harness.clusters.sim.file import Change, File, Rename
 from splitbrain.harness.clusters.sim.loop import SimLoop, VirtualLoop
 from splitbrain.harness.contracts.cluster import Corruption, Impairment
@@ -77,6 +78,8 @@ class SimDisk:
         self._refuse(change.kind, name)
         if change.kind == "truncate" and file.current is None:
             raise FileNotFoundError(errno.ENOENT, "no such file", name)
+        if file.current is None:
+            file.ever_synced = False
         file.current = change.apply(file.current)
         self._stamp += 1
         change.stamp, change.time_ns = self._stamp, self._loop.now_ns
@@ -153,14 +156,15 @@ class SimDisk:
             return
         self.syncs += 1
         self._commit(goal.stamp)
-        file.settle(goal.changes)
+        file.write_back(goal.changes)
+        file.ever_synced = True
         if goal.rename in self._renames:
             del self._renames[: self._renames.index(goal.rename) + 1]
         if not future.done():
             future.set_result(None)
 
     def _commit(self, stamp: float) -> None:
-        """Commits the journal up to `stamp`. This disk has no journal."""
+        """Commits the journal up to `stamp`, for a sync. This disk has no journal."""
 
     def _age(self) -> None:
         """Makes old changes durable. This disk never writes a change without a sync."""
@@ -242,7 +246,7 @@ class SimDisk:
         self._commit(self._stamp)
         self._renames.clear()
         for file in self._files.values():
-            file.settle(file.settled + len(file.changes))
+            file.write_back(file.settled + len(file.changes))
 
     def erase(self) -> dict[str, int]:
         """Removes all files. Returns the counts `erased_files` and `erased_bytes`."""
@@ -250,10 +254,17 @@ class SimDisk:
         self._files.clear()
         return {"erased_files": len(sizes), "erased_bytes": sum(sizes)}
 
-    def cut_power(self) -> dict[str, int | str]:
+    def cut_power(self) -> dict[str, Any]:
         """Simulates a power loss by discarding a random part of the unsynced changes. Returns the counts
-        `unsynced_writes`, `lost_writes` and `torn_writes`."""
-        self._stop_syncs()
+        `unsynced_writes`, `lost_writes` and `torn_writes`, and what each file lost."""
+        self._power += 1
+        self._waiting.clear()
+        self._age()
+        before = _power_loss.unsynced_files(self._files, self._renames)
+        counts = self._discard_unsynced()
+        return counts | _power_loss.describe_losses(before, self._files)
+
+    def _discard_unsynced(self) -> dict[str, Any]:
         unsynced = len(self._renames)
         lost = self._undo_renames()
         torn = 0
@@ -269,10 +280,6 @@ class SimDisk:
                 unsynced += count
             file.revert()
         return {"unsynced_writes": unsynced, "lost_writes": lost, "torn_writes": torn}
-
-    def _stop_syncs(self) -> None:
-        self._power += 1
-        self._waiting.clear()
 
     def _undo_renames(self) -> int:
         """Reverts a random number of the most recent unsynced renames, and returns that number."""

@@ -13,13 +13,15 @@ class File:
     """A simulated file. `current` is the content that reads return, and `durable` is the content that survives a power
     loss. `changes` holds the unsynced changes that lead from `durable` to `current`."""
 
-    __slots__ = ("changes", "current", "durable", "settled")
+    __slots__ = ("changes", "current", "durable", "ever_synced", "settled", "synced_size")
 
     def __init__(self) -> None:
         self.current: Content = None
         self.durable: Content = None
         self.changes: deque[Change] = deque()
         self.settled = 0  # the number of changes that have become durable
+        self.ever_synced = False  # whether a sync of the file has completed since its creation
+        self.synced_size = 0  # the size at the last sync or write-back
 
     def settle(self, count: int) -> None:
         """Makes the file's first `count` changes durable. Changes that are already durable are counted too."""
@@ -27,10 +29,16 @@ class File:
             self.durable = self.changes.popleft().apply(self.durable)
             self.settled += 1
 
+    def write_back(self, count: int) -> None:
+        """Like `settle`, for changes that a sync or their age has made durable."""
+        self.settle(count)
+        self.synced_size = len(self.durable or b"")
+
     def revert(self) -> None:
         """Discards the changes that are not durable."""
         self.changes.clear()
         self.settled = 0
+        self.synced_size = len(self.durable or b"")
         self.current = None if self.durable is None else bytearray(self.durable)
 
 

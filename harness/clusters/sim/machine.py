@@ -221,9 +221,9 @@ class Machine:
         self.process.start(node_class, options)
         return self.process
 
-    def kill(self, why: str = KILLED) -> dict[str, int | str]:
-        """Kills the process, breaks the client connections and discards unsynced data. Returns the counts of unsynced,
-        lost and torn writes. Call this method only if the machine has a process."""
+    def kill(self, why: str = KILLED) -> dict[str, Any]:
+        """Kills the process, breaks the client connections and discards unsynced data. Returns the evidence of
+        `SimDisk.cut_power`. Call this method only if the machine has a process."""
         process, self.process = self.process, None
         assert process is not None, f"{self.name} is not running"
         process.kill(why)

@@ -57,6 +57,7 @@ static long execute(void) {
     if (is("fsync-in-child")) return fork() ?: (fsync(file(0)), pause());
     if (is("sync-range"))
         return sync_file_range(file(0), at, length, SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+    if (is("sync-start")) return sync_file_range(file(0), 0, 0, SYNC_FILE_RANGE_WRITE);
     if (is("sync-wait")) return sync_file_range(file(0), 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE);
     if (is("syncfs")) return syncfs(open(".", O_RDONLY));
     if (is("rename")) return rename(path, second);

@@ -80,14 +80,44 @@ fn ext4_commits_the_changes_of_other_files_and_an_unordered_disk_does_not() {
         ("hold s; write l 0 3 a; syncfs; rename s t; append l 0 3 b; fdatasync l", "l=a3,b3 t=", "l=a3,b3 s="),
         ("hold s; mkdir d; syncfs; remove s; fsync d", "d/", "d/ s="),
         ("hold s; syncfs; rename s t; write f 0 3 a; sleep 5000", "f= t=", "s="),
-        ("write f 0 3 a; syncfs; write n 0 3 b; rename n f; fsync .", "f=b3", "f="),
-        ("write f 0 3 a; syncfs; rewrite f 0 2 b; write g 0 1 c; fsync g", "f=b2 g=c1", "f=a3 g=c1"),
+        ("write f 0 3 a; syncfs; write n 0 3 b; rename n f; fsync .", "f=.3", "f="),
+        ("write f 0 3 a; syncfs; rewrite f 0 2 b; write g 0 1 c; fsync g", "f=.2 g=c1", "f=a3 g=c1"),
         ("write f 0 3 a; syncfs; append f 0 2 b; write g 0 1 c; fsync g", "f=a3,.2 g=c1", "f=a3 g=c1"),
         // Every sync flushes the cache of the device.
         ("write f 0 3 a; hold g; syncfs; write f 0 3 b; sync-range f; fdatasync g", "f=b3 g=", "f=b3 g="),
     ];
     check_worst_cases("ext4", "others", &cases.map(|(script, ext4, _)| (script, ext4)));
     check_worst_cases("unordered", "others", &cases.map(|(script, _, unordered)| (script, unordered)));
+}
+
+#[test]
+fn a_write_back_is_durable_only_at_the_first_commit_after_its_end() {
+    let replace = |rest: &str| format!("write f 0 3 a; syncfs; write n 0 3 b; rename n f; {rest}");
+    let cases = [
+        (replace("fsync .; sleep 2000"), "f=.3"),
+        (replace("fsync .; fsync ."), "f=b3"),
+        (replace("fsync .; sleep 5000"), "f=b3"),
+        (replace("sleep 50; fsync ."), "f=b3"),
+        (replace("sync-wait f; fsync ."), "f=b3"),
+        (replace("fsync f"), "f=b3"),
+        ("write f 0 3 a; syncfs; rewrite f 0 2 b; sleep 50; fsync .".into(), "f=b2"),
+        ("write f 0 3 a; sync-start f; fsync .".into(), "f=.3"),
+    ];
+    check_worst_cases("ext4", "write-back", &cases.each_ref().map(|(script, state)| (script.as_str(), *state)));
+}
+
+#[test]
+fn a_power_loss_during_the_sync_of_an_append_leaves_no_zeros() {
+    let script = r#"
+found = set()
+for _ in range(30):
+    do("aim", fault="f", node="n1", at="during-sync")
+    start("write f 0 3 a; sleep 31000; append f 0 2 b; fdatasync f"); time.sleep(32)
+    do("disarm", fault="f"); do("power", node="n1")
+    found.add(state())
+print(*sorted(found))
+"#;
+    check("no-zeros", script, "f=a3 f=a3,b2");
 }
 
 #[test]
@@ -155,15 +185,46 @@ print("f=a8192" in found, "f=b8192" in found, any("," in one for one in found))
 fn the_reply_says_what_was_lost_and_kept() {
     let script = r#"
 start("write f 0 3 a; hold old; syncfs; hold h; rename old new; write g 0 1 a; fsync g; append f 0 5 b"); finish()
-print(do("power", node="n1", loses="all"))
+reply = do("power", node="n1", loses="all")
+files = reply.pop("files")
+print(reply, [file["file"] for file in files])
 print(do("power", node="n1", loses="most"))
 "#;
     let expected =
-        "{'bytes': 5, 'file_system': 'unordered', 'files': [{'file': 'f', 'kept_bytes': 0, 'lost_bytes': 5, 'size': 3, 'size_before': 8, \
-        'synced_size': 3, 'torn_pages': 0}], 'kept_bytes': 0, 'kept_names': 0, 'names': 2, 'reordered': True, \
-        'reverted': ['rename old to new', 'create h'], 'torn_pages': 0}\n\
+        "{'bytes': 5, 'file_system': 'unordered', 'kept_bytes': 0, 'kept_names': 0, 'more_files': 0, 'names': 2, \
+        'reordered': True, 'reverted': ['rename old to new', 'create h'], 'torn_pages': 0} ['new', 'f', 'h']\n\
         {'error': 'loses: expected some or all, found \"most\"'}";
     check_on("unordered", "reply", script, expected);
+}
+
+#[test]
+fn the_reply_says_what_each_file_lost_and_whether_it_was_ever_synced() {
+    let script = r#"
+for script in (
+    "write f 0 3 a; fsync f; append f 0 5 b",
+    "write f 0 3 a; fsync f; append f 0 5 b; fsync .",
+    "write f 0 3 a; fsync f; write f 0 2 b",
+    "write f 0 3 a; fsync f; write n 0 5 b; rename n f; fsync .",
+    "write n 0 3 a; fsync n; rename n m; rename m f",
+    "write f 0 3 a; syncfs; truncate f 1",
+    "write f 0 3 a; fsync .; sleep 31000; remove f",
+    "mkdir d; write d/f 0 3 a; write temporary 0 1 a; remove temporary",
+):
+    start(script); finish()
+    for file in do("power", node="n1", loses="all")["files"]:
+        print(file.pop("file"), *(f"{name}={value}" for name, value in file.items() if value is False or value))
+"#;
+    let expected = "
+f dropped_bytes=5 ever_synced=True lost_bytes=5 size=3 size_before=8 synced_size=3
+f ever_synced=True lost_bytes=5 size=8 size_before=8 synced_size=3 zeroed_bytes=5
+f ever_synced=True lost_bytes=2 size=3 size_before=3 synced_size=3
+f ever_synced=False lost_bytes=5 size=5 size_before=5 zeroed_bytes=5
+f ever_synced=True old_name=n undone=['rename']
+f ever_synced=True lost_bytes=2 size=3 size_before=1 synced_size=3 undone=['truncation']
+f ever_synced=False undone=['removal']
+d/f dropped_bytes=3 ever_synced=False lost_bytes=3 size_before=3 undone=['creation']
+d directory=True undone=['creation']";
+    check("files", script, expected);
 }
 
 #[test]

@@ -1,18 +1,18 @@
-//! Validates the disk model against ext4 on a loop device: every state that ext4 shows after a cut must be one that a
-//! simulated power loss produces, and the worst simulated power loss must lose exactly what ext4 loses.
+//! Validates the disk model against ext4 on a loop device, in both directions. Every state that ext4 shows after a cut
+//! must be one that a simulated power loss produces. The worst simulated power loss must lose exactly what ext4 loses,
+//! and no simulated power loss may leave zeros where ext4 does not.
 use crate::power_cycles::{simulate, HELPERS};
 use crate::support::{compile, is_possible, needed, python, skip, Folder};
 use std::process::Command;
 
 /// Each script's operations before `syncfs` set the scene. `disk_script.c` describes the operations.
-const SCRIPTS: [&str; 44] = [
+const SCRIPTS: [&str; 47] = [
     "write f 0 3 a; fsync f",
     "mkdir d; write d/f 0 3 a; fdatasync d/f",
     "write f 0 3 a; fsync .",
     "write f 0 3 a; syncfs; append f 0 5 b",
     "write f 0 3 a; syncfs; write f 0 3 b; sync-range f; write f 0 3 c",
     "write f 0 8192 a; syncfs; write f 0 8192 b; sync-range f 4096 4096",
-    "write f 0 3 a; syncfs; write n 0 3 b; rename n f; sync-wait f",
     "write f 0 3 a; syncfs; write n 0 3 b; fsync n; rename n f",
     "write f 0 3 a; syncfs; write n 0 3 b; fsync n; rename n f; fsync .",
     "write f 0 3 a; syncfs; replace f 0 2 b",
@@ -53,6 +53,20 @@ const SCRIPTS: [&str; 44] = [
     "write f 0 3 a; syncfs; replace f 0 2 b; write g 0 1 c; fsync g",
     "write f 0 3 a; sync-range f; write g 0 1 c; fsync g",
     "direct f 0 4096 a; write g 0 1 c; fsync g",
+    // Appends with and without a sync.
+    "write f 0 50 a; syncfs; append f 0 50 b; fdatasync f",
+    "write f 0 50 a; syncfs; append f 0 50 b; fdatasync f; append f 0 50 c",
+    "write f 0 50 a; syncfs; append f 0 50 b; fsync .",
+    "write f 0 50 a; syncfs; append f 0 50 b; fsync .; fdatasync f",
+];
+
+/// Scripts in which a commit races with a write-back that nothing waits for. ext4 leaves the data or zeros.
+const RACES: [&str; 5] = [
+    "write f 0 50 a; syncfs; write n 0 50 b; rename n f",
+    "write f 0 50 a; syncfs; write n 0 50 b; rename n f; fsync .",
+    "write f 0 50 a; syncfs; write n 0 50 b; rename n f; write g 0 1 c; fsync g",
+    "write f 0 50 a; syncfs; rewrite f 0 50 b; write g 0 1 c; fsync g",
+    "write f 0 50 a; sync-start f; fsync .",
 ];
 
 /// Prints the states in which ext4 leaves each script. The file system is shut down once without and once with a commit
@@ -81,17 +95,23 @@ for number, (script, how) in enumerate(itertools.product(sys.argv[3:], (NO_COMMI
 print(json.dumps(found))
 "#;
 
-/// Prints each of ext4's states that the model does not produce, and each script whose worst outcomes differ. A loop
-/// device has no volatile cache, so an unflushed `sync-range` survives only there.
+/// Prints each of ext4's states that the model does not produce, and each script for which the model is worse than ext4.
+/// A loop device has no volatile cache, so an unflushed `sync-range` survives only there.
 const SEARCH_MODEL: &str = r#"
-for script, states in ON_EXT4.items():
+def is_possible(script, wanted):
+    return outcome(script, "all") == wanted or any(outcome(script) == wanted for _ in range(500))
+for script, (uncommitted, committed) in ON_EXT4.items():
+    if not is_possible(script, uncommitted):
+        print(script, "| not in the model:", uncommitted)
+    if not is_possible(script + "; fsync .", committed):
+        print(script, "| not in the model after a commit:", committed)
+    if script in RACES:
+        continue
     worst = outcome(script, "all")
-    if worst != states[0] and ("sync-range" not in script or "; fsync" in script):
+    if worst != uncommitted and ("sync-range" not in script or "; fsync" in script):
         print(script, "| the worst state of the model:", worst)
-    missing = set(states) - {worst}
-    for _ in range(500):
-        if missing: missing.discard(outcome(script))
-    if missing: print(script, "| not in the model:", missing)
+    if "append" in script and "." not in uncommitted and any("." in outcome(script) for _ in range(20)):
+        print(script, "| the model leaves zeros")
 print(len(ON_EXT4), "scripts,", sum(len(set(states)) > 1 for states in ON_EXT4.values()) > 3)
 "#;
 
@@ -105,11 +125,11 @@ fn the_model_allows_every_state_that_ext4_shows() {
     // The mounts end with their namespace, whatever happens to the test.
     let mut cut = Command::new("unshare");
     cut.args(["--mount", &python, "-Bc", &format!("{HELPERS}\n{CUT_EXT4}")]);
-    let output = cut.args([compile("disk_script", &folder), folder.path("ext4")]).args(SCRIPTS).output();
+    let output = cut.args([compile("disk_script", &folder), folder.path("ext4")]).args(SCRIPTS).args(RACES).output();
     let output = output.expect("unshare should start");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let states = String::from_utf8_lossy(&output.stdout);
 
-    let text = simulate(&folder, "ext4", &format!("ON_EXT4 = {states}\n{SEARCH_MODEL}"));
-    assert_eq!(text, Some(format!("{} scripts, True\n", SCRIPTS.len())), "{states}");
+    let text = simulate(&folder, "ext4", &format!("ON_EXT4 = {states}\nRACES = {RACES:?}\n{SEARCH_MODEL}"));
+    assert_eq!(text, Some(format!("{} scripts, True\n", SCRIPTS.len() + RACES.len())), "{states}");
 }

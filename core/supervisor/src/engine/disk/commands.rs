@@ -1,9 +1,7 @@
 //! The control commands that concern disks: `power`, `sync`, `impair`, `repair`, `aim`, `hits` and `disarm`.
 use super::aim::{Aim, Moment};
 use super::faults::Impairment;
-use super::power::{FileLoss, Loss};
 use super::{Disk, Scope};
-use crate::config::FileSystem;
 use crate::engine::clock::MILLISECOND;
 use crate::engine::random::Random;
 use crate::engine::Engine;
@@ -13,8 +11,6 @@ type Reply = Result<Value, String>;
 
 /// The ID of the first random number stream for power losses. Each power loss of each node has its own stream.
 const POWER_STREAMS: u64 = 1 << 48;
-/// The maximum length of two lists in the reply to the `power` command: the files, and the reverted directory changes.
-const DETAILS_MAX: usize = 8;
 
 impl Engine {
     pub(crate) fn disk_command(&mut self, command: &Value) -> Reply {
@@ -68,7 +64,7 @@ impl Engine {
         let mut random = Random::stream(seed, POWER_STREAMS + ((node as u64) << 32) + disk.power_losses);
         let loss = disk.lose_power(&root, &mut random, loses_all);
         self.files.after_power_loss(node, &loss.replaced);
-        Ok(describe(&loss, self.config.file_system))
+        Ok(loss.describe(self.config.file_system))
     }
 
     fn impair_disk(&mut self, command: &Value) -> Reply {
@@ -120,29 +116,4 @@ impl Engine {
         };
         Ok(Value::Object(self.disks.iter().filter_map(hit).collect()))
     }
-}
-
-fn describe(loss: &Loss, file_system: FileSystem) -> Value {
-    let total = |count: fn(&FileLoss) -> u64| loss.files.iter().map(count).sum::<u64>();
-    let file = |file: &FileLoss| {
-        let [synced, before, after] = file.sizes;
-        json!({
-            "file": file.name, "lost_bytes": file.lost, "kept_bytes": file.kept, "torn_pages": file.torn_pages,
-            "synced_size": synced, "size_before": before, "size": after,
-        })
-    };
-    let changed = loss.files.iter().filter(|file| file.lost + file.kept > 0 || file.sizes[1] != file.sizes[2]);
-    // A lost rename explains many failures, so it must not be crowded out by temporary files.
-    let (renames, others): (Vec<_>, Vec<_>) = loss.lost_names.iter().partition(|name| name.starts_with("rename "));
-    json!({
-        "file_system": file_system.name(),
-        "bytes": total(|file| file.lost),
-        "kept_bytes": total(|file| file.kept),
-        "torn_pages": total(|file| file.torn_pages),
-        "names": loss.lost_names.len(),
-        "kept_names": loss.kept_names,
-        "reordered": loss.is_reordered,
-        "files": Value::from_iter(changed.rev().take(DETAILS_MAX).map(file)),
-        "reverted": Value::from_iter(renames.into_iter().chain(others).take(DETAILS_MAX).cloned()),
-    })
 }

@@ -43,6 +43,14 @@ impl Scope {
             Scope::Directory(path) | Scope::File { path, .. } => path,
         }
     }
+    /// Returns whether the sync writes the end of the file `file`.
+    pub(super) fn has_end_of(&self, file: FileId) -> bool {
+        match self {
+            Scope::Everything => true,
+            Scope::Directory(_) => false,
+            Scope::File { id, bytes, size, .. } => *id == file && bytes.end >= *size,
+        }
+    }
 }
 
 impl Sync {
@@ -58,30 +66,42 @@ impl Disk {
             Scope::File { id, bytes, .. } => self.find_stores(*id, bytes.clone()),
             Scope::Directory(_) => {}
         }
-        Sync { scope, stamp: self.next_stamp() }
+        let sync = Sync { scope, stamp: self.next_stamp() };
+        self.syncs.push(sync.clone());
+        sync
     }
     /// Returns whether `sync` targets a single file and that file has no unsynced data.
     pub fn is_clean(&self, sync: &Sync) -> bool {
         matches!(&sync.scope, Scope::File { id, .. } if !self.files.contains_key(id))
     }
     pub fn finish_sync(&mut self, Sync { scope, stamp }: Sync) {
-        if self.commits_journal(&scope, stamp) {
+        let commits_journal = self.commits_journal(&scope, stamp);
+        if commits_journal {
+            self.last_commit = self.stamp;
             self.commit_all(stamp);
         }
         match scope {
-            Scope::Everything => self.write_back(stamp),
+            Scope::Everything => {
+                self.never_synced.retain(|_, created| *created > stamp);
+                self.write_back(stamp);
+            }
             Scope::Directory(path) => self.commit(stamp, |entry| entry.is_in(&path) || entry.leads_to(&path)),
             Scope::File { id, path, bytes, size, is_data_only } => {
                 // An overwrite in place changes no metadata, so a file system may skip its journal.
                 let has_names = !is_data_only || self.allocates(id, stamp);
                 self.commit(stamp, |entry| match entry.action {
-                    Action::Create(_) | Action::Resize(_) if entry.file == id => true,
+                    Action::Create(_) | Action::Resize(_) | Action::Append | Action::Extend if entry.file == id => true,
                     _ => has_names && (entry.concerns(id) || entry.leads_to(&path)),
                 });
                 self.change_file(id, |file| file.write_back(stamp, bytes, size));
+                self.never_synced.remove(&id);
             }
         }
         self.flush_cache(stamp);
+        self.syncs.retain(|sync| sync.stamp != stamp);
+        if commits_journal {
+            self.end_write_backs_before(stamp);
+        }
     }
     /// Returns whether writing a file's changes up to `stamp` would change its size or allocate blocks.
     pub(super) fn allocates(&self, id: FileId, stamp: Stamp) -> bool {
@@ -90,6 +110,7 @@ impl Disk {
     /// Makes a sync fail, and returns the files that had pages to write. As on Linux, the unwritten pages stay readable
     /// but are no longer dirty.
     pub fn fail_sync(&mut self, sync: Sync) -> Vec<FileId> {
+        self.syncs.retain(|other| other.stamp != sync.stamp);
         let now = self.next_stamp();
         let (only, bytes) = match sync.scope {
             Scope::Everything => (None, WHOLE),
@@ -108,19 +129,25 @@ impl Disk {
         }
         self.commit(self.stamp, |entry| entry.concerns(id));
         self.files.remove(&id);
+        self.never_synced.remove(&id);
     }
 
     /// Writes back the changes that have expired at the time `now`.
     pub fn age(&mut self, now: u64) {
         let committed = self.ages.iter().rfind(|(time, _)| self.is_ext4() && time + COMMIT_AGE <= now);
-        if let Some((_, stamp)) = committed {
-            self.commit_all(*stamp);
+        if let Some(&(_, stamp)) = committed {
+            self.syncs.retain(|sync| sync.stamp > stamp);
+            if self.journal.entries.first().is_some_and(|entry| entry.stamp <= stamp) {
+                self.last_commit = self.stamp;
+                self.commit_all(stamp);
+            }
         }
         let expired = self.ages.iter().take_while(|(time, _)| time + DIRTY_EXPIRY <= now).count();
         let latest = self.ages.drain(..expired).next_back();
         if let Some((_, stamp)) = latest {
             self.write_back(stamp);
             self.rewrites.expire(stamp);
+            self.syncs.retain(|sync| sync.stamp > stamp);
         }
         self.limit_memory();
     }
@@ -176,10 +203,13 @@ impl Disk {
             let Entry { stamp, file: id, .. } = entry;
             match &entry.action {
                 Action::Resize(bytes) => self.change_file(id, |file| file.commit_resize(stamp, bytes.clone())),
-                Action::Allocate(bytes, size) => {
-                    self.change_file(id, |file| file.write_back(stamp, bytes.clone(), *size))
+                Action::Append if !self.is_committed_before_data(id, stamp) => {
+                    self.change_file(id, |file| file.size_committed_after_data = stamp)
                 }
-                _ if self.orders_data(&entry) => self.change_file(id, |file| file.write_back(stamp, WHOLE, 0)),
+                Action::Append | Action::Extend => self.change_file(id, |file| file.commit_size(stamp)),
+                Action::Allocate { written, bytes, size } => {
+                    self.change_file(id, |file| file.write_back(*written, bytes.clone(), *size))
+                }
                 _ => {}
             }
             // The host may now reuse the inode number, so nothing may refer to it.
@@ -187,6 +217,7 @@ impl Disk {
                 self.files.remove(&removed.id);
                 self.shadows.remove(&removed.id);
                 self.rewrites.forget(removed.id);
+                self.never_synced.remove(&removed.id);
                 self.journal.forget(removed.id);
             }
         }

@@ -2,9 +2,8 @@
 //!
 //! ext4 has one journal and commits it in order, so a sync that needs the journal makes the metadata of every file
 //! durable. See `ext4_sync_file`, `ext4_da_write_end`, `ext4_rename` and `ext4_release_file` in Linux.
-use super::journal::{Action, Entry};
 use super::pages::PAGE;
-use super::{Disk, FileId, OpenFile, Scope, Stamp, WHOLE};
+use super::{Disk, FileId, OpenFile, Scope, Stamp, Sync, WHOLE};
 use crate::engine::clock::SECOND;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -75,21 +74,46 @@ impl Disk {
         (grows_in_block && is_allocated()).then_some(bytes.end.min(block_end))
     }
 
-    /// Returns whether committing `entry` makes the data of its file durable. With `auto_da_alloc`, that holds for a
-    /// rename that replaces another file.
-    pub(super) fn orders_data(&self, entry: &Entry) -> bool {
-        self.is_ext4()
-            && matches!(entry.action, Action::Rename(_, _, Some(_)))
-            && self.allocates(entry.file, entry.stamp)
+    /// Returns the syncs in progress that write the end of the file `id` as it was at `stamp`.
+    fn syncs_of(&self, id: FileId, stamp: Stamp) -> impl Iterator<Item = &Sync> {
+        self.syncs.iter().filter(move |sync| sync.stamp >= stamp && sync.scope.has_end_of(id))
     }
 
-    /// Starts the write-back of the rewritten files that have been closed since the previous change.
+    /// Returns whether the commit of an append at `stamp` can precede its data, and so leave zeros.
+    ///
+    /// A file's own sync writes the data before it commits. Zeros need another sync, or the journal's timer, before that
+    /// write begins.
+    pub(super) fn is_committed_before_data(&self, id: FileId, stamp: Stamp) -> bool {
+        let write_begins = self.syncs_of(id, stamp).next().map_or(Stamp::MAX, |sync| sync.stamp);
+        let is_committing =
+            |sync: &Sync| (stamp..write_begins).contains(&sync.stamp) && self.commits_journal(&sync.scope, sync.stamp);
+        (write_begins == Stamp::MAX && stamp <= self.last_commit) || self.syncs.iter().any(is_committing)
+    }
+
+    /// Returns whether the file `id` is being synced while something else commits the journal.
+    pub(super) fn sync_races_with_commit(&self, id: FileId) -> bool {
+        let Some(own) = self.syncs_of(id, 0).next() else { return false };
+        let is_committing = |other: &Sync| other.stamp != own.stamp && self.commits_journal(&other.scope, other.stamp);
+        own.stamp <= self.last_commit || self.syncs.iter().any(is_committing)
+    }
+
+    /// Starts the write-back of a file that is about to replace another one by a rename (`auto_da_alloc`).
+    pub(super) fn flush_replacement(&mut self, id: FileId) {
+        if self.is_ext4() && self.has_new_blocks(id) {
+            self.start_write_back(id, WHOLE, 0);
+        }
+    }
+
+    /// Starts the write-back of the rewritten files that have been closed since the previous change (`auto_da_alloc`).
     pub(super) fn flush_closed_files(&mut self) {
         while let Some(id) = self.rewrites.next_closed() {
-            if self.allocates(id, self.stamp) {
-                self.stamp += 1;
-                self.add_entry(Entry { stamp: self.stamp, file: id, action: Action::Allocate(WHOLE, 0) });
+            if self.has_new_blocks(id) {
+                self.start_next_write_back(id, WHOLE, 0);
             }
         }
+    }
+
+    fn has_new_blocks(&self, id: FileId) -> bool {
+        self.files.get(&id).is_some_and(|file| file.has_new_blocks(Stamp::MAX))
     }
 }

@@ -38,9 +38,17 @@ pub enum Action {
     Exchange(PathBuf, PathBuf, FileId),
     /// A change of size, such as a truncation or an `fallocate`, and the bytes that it discarded.
     Resize(Range<u64>),
-    /// The allocation of blocks for a range that was sent to the device. The second field is the file's size at that
-    /// time, as in `Scope::File`.
-    Allocate(Range<u64>, u64),
+    /// Growth within an allocated block. ext4 journals it at once, without the data.
+    Append,
+    /// The size that a file has when its write-back starts.
+    Extend,
+    /// The allocation of blocks for the range `bytes`, whose changes up to the stamp `written` have reached the device.
+    /// `size` is the file's size at that stamp, as in `Scope::File`.
+    Allocate {
+        written: Stamp,
+        bytes: Range<u64>,
+        size: u64,
+    },
 }
 
 pub struct Entry {
@@ -60,7 +68,7 @@ impl Entry {
         let paths = match &self.action {
             Action::Create(path) | Action::Remove(path, _) => [Some(path), None],
             Action::Rename(from, to, _) | Action::Exchange(from, to, _) => [Some(from), Some(to)],
-            Action::Resize(_) | Action::Allocate(..) => [None, None],
+            Action::Resize(_) | Action::Append | Action::Extend | Action::Allocate { .. } => [None, None],
         };
         paths.into_iter().flatten()
     }
@@ -171,8 +179,17 @@ impl<'a> Reverter<'a> {
                 replaced.as_ref().map_or(Ok(()), |replaced| self.restore(to, replaced))
             }
             Action::Exchange(first, second, _) => self.rename(first, second, libc::RENAME_EXCHANGE),
-            Action::Resize(_) | Action::Allocate(..) => Ok(()),
+            Action::Resize(_) | Action::Append | Action::Extend | Action::Allocate { .. } => Ok(()),
         }
+    }
+    /// Returns whether `entry` concerns a directory. `entry` must be the next one to be reverted.
+    pub fn is_directory(&self, entry: &Entry) -> bool {
+        let data = match (&entry.action, entry.paths().last()) {
+            (Action::Remove(_, removed), _) => removed.file.metadata(),
+            (_, Some(path)) => self.reach(path).and_then(|(_directory, path)| fs::symlink_metadata(path)),
+            (_, None) => return false,
+        };
+        data.is_ok_and(|data| data.is_dir())
     }
     /// Translates the node's `path` to a host path. Also returns the open parent directory of the file. The host path
     /// is valid only while that directory stays open.

@@ -7,11 +7,13 @@
 //! sequence number, called its stamp. The `durability` module decides when a change becomes durable.
 mod aim;
 mod commands;
+mod damage;
 mod durability;
 mod ext4;
 mod faults;
 pub mod handles;
 mod journal;
+mod loss;
 mod mapped;
 mod open_file;
 mod pages;
@@ -19,6 +21,7 @@ mod power;
 mod sharing;
 #[cfg(test)]
 mod tests;
+mod write_back;
 mod write_cache;
 
 pub use aim::Moment;
@@ -64,7 +67,14 @@ pub struct Disk {
     files: BTreeMap<FileId, DirtyFile>,
     journal: Journal,
     write_cache: VecDeque<write_cache::CachedWrite>,
+    write_backs: Vec<write_back::WriteBack>,
     rewrites: ext4::Rewrites,
+    /// The syncs that have begun but not ended. A sync whose process was killed stays until the journal's next timer.
+    syncs: Vec<Sync>,
+    /// The value of `stamp` when a sync or the timer last committed the journal.
+    last_commit: Stamp,
+    /// The files that the node has created and never synced, and the stamp of their creation.
+    never_synced: BTreeMap<FileId, Stamp>,
     shadows: BTreeMap<FileId, Shadow>,
     /// Whether a program has mapped a file read-only. A later `mprotect` could make such a mapping writable.
     pub has_protected_mapping: bool,
@@ -138,7 +148,7 @@ impl Disk {
         let pages = if is_mapped { vec![] } else { pages::overwritten(file, bytes.clone(), data.len()) };
         let stamp = self.add_change(id, path, pages, size);
         if let Some(journaled) = self.journaled_size(id, data.len(), &bytes) {
-            self.add_entry(Entry { stamp, file: id, action: Action::Resize(0..0) });
+            self.add_entry(Entry { stamp, file: id, action: Action::Append });
             if journaled < bytes.end {
                 self.add_change(id, path, vec![], Some(journaled));
             }
@@ -185,8 +195,15 @@ impl Disk {
     }
     /// Records that a directory entry for `file` was created, removed or renamed.
     pub fn renamed(&mut self, file: FileId, action: Action) {
+        if matches!(action, Action::Rename(_, _, Some(_))) {
+            self.flush_replacement(file);
+        }
         let stamp = self.next_stamp();
         self.add_entry(Entry { stamp, file, action });
+    }
+    /// Records that the regular file `file` is new. Follows `renamed`.
+    pub fn created(&mut self, file: FileId) {
+        self.never_synced.insert(file, self.stamp);
     }
     fn add_entry(&mut self, entry: Entry) {
         if let Some(overflow) = self.journal.add(entry) {

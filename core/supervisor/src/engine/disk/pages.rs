@@ -120,13 +120,25 @@ pub struct DirtyFile {
     pub last_stamp: Stamp,
     /// The changes to each dirty page, oldest first.
     pub pages: BTreeMap<u64, Vec<Change>>,
-    /// The stamp of each change to the size, and the size before that change.
-    pub sizes: Vec<(Stamp, u64)>,
+    /// The stamp of each change to the size since the last write-back, and the size before that change.
+    sizes: Vec<(Stamp, u64)>,
+    /// The changes to the size up to this stamp are durable, with or without their data.
+    size_committed: Stamp,
+    /// The changes to the size up to this stamp are durable, and their data has reached the device before them.
+    pub size_committed_after_data: Stamp,
 }
 
 impl DirtyFile {
     pub fn new(path: &Path, stamp: Stamp) -> Self {
-        DirtyFile { path: path.into(), first_stamp: stamp, last_stamp: stamp, pages: BTreeMap::new(), sizes: vec![] }
+        DirtyFile {
+            path: path.into(),
+            first_stamp: stamp,
+            last_stamp: stamp,
+            pages: BTreeMap::new(),
+            sizes: vec![],
+            size_committed: 0,
+            size_committed_after_data: 0,
+        }
     }
     /// Adds one change, and returns the memory that it occupies.
     pub fn add(&mut self, stamp: Stamp, pages: Vec<Overwritten>, size: Option<u64>) -> usize {
@@ -143,12 +155,23 @@ impl DirtyFile {
         self.pages.values().flatten().map(Change::memory).sum::<usize>() + CHANGE_MEMORY * self.sizes.len()
     }
     pub fn is_clean(&self) -> bool {
-        self.pages.is_empty() && self.sizes.is_empty()
+        self.pages.is_empty() && self.uncommitted_sizes().is_empty()
+    }
+    /// Returns the size at the last write-back, unless the size has not changed since.
+    pub fn synced_size(&self) -> Option<u64> {
+        self.sizes.first().map(|(_, before)| *before)
+    }
+    /// Returns the changes to the size after `size_committed`.
+    pub fn uncommitted_sizes(&self) -> &[(Stamp, u64)] {
+        &self.sizes[self.sizes.partition_point(|(stamp, _)| *stamp <= self.size_committed)..]
     }
     /// Returns whether any change up to and including `stamp` may have allocated blocks.
     pub fn allocates(&self, stamp: Stamp) -> bool {
-        self.sizes.first().is_some_and(|(first, _)| *first <= stamp)
-            || self.pages.values().flatten().any(|change| change.stamp <= stamp && change.needs_journal)
+        self.uncommitted_sizes().first().is_some_and(|(first, _)| *first <= stamp) || self.has_new_blocks(stamp)
+    }
+    /// Returns whether any change up to and including `stamp` is in a page that has no block on the device.
+    pub fn has_new_blocks(&self, stamp: Stamp) -> bool {
+        self.pages.values().flatten().any(|change| change.stamp <= stamp && change.needs_journal)
     }
     /// Returns whether `page` is dirty, and has a block on the device.
     pub fn is_allocated(&self, page: u64) -> bool {
@@ -178,7 +201,11 @@ impl DirtyFile {
     /// the call discarded.
     pub fn commit_resize(&mut self, stamp: Stamp, bytes: Range<u64>) {
         self.drop_changes(stamp, bytes, |_| true);
-        self.sizes.retain(|(changed, _)| *changed > stamp);
+        self.commit_size(stamp);
+    }
+    /// Makes the size that the file had at `stamp` durable, but not its data.
+    pub fn commit_size(&mut self, stamp: Stamp) {
+        self.size_committed = self.size_committed.max(stamp);
     }
     fn drop_changes(&mut self, stamp: Stamp, bytes: Range<u64>, is_written: impl Fn(&[Change]) -> bool) {
         let mut clean = vec![];

@@ -1,141 +1,26 @@
 //! Simulated power loss. A random subset of the unsynced changes survives. The other changes are reverted in the real
 //! files.
-use super::handles::{id_of, link_to, read_padded, reopen};
+use super::damage::{damage, Chooser, Progress};
+use super::handles::{id_of, link_to, reopen};
 use super::journal::{Action, Entry, Reverter};
-use super::pages::{Change, DirtyFile, PAGE};
-use super::{Disk, FileId, Stamp};
+use super::loss::{FileLoss, Loss, Undone};
+use super::pages::DirtyFile;
+use super::{Disk, FileId, Stamp, WHOLE};
 use crate::engine::kernel::root::Root;
 use crate::engine::random::Random;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::Result;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-/// The unit that a disk writes atomically.
-const SECTOR: usize = 512;
 /// The probability that a power loss discards all unsynced changes. This is the usual fate of recently written data.
 const TOTAL_LOSS: f64 = 0.25;
-/// The probability that a power loss tears a page while the page is being written.
-const TEARING: f64 = 0.2;
+/// The probability that a commit overtakes the data of a sync that is in progress. ext4 allows that, but it is rare,
+/// because the data is sent to the device first.
+const OVERTAKING: f64 = 0.05;
 
-#[derive(Default, Debug)]
-pub struct FileLoss {
-    pub name: String,
-    /// The number of unsynced bytes that were lost. `kept` is the number of unsynced bytes that survived.
-    pub lost: u64,
-    pub kept: u64,
-    pub torn_pages: u64,
-    /// The file's durable size, its size just before the power loss, and its size afterwards.
-    pub sizes: [u64; 3],
-}
-
-#[derive(Default, Debug)]
-pub struct Loss {
-    pub files: Vec<FileLoss>,
-    /// A description of each lost directory change, such as a rename.
-    pub lost_names: Vec<String>,
-    pub kept_names: usize,
-    /// Whether the power loss kept a journal entry but discarded an earlier one. Never true on ext4.
-    pub is_reordered: bool,
-    /// The files that the power loss deleted or recreated. See [`Reverter::replaced`].
-    pub replaced: Vec<(FileId, Option<FileId>)>,
-}
-
-/// The progress of one file's write-back at the moment of a power loss.
-#[derive(Clone, Copy)]
-enum Progress {
-    /// The disk received every change up to this stamp, and no later change.
-    UpTo(Stamp),
-    /// Each page reached the disk with this probability. Whether the new file size reached the disk is decided
-    /// separately, also at random.
-    Scattered(f64),
-}
-
-struct Chooser<'a> {
-    random: &'a mut Random,
-    progress: Progress,
-    /// The stamp of the first journal entry that was lost. Later changes that depend on the journal are lost too.
-    horizon: Stamp,
-}
-
-impl Chooser<'_> {
-    fn below(&mut self, end: usize) -> usize {
-        self.random.within((0, end as u64)) as usize
-    }
-    /// Decides the fate of one page. Returns the number of its changes that survive, and whether the page is torn.
-    fn page(&mut self, changes: &[Change]) -> (usize, bool) {
-        let possible = changes.iter().take_while(|one| !one.needs_journal || one.stamp < self.horizon).count();
-        let (count, is_torn) = match self.progress {
-            Progress::UpTo(stamp) => (changes[..possible].partition_point(|change| change.stamp <= stamp), false),
-            Progress::Scattered(share) if possible > 0 && self.random.bernoulli(share) => {
-                let count = if self.random.bernoulli(0.5) { possible } else { 1 + self.below(possible) };
-                (count, self.random.bernoulli(TEARING))
-            }
-            Progress::Scattered(_) => (0, false),
-        };
-        let count = changes[..count].iter().rposition(|change| !change.has_failed()).map_or(0, |last| last + 1);
-        (count, is_torn)
-    }
-    fn size(&mut self, changes: &[(Stamp, u64)], current: u64) -> u64 {
-        let after = |count: usize| changes.get(count).map_or(current, |(_, before)| *before);
-        let possible = changes.partition_point(|(stamp, _)| *stamp < self.horizon);
-        match self.progress {
-            Progress::UpTo(last) => after(changes[..possible].partition_point(|(stamp, _)| *stamp <= last)),
-            Progress::Scattered(_) => match self.below(4) {
-                0 => after(self.below(possible + 1)),
-                // Write-back extends a file page by page.
-                1 => {
-                    let page = self.random.within((after(0) / PAGE, after(possible) / PAGE)) + 1;
-                    after(possible).min(page * PAGE)
-                }
-                _ => after(possible),
-            },
-        }
-    }
-}
-
-fn differences(first: &[u8], second: &[u8]) -> u64 {
-    first.iter().zip(second).filter(|(first, second)| first != second).count() as u64
-}
-
-/// Reverts each unsynced change to `file` unless the change survives the power loss.
-fn damage(file: &File, dirty: &DirtyFile, mut chooser: Chooser) -> Result<FileLoss> {
-    let before = file.metadata()?.len();
-    let size = chooser.size(&dirty.sizes, before);
-    let sizes = [dirty.sizes.first().map_or(before, |(_, size)| *size), before, size];
-    // Space that was only allocated holds no data to lose.
-    let cut_off = |page: &u64| before.min((page + 1) * PAGE).saturating_sub(size.max(page * PAGE));
-    let mut loss = FileLoss { lost: dirty.pages.keys().map(cut_off).sum(), sizes, ..FileLoss::default() };
-    file.set_len(size)?;
-    for (page, changes) in dirty.pages.range(..size.div_ceil(PAGE)) {
-        let (count, is_torn) = chooser.page(changes);
-        let mut cached = [0; PAGE as usize];
-        read_padded(file, &mut cached, page * PAGE);
-        let mut survivor = cached;
-        changes[count..].iter().rev().for_each(|change| change.revert(&mut survivor));
-        let mut durable = survivor;
-        changes[..count].iter().rev().for_each(|change| change.revert(&mut durable));
-
-        let length = PAGE.min(size - page * PAGE) as usize;
-        let (survivor, cached, durable) = (&mut survivor[..length], &cached[..length], &durable[..length]);
-        let sectors = survivor.chunks(SECTOR).zip(durable.chunks(SECTOR)).zip((0..).step_by(SECTOR));
-        // The write stops before one of the changed sectors, other than the first.
-        let stops: Vec<usize> = sectors.filter(|((new, old), _)| new != old).map(|(_, at)| at).skip(1).collect();
-        if is_torn && !stops.is_empty() {
-            let stop = stops[chooser.below(stops.len())];
-            survivor[stop..].copy_from_slice(&durable[stop..]);
-            loss.torn_pages += 1;
-        }
-        loss.lost += differences(survivor, cached);
-        loss.kept += differences(survivor, durable);
-        if survivor != cached {
-            file.write_all_at(survivor, page * PAGE)?;
-        }
-    }
-    Ok(loss)
-}
+/// The files that a power loss affects. Each has the path that it has while the journal is being reverted.
+type Affected = Vec<(FileId, PathBuf, FileLoss)>;
 
 impl Disk {
     /// Discards a random subset of the unsynced changes, or all of them if `loses_all` is set. All processes of the
@@ -154,11 +39,42 @@ impl Disk {
         let horizon = self.journal.entries.get(surviving).map_or(Stamp::MAX, |entry| entry.stamp);
         self.commit_all(horizon - 1);
 
+        let mut affected = self.damage_files(root, random, horizon, loses_all);
+
+        let journal = std::mem::take(&mut self.journal);
+        let mut reverter = Reverter::new(root);
+        let mut lost = vec![];
+        for entry in journal.entries.iter().rev() {
+            let is_directory = reverter.is_directory(entry);
+            if reverter.revert(entry).is_ok() {
+                self.note_undone(entry, is_directory, &mut affected);
+                lost.push(entry);
+            }
+        }
+        lost.reverse();
+        for (original, copy) in &reverter.replaced {
+            if let (Some(created), Some(copy)) = (self.never_synced.remove(original), copy) {
+                self.never_synced.insert(*copy, created);
+            }
+        }
+        (self.ages, self.memory, self.has_protected_mapping) = Default::default();
+        (self.write_cache, self.write_backs, self.rewrites, self.syncs) = Default::default();
+        Loss {
+            files: affected.into_iter().map(|(_, _, file)| file).collect(),
+            lost_names: lost.iter().filter_map(|entry| self.describe(entry)).collect(),
+            kept_names,
+            is_reordered: lost.first().is_some_and(|entry| entry.stamp < journal.latest_durable),
+            replaced: reverter.replaced,
+        }
+    }
+
+    /// Reverts unsynced data in every dirty file. `horizon` is the stamp of the first journal entry that is lost.
+    fn damage_files(&mut self, root: &Root, random: &mut Random, horizon: Stamp, loses_all: bool) -> Affected {
         let paths = self.find_dirty_files(root);
-        let mut dirty: Vec<_> = std::mem::take(&mut self.files).into_iter().collect();
-        dirty.sort_by_key(|(_, file)| file.first_stamp);
-        let mut files = vec![];
-        for (id, dirty) in dirty {
+        let mut files: Vec<_> = self.files.iter().collect();
+        files.sort_by_key(|(_, file)| std::cmp::Reverse(file.first_stamp));
+        let mut affected = vec![];
+        for (&id, dirty) in files {
             let progress = match random.within((0, 8)) {
                 _ if loses_all => Progress::UpTo(0),
                 0 => Progress::UpTo(0),
@@ -169,19 +85,46 @@ impl Disk {
             let path = paths.get(&id).unwrap_or(&dirty.path);
             // A file that cannot be found or written keeps all its changes, which a power loss may also do.
             let Some(file) = self.open_dirty_file(root, id, path) else { continue };
-            if let Ok(loss) = damage(&file, &dirty, Chooser { random, progress, horizon }) {
-                files.push(FileLoss { name: self.short_name(path), ..loss });
+            let is_overtaken = !loses_all && self.sync_races_with_commit(id) && random.bernoulli(OVERTAKING);
+            let writes_data_first = self.is_ext4() && !is_overtaken;
+            if let Ok(data) = damage(&file, dirty, Chooser { random, progress, horizon, writes_data_first }) {
+                affected.push((id, path.clone(), FileLoss { data: Some(data), ..self.file_loss(id, path) }));
             }
         }
+        self.files.clear();
+        affected
+    }
 
-        let journal = std::mem::take(&mut self.journal);
-        let mut reverter = Reverter::new(root);
-        let mut lost: Vec<_> = journal.entries.iter().rev().filter(|entry| reverter.revert(entry).is_ok()).collect();
-        lost.reverse();
-        let lost_names = lost.iter().filter_map(|entry| self.describe(entry)).collect();
-        let is_reordered = lost.first().is_some_and(|entry| entry.stamp < journal.latest_durable);
-        (self.ages, self.memory, self.has_protected_mapping, self.write_cache, self.rewrites) = Default::default();
-        Loss { files, lost_names, kept_names, is_reordered, replaced: reverter.replaced }
+    fn file_loss(&self, id: FileId, path: &Path) -> FileLoss {
+        let was_ever_synced = !self.never_synced.contains_key(&id);
+        FileLoss { name: self.short_name(path), was_ever_synced, ..FileLoss::default() }
+    }
+
+    /// Adds the reverted `entry` to the loss of its file.
+    fn note_undone(&self, entry: &Entry, is_directory: bool, affected: &mut Affected) {
+        let (undone, path, old_path) = match &entry.action {
+            Action::Create(path) => (Undone::Creation, path, None),
+            Action::Remove(path, _) => (Undone::Removal, path, None),
+            Action::Rename(from, to, _) | Action::Exchange(from, to, _) => (Undone::Rename, to, Some(from)),
+            Action::Resize(bytes) if bytes.end == WHOLE.end => {
+                if let Some((_, _, file)) = affected.iter_mut().find(|(id, _, _)| *id == entry.file) {
+                    file.undone.insert(Undone::Truncation);
+                }
+                return;
+            }
+            _ => return,
+        };
+        let known = affected.iter().position(|(id, known, _)| *id == entry.file && known == path);
+        let place = known.unwrap_or_else(|| {
+            affected.push((entry.file, path.clone(), FileLoss { is_directory, ..self.file_loss(entry.file, path) }));
+            affected.len() - 1
+        });
+        let (_, path, file) = &mut affected[place];
+        file.undone.insert(undone);
+        if let Some(old_path) = old_path {
+            file.old_name = Some(self.short_name(old_path));
+            path.clone_from(old_path);
+        }
     }
 
     fn describe(&self, entry: &Entry) -> Option<String> {
@@ -191,7 +134,7 @@ impl Disk {
             Action::Remove(path, _) => format!("remove {}", name(path)),
             Action::Rename(from, to, _) => format!("rename {} to {}", name(from), name(to)),
             Action::Exchange(first, second, _) => format!("exchange {} and {}", name(first), name(second)),
-            Action::Resize(_) | Action::Allocate(..) => return None,
+            Action::Resize(_) | Action::Append | Action::Extend | Action::Allocate { .. } => return None,
         })
     }
 

@@ -81,7 +81,7 @@ impl Scene {
         let sync = self.begin_sync(name).expect("the file should exist");
         self.disk.finish_sync(sync);
     }
-    fn lose_power(&mut self, seed: u64) -> power::Loss {
+    fn lose_power(&mut self, seed: u64) -> loss::Loss {
         let root = Root::of(std::process::id() as i32).expect("the root directory");
         self.disk.lose_power(&root, &mut Random::stream(seed, 0), false)
     }
@@ -244,7 +244,52 @@ fn replacing_a_file_is_atomic_but_needs_a_sync_of_its_data() {
     let careless = set(&["o -", "o ", "o .", "o n", " -", ". -", "n -"]);
     assert_eq!(outcomes("careless", &["file", "next"], 300, replace(false)), careless);
     let on_ext4 = outcomes_on(FileSystem::Ext4, "careless", &["file", "next"], 300, replace(false));
-    assert_eq!(on_ext4, set(&["o -", "o ", "o .", "o n", "n -"]));
+    assert_eq!(on_ext4, set(&["o -", "o ", "o .", "o n", ". -", "n -"]));
+}
+
+/// Returns the outcomes on ext4 of an append within a block of `log`, followed by `afterwards`.
+fn outcomes_of_append(test: &str, afterwards: impl Fn(&mut Scene)) -> BTreeSet<String> {
+    outcomes_on(FileSystem::Ext4, test, &["log"], 60, |scene| {
+        scene.touch("other");
+        scene.touch("log");
+        scene.write("log", 0, &[b'a'; SECTOR]);
+        scene.sync("log");
+        scene.write("log", SECTOR as u64, &[b'b'; SECTOR]);
+        afterwards(scene);
+    })
+}
+
+#[test]
+fn an_append_leaves_zeros_only_if_something_else_commits_it_before_its_data_is_written() {
+    let wait = |seconds| {
+        move |scene: &mut Scene| {
+            scene.disk.note_time(0);
+            scene.disk.age(seconds * SECOND);
+        }
+    };
+    assert_eq!(outcomes_of_append("young", wait(3)), set(&["a", "ab"]));
+    assert_eq!(outcomes_of_append("timer", wait(5)), set(&["a.", "ab"]));
+    assert_eq!(outcomes_of_append("syncing", |scene| drop(scene.begin_sync("log"))), set(&["a", "ab"]));
+    assert_eq!(outcomes_of_append("neighbour", |scene| scene.sync("other")), set(&["a.", "ab"]));
+    assert_eq!(outcomes_of_append("committing", |scene| drop(scene.begin_sync("other"))), set(&["a", "a.", "ab"]));
+}
+
+#[test]
+fn a_sync_of_new_blocks_leaves_zeros_rarely_and_only_during_another_sync() {
+    let count_zeros = |synced: &[&str]| {
+        let has_zeros = |seed: &u64| {
+            let mut scene = Scene::new("overtaken", FileSystem::Ext4);
+            scene.touch("log");
+            scene.sync("log");
+            scene.write("log", 0, &[b'a'; 2 * PAGE as usize]);
+            synced.iter().for_each(|name| drop(scene.begin_sync(name)));
+            scene.lose_power(*seed);
+            scene.describe(&["log"]).contains('.')
+        };
+        (0..500).filter(has_zeros).count()
+    };
+    assert_eq!(count_zeros(&["log"]), 0);
+    assert!((1..20).contains(&count_zeros(&["log", "."])));
 }
 
 #[test]

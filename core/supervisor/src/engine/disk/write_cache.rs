@@ -9,21 +9,30 @@ use std::ops::Range;
 const WRITES_MAX: usize = 4096;
 
 pub struct CachedWrite {
+    /// The stamp at which the write reached the device.
     stamp: Stamp,
+    /// The write includes the changes up to this stamp.
+    written: Stamp,
     file: FileId,
     bytes: Range<u64>,
 }
 
 impl Disk {
-    /// Records that the range `bytes` of a file has been sent to the device. `size` is the file's current size.
-    pub fn submit(&mut self, file: FileId, bytes: Range<u64>, size: u64) {
-        if !self.files.contains_key(&file) {
+    /// Records that the range `bytes` of a file has reached the device. `size` is the file's current size.
+    pub(super) fn submit(&mut self, file: FileId, bytes: Range<u64>, size: u64) {
+        self.flush_closed_files();
+        self.cache_write(file, self.stamp, bytes, size);
+    }
+    /// Records that the changes to `bytes` up to the stamp `written` have reached the device.
+    pub(super) fn cache_write(&mut self, file: FileId, written: Stamp, bytes: Range<u64>, size: u64) {
+        if self.files.get(&file).is_none_or(|dirty| written < dirty.first_stamp) {
             return;
         }
-        let stamp = self.next_stamp();
-        self.write_cache.push_back(CachedWrite { stamp, file, bytes: bytes.clone() });
-        if self.allocates(file, stamp) {
-            self.add_entry(Entry { stamp, file, action: Action::Allocate(bytes, size) });
+        self.stamp += 1;
+        let stamp = self.stamp;
+        self.write_cache.push_back(CachedWrite { stamp, written, file, bytes: bytes.clone() });
+        if self.allocates(file, written) {
+            self.add_entry(Entry { stamp, file, action: Action::Allocate { written, bytes, size } });
         }
         if self.write_cache.len() > WRITES_MAX {
             self.flush_cache(self.write_cache[0].stamp);
@@ -33,7 +42,7 @@ impl Disk {
     pub(super) fn flush_cache(&mut self, stamp: Stamp) {
         while self.write_cache.front().is_some_and(|write| write.stamp <= stamp) {
             let Some(write) = self.write_cache.pop_front() else { return };
-            self.change_file(write.file, |file| file.write_in_place(write.stamp, write.bytes));
+            self.change_file(write.file, |file| file.write_in_place(write.written, write.bytes));
         }
     }
 }

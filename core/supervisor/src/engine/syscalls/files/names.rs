@@ -122,7 +122,11 @@ impl Engine {
             self.own_new_file(c, Some(&name.directory), &file);
         }
         self.touch(&name.directory, now);
-        self.journal(c.node, id_of(&data), path.map(Action::Create));
+        let Some((disk, path)) = self.disks.get_mut(&c.node).zip(path) else { return };
+        disk.renamed(id_of(&data), Action::Create(path));
+        if data.is_file() && !is_link {
+            disk.created(id_of(&data));
+        }
     }
 
     /// Handles `unlink`, `unlinkat` and `rmdir`.

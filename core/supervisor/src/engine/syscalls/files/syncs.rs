@@ -131,11 +131,19 @@ impl Engine {
         if let Some(Err(answer)) = file.is_on_disk.then(|| self.disk_effect(c, Access::Read)) {
             return answer;
         }
-        if let Some(disk) = self.disks.get_mut(&c.node).filter(|_| c.args[3] as u32 & SYNC_FILE_RANGE_WRITE != 0) {
+        let Some(disk) = self.disks.get_mut(&c.node) else { return Ok(Return(0)) };
+        let has = |flag: u32| c.args[3] as u32 & flag != 0;
+        if has(SYNC_FILE_RANGE_WAIT_BEFORE) {
+            disk.await_write_backs(file.id);
+        }
+        if has(SYNC_FILE_RANGE_WRITE) {
             let size = fs::metadata(descriptor_link(c, c.args[0] as i32)).map_or(0, |data| data.len());
             // Whole pages are written, and a length of zero means the rest of the file.
             let end = if c.args[2] == 0 { WHOLE.end } else { (c.args[1] + c.args[2]).next_multiple_of(PAGE) };
-            disk.submit(file.id, c.args[1]..end, size);
+            disk.start_write_back(file.id, c.args[1]..end, size);
+        }
+        if has(SYNC_FILE_RANGE_WAIT_AFTER) {
+            disk.await_write_backs(file.id);
         }
         Ok(Return(0))
     }

@@ -1,10 +1,12 @@
 //! File bookkeeping that the main loop performs between system calls.
-use crate::engine::clock::SECOND;
+use crate::engine::clock::{MILLISECOND, SECOND};
 use crate::engine::syscalls::{Answer, Caller, Outcome::Kernel};
 use crate::engine::Engine;
 
 /// The interval between scans of mapped files for new stores. The scans let stores be written back like other writes.
 const MAPPING_INTERVAL: u64 = 5 * SECOND;
+/// The interval between checks for write-backs that have ended. A check after every system call would cost too much.
+const WRITE_BACK_INTERVAL: u64 = 10 * MILLISECOND;
 
 pub(super) type FollowUp = Box<dyn FnOnce(&mut Engine)>;
 
@@ -12,6 +14,7 @@ pub(super) type FollowUp = Box<dyn FnOnce(&mut Engine)>;
 pub(super) struct Timetable {
     /// The virtual time of the previous `run_disks` call. No program has run since the clock passed this time.
     previous: u64,
+    next_write_back_check: u64,
     next_aging: u64,
     next_mapping_check: u64,
 }
@@ -36,6 +39,13 @@ impl Engine {
         let now = self.clock.now();
         self.complete_aio(now);
         let previous = std::mem::replace(&mut self.files.timetable.previous, now);
+        if now < self.files.timetable.next_write_back_check {
+            return;
+        }
+        self.files.timetable.next_write_back_check = now + WRITE_BACK_INTERVAL;
+        for disk in self.disks.values_mut() {
+            disk.advance_write_backs(previous, now);
+        }
         if now < self.files.timetable.next_aging {
             return;
         }

@@ -1,0 +1,130 @@
+//! The effect of a power loss on the data and the size of one file.
+use super::handles::read_padded;
+use super::loss::DataLoss;
+use super::pages::{Change, DirtyFile, PAGE};
+use super::Stamp;
+use crate::engine::random::Random;
+use std::fs::File;
+use std::io::Result;
+use std::os::unix::fs::FileExt;
+
+/// The unit that a disk writes atomically.
+const SECTOR: usize = 512;
+/// The probability that a power loss tears a page while the page is being written.
+const TEARING: f64 = 0.2;
+
+/// The progress of one file's write-back at the moment of a power loss.
+#[derive(Clone, Copy)]
+pub enum Progress {
+    /// The disk received every change up to this stamp, and no later change.
+    UpTo(Stamp),
+    /// Each page reached the disk with this probability. Whether the new file size reached the disk is decided
+    /// separately, also at random.
+    Scattered(f64),
+}
+
+pub struct Chooser<'a> {
+    pub random: &'a mut Random,
+    pub progress: Progress,
+    /// The stamp of the first journal entry that was lost. Later changes that depend on the journal are lost too.
+    pub horizon: Stamp,
+    /// Whether the file grows beyond its committed size only after the appended data has reached the disk.
+    pub writes_data_first: bool,
+}
+
+impl Chooser<'_> {
+    fn below(&mut self, end: usize) -> usize {
+        self.random.within((0, end as u64)) as usize
+    }
+    /// Decides the fate of one page. Returns the number of its changes that survive, and whether the page is torn.
+    /// The changes up to the stamp `written` always survive.
+    fn page(&mut self, changes: &[Change], written: Stamp) -> (usize, bool) {
+        let possible = changes.iter().take_while(|one| !one.needs_journal || one.stamp < self.horizon).count();
+        let (count, is_torn) = match self.progress {
+            Progress::UpTo(stamp) => (changes[..possible].partition_point(|change| change.stamp <= stamp), false),
+            Progress::Scattered(share) if possible > 0 && self.random.bernoulli(share) => {
+                let count = if self.random.bernoulli(0.5) { possible } else { 1 + self.below(possible) };
+                (count, self.random.bernoulli(TEARING))
+            }
+            Progress::Scattered(_) => (0, false),
+        };
+        let required = changes.partition_point(|change| change.stamp <= written);
+        let (count, is_torn) = (count.max(required), is_torn && required == 0);
+        let count = changes[..count].iter().rposition(|change| !change.has_failed()).map_or(0, |last| last + 1);
+        (count, is_torn)
+    }
+    /// Decides the size of a file whose size was `current`.
+    fn size(&mut self, dirty: &DirtyFile, current: u64) -> u64 {
+        let changes = dirty.uncommitted_sizes();
+        let changes = &changes[changes.partition_point(|(stamp, _)| *stamp <= dirty.size_committed_after_data)..];
+        let after = |count: usize| changes.get(count).map_or(current, |(_, before)| *before);
+        let possible = changes.partition_point(|(stamp, _)| *stamp < self.horizon);
+        match self.progress {
+            Progress::UpTo(last) => after(changes[..possible].partition_point(|(stamp, _)| *stamp <= last)),
+            Progress::Scattered(_) => match self.below(4) {
+                0 => after(self.below(possible + 1)),
+                // Write-back extends a file page by page.
+                1 => {
+                    let page = self.random.within((after(0) / PAGE, after(possible) / PAGE)) + 1;
+                    after(possible).min(page * PAGE)
+                }
+                _ => after(possible),
+            },
+        }
+    }
+}
+
+fn differences(first: &[u8], second: &[u8]) -> u64 {
+    first.iter().zip(second).filter(|(first, second)| first != second).count() as u64
+}
+
+/// Returns the stamp of the change by which a file reached the size `size`, or 0 if it had that size before `changes`.
+fn stamp_of_growth(changes: &[(Stamp, u64)], size: u64) -> Stamp {
+    changes.iter().take_while(|(_, before)| *before < size).last().map_or(0, |(stamp, _)| *stamp)
+}
+
+/// Reverts each unsynced change to `file` unless the change survives the power loss.
+pub fn damage(file: &File, dirty: &DirtyFile, mut chooser: Chooser) -> Result<DataLoss> {
+    let size_before = file.metadata()?.len();
+    let size = chooser.size(dirty, size_before);
+    // Space that was only allocated holds no data to lose.
+    let cut_off = |page: &u64| size_before.min((page + 1) * PAGE).saturating_sub(size.max(page * PAGE));
+    let dropped = dirty.pages.keys().map(cut_off).sum();
+    let synced_size = dirty.synced_size().unwrap_or(size_before);
+    let mut loss = DataLoss { lost: dropped, dropped, synced_size, size_before, size, ..DataLoss::default() };
+    file.set_len(size)?;
+
+    let committed_size = dirty.uncommitted_sizes().first().map_or(size_before, |(_, before)| *before);
+    let grown_at = stamp_of_growth(dirty.uncommitted_sizes(), size);
+    for (page, changes) in dirty.pages.range(..size.div_ceil(PAGE)) {
+        let is_written = chooser.writes_data_first && *page >= committed_size / PAGE;
+        let (count, is_torn) = chooser.page(changes, if is_written { grown_at } else { 0 });
+        let mut cached = [0; PAGE as usize];
+        read_padded(file, &mut cached, page * PAGE);
+        let mut survivor = cached;
+        changes[count..].iter().rev().for_each(|change| change.revert(&mut survivor));
+        let mut durable = survivor;
+        changes[..count].iter().rev().for_each(|change| change.revert(&mut durable));
+
+        let length = PAGE.min(size - page * PAGE) as usize;
+        let (survivor, cached, durable) = (&mut survivor[..length], &cached[..length], &durable[..length]);
+        let sectors = survivor.chunks(SECTOR).zip(durable.chunks(SECTOR)).zip((0..).step_by(SECTOR));
+        // The write stops before one of the changed sectors, other than the first.
+        let stops: Vec<usize> = sectors.filter(|((new, old), _)| new != old).map(|(_, at)| at).skip(1).collect();
+        if is_torn && !stops.is_empty() {
+            let stop = stops[chooser.below(stops.len())];
+            survivor[stop..].copy_from_slice(&durable[stop..]);
+            loss.torn_pages += 1;
+        }
+        let lost = differences(survivor, cached);
+        loss.lost += lost;
+        if survivor.iter().zip(cached).all(|(new, old)| new == old || *new == 0) {
+            loss.zeroed += lost;
+        }
+        loss.kept += differences(survivor, durable);
+        if survivor != cached {
+            file.write_all_at(survivor, page * PAGE)?;
+        }
+    }
+    Ok(loss)
+}
