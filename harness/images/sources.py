@@ -2,7 +2,7 @@
 
 A reference is a name such as `postgres:17`, or an archive: `oci-archive:FILE`, `docker-archive:FILE` or
 `oci:DIRECTORY`, optionally followed by a colon and the name of one image in it. A name is looked up in the local Docker
-engine, then among earlier downloads, and then in its registry.
+or Podman engine, then among earlier downloads, and then in its registry.
 """
 
 from __future__ import annotations
@@ -12,11 +12,12 @@ import logging
 import re
 import tempfile
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 
+from splitbrain.harness.contracts._steps import step
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
-from splitbrain.harness.images import archives, cache, tools
+from splitbrain.harness.images import _engines, archives, cache, tools
 from splitbrain.harness.images.tools import ToolError
 
 REPOSITORY = "splitbrain-service"
@@ -26,6 +27,9 @@ _ARCHIVE = re.compile(r"(oci-archive|docker-archive|oci):(?!\w[\w.-]*\Z(?<!\.tar
 """Matches a reference to an archive. Does not match `oci:1.2`, for example, which refers to an image named `oci`."""
 
 _NAME = re.compile(r"[A-Za-z0-9\[][\w.:/@\[\]+-]*", re.ASCII)
+
+_MISSING_BLOB = "the archive has no file blobs/"
+"""The error for an archive from the containerd image store that lacks a layer."""
 
 _log = logging.getLogger(__name__)
 
@@ -48,7 +52,7 @@ def fetch(reference: str, *, pull: str = "missing") -> str:
     if _ARCHIVE.fullmatch(anchored(reference, Path())):
         with archive(reference) as found:
             return cache.add(found)
-    if pull != "always" and (image := local(reference)):
+    if pull != "always" and (image := _local(reference, may_download=pull != "never")):
         return image
     if pull == "never":
         raise UsageError(f"there is no local image {reference}, and its pull_policy is never")
@@ -59,9 +63,13 @@ def fetch(reference: str, *, pull: str = "missing") -> str:
 
 
 def local(name: str) -> str | None:
-    """Looks for an image in the Docker engine, and then among earlier downloads. Returns the image's ID, or None if the
+    """Looks for an image in the local engines, and then among earlier downloads. Returns the image's ID, or None if the
     image is not found."""
-    return _from_engine(name) or cache.named(name)
+    return _local(name, may_download=True)
+
+
+def _local(name: str, *, may_download: bool) -> str | None:
+    return _from_engines(name, may_download=may_download) or cache.named(name)
 
 
 def ensure(image: str, reference: str) -> None:
@@ -69,7 +77,7 @@ def ensure(image: str, reference: str) -> None:
 
     Raises the errors of `fetch`, and `UsageError` if the reference now names another image.
     """
-    if cache.has(image) or _from_engine(image) == image:
+    if cache.has(image) or _from_engines(image) == image:
         return
     _check_same(image, reference, fetch(reference))
 
@@ -90,7 +98,8 @@ def for_engine(image: str, reference: str) -> str:
         found.write(file, tag)
         file.seek(0)
         try:
-            tools.run(["docker", "load", "--quiet"], stdin=file)
+            with step(f"loading {reference} into Docker"):
+                tools.run(["docker", "load", "--quiet"], stdin=file)
         except ToolError as problem:
             raise HarnessError(f"cannot load {reference} into the Docker engine: {problem}") from None
     return _in_engine(tag) or tag
@@ -102,13 +111,13 @@ def _check_same(image: str, reference: str, found: str) -> None:
 
 
 def build(context: str, options: Sequence[str]) -> str:
-    """Runs `docker build` with `options`, and returns an image name that can be passed to `fetch`. Raises
-    `UsageError`."""
+    """Runs `docker build` or `podman build` with `options`, and returns an image name that can be passed to `fetch`.
+    Raises `UsageError`."""
     name = f"{REPOSITORY}:{hashlib.sha256(repr((context, options)).encode()).hexdigest()[:16]}"
     _log.warning("building %s", context)
     try:
         with cache.locked(name):
-            tools.run(["docker", "build", "--quiet", "--force-rm", f"--tag={name}", *options, "--", context])
+            _engines.build(["--quiet", "--force-rm", f"--tag={name}", *options, "--", context])
     except ToolError as problem:
         raise UsageError(f"cannot build {context}: {problem}") from None
     return name
@@ -130,38 +139,63 @@ def archive(reference: str) -> Iterator[archives.Archive]:
 
 
 def _in_engine(name: str) -> str | None:
-    """Returns the ID under which the Docker engine stores an image. Returns None if there is no engine, or if the
-    engine does not have the image."""
-    with suppress(ToolError):
-        return tools.run(["docker", "image", "inspect", "--format={{.Id}}", name], timeout_s=tools.ANSWER_S_MAX)
+    return _engines.image_id(_engines.DOCKER, name)
+
+
+def _from_engines(name: str, *, may_download: bool = True) -> str | None:
+    for engine in _engines.installed():
+        if image := _from_engine(engine, name, may_download=may_download):
+            return image
     return None
 
 
-def _from_engine(name: str) -> str | None:
+def _from_engine(engine: str, name: str, *, may_download: bool = True) -> str | None:
     # An engine that stores its images in containerd identifies them by their manifest, not by their configuration.
-    if (known := _in_engine(name)) is None:
+    if (known := _engines.image_id(engine, name)) is None:
         return None
     if image := cache.named(known):
         return image
     with cache.locked(known):
         if (image := cache.named(known)) is None:
-            _log.warning("reading the image %s from Docker", name)
-            with _written_by(["docker", "save", known], name) as found:
-                image = cache.add(found)
+            _log.warning("reading the image %s from %s", name, engine.title())
+            try:
+                with _written_by([engine, "save", known], name) as found:
+                    image = cache.add(found)
+            except UsageError as problem:
+                if _MISSING_BLOB not in str(problem):
+                    raise
+                image = _download_same(name, _engines.registry_names(engine, known) if may_download else [])
             cache.remember(known, image)
     return image
 
 
+def _download_same(name: str, references: Sequence[str]) -> str:
+    """Downloads an image that the engine cannot save. `references` have its digest, because its tag may have moved."""
+    details = ""
+    for reference in references:
+        _log.warning("downloading the image %s, because `docker save` left out some of its layers", name)
+        try:
+            with archive(reference) as found:
+                return cache.add(found)
+        except UsageError as problem:
+            details += f"\n  skopeo: {problem.__cause__ or problem}"
+    raise UsageError(
+        f"`docker save` left out some layers of {name}, as Docker's containerd image store may do with layers that "
+        f"images share. Remove the image and those that share its layers, and pull or build it again{details}"
+    )
+
+
 def _download(name: str) -> str:
-    """Downloads an image with Docker, or with skopeo if that fails."""
+    """Downloads an image with a container engine, or with skopeo if that fails."""
     _log.warning("downloading the image %s", name)
     reasons: dict[str, object] = {}
-    try:
-        tools.run(["docker", "pull", "--quiet", name])
-        if image := _from_engine(name):
-            return image
-    except ToolError as problem:
-        reasons["docker"] = problem
+    for engine in _engines.installed():
+        try:
+            tools.run([engine, "pull", "--quiet", name])
+            if image := _from_engine(engine, name):
+                return image
+        except ToolError as problem:
+            reasons[engine] = problem
     try:
         with archive(name) as found:
             return cache.add(found)

@@ -126,12 +126,12 @@ def test_a_cache_that_cannot_be_written_is_one_message(tmp_path: Path) -> None:
 
 
 def test_concurrent_runs_unpack_each_layer_once(tmp_path: Path, unpacked: list[str]) -> None:
-    other = layer([entry("d", "4")])
-    references = [oci_archive(tmp_path / "a.tar", *LAYERS), oci_archive(tmp_path / "b.tar", LAYERS[0], other)]
+    tops = [layer([entry(name, "3")]) for name in "cd"]  # without whiteouts, which only Linux can store
+    references = [oci_archive(tmp_path / f"{place}.tar", LAYERS[0], top) for place, top in enumerate(tops)]
     with ThreadPoolExecutor(8) as pool:
         assert len(set(pool.map(sources.fetch, references * 4))) == 2
-    assert sorted(unpacked) == sorted(map(images.digest, (*LAYERS, other)))
-    assert contents(ID) == {"b": "2", "c": "3"}
+    assert sorted(unpacked) == sorted(map(images.digest, (LAYERS[0], *tops)))
+    assert contents(sources.fetch(references[0])) == {"a": "1", "b": "2", "c": "3"}
 
 
 @pytest.mark.parametrize("count", [3, 127])
