@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from splitbrain.harness.clusters.docker import engine
 from splitbrain.harness.clusters.docker.context import digest
 from splitbrain.harness.clusters.docker.names import LABEL
+from splitbrain.harness.contracts._steps import step
 from splitbrain.harness.contracts.errors import ClusterError
 
 if TYPE_CHECKING:
@@ -69,7 +70,8 @@ def ensure(client: APIClient, wanted: str | None, directory: Path, stop: threadi
             f"{USUAL} cannot be pulled ({refusal}), and without mmdebstrap it cannot be built from Debian packages: "
             "connect to a registry, or apt-get install mmdebstrap"
         )
-    _build(client, directory, stop)
+    with step("building the base image from Debian packages"):
+        _build(client, directory, stop)
     return BUILT
 
 
@@ -77,7 +79,7 @@ def _pull(client: APIClient, name: str, stop: threading.Event) -> str | None:
     """Pulls an image. Returns None on success, or else the error message."""
     refusal = None
     try:
-        with engine.explained(f"pulling {name}"):
+        with step(f"pulling {name}"), engine.explained(f"pulling {name}"):
             for message in client.pull(name, stream=True, decode=True):
                 refusal = refusal or engine.refusal(message)
                 if stop.is_set():

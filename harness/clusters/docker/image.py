@@ -25,6 +25,7 @@ from splitbrain.harness.clusters.docker import base_image, context, engine
 from splitbrain.harness.clusters.docker.names import LABEL
 from splitbrain.harness.clusters.linux import ledger
 from splitbrain.harness.clusters.linux.programs import on_network
+from splitbrain.harness.contracts._steps import step
 from splitbrain.harness.contracts.errors import ClusterError, UsageError
 from splitbrain.harness.contracts.target import NodeService, Service
 
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
 
 REPOSITORY = "splitbrain-node"
 
+_PREPARING = "preparing the nodes' image"
 _NOT_COPIED = b"Dockerfile\n.dockerignore\n"
 _PACKAGE = re.compile(r"[a-z0-9][a-z0-9+.-]+")
 _PROGRAM = re.compile(r"[\w.+-]+")
@@ -121,7 +123,7 @@ def base_of(client: APIClient, service: Service) -> str | None:
     if file is None:
         return getattr(service, "image", None)
     name = f"{REPOSITORY}:own-{context.digest(str(file).encode())}"
-    with ledger.locked("images"), engine.explained(f"building {file}"):
+    with step(f"building {file}"), ledger.locked("images"), engine.explained(f"building {file}"):
         stream = client.build(
             path=str(Path(file).parent),
             dockerfile=Path(file).name,
@@ -139,7 +141,7 @@ def ensure(client: APIClient, recipe: Recipe, base: str | None, directory: Path,
     """Returns the name of the image for a recipe, and builds the image if it is missing. `base` is the base image named
     in the plan, or None for the default. If the build fails, raises `ClusterError` with the last lines of the build
     output."""
-    with ledger.locked("images"), engine.explained("preparing the nodes' image"):
+    with step(_PREPARING), ledger.locked("images"), engine.explained(_PREPARING):
         own, base = base, base_image.ensure(client, base, directory, stop)
         if own and not _has_shell(client, own):
             base = _with_shell(client, own, base_image.ensure(client, None, directory, stop))
@@ -185,16 +187,17 @@ def _with_shell(client: APIClient, own: str, base: str) -> str:
 
 def _build(client: APIClient, name: str, base: str, recipe: Recipe) -> None:
     files = {**recipe.files, "Dockerfile": recipe.dockerfile.encode(), ".dockerignore": _NOT_COPIED}
-    stream = client.build(
-        fileobj=io.BytesIO(context.archive(files)),
-        custom_context=True,
-        tag=name,
-        rm=True,
-        forcerm=True,
-        buildargs={"BASE": base, **recipe.arguments},
-        network_mode="default" if recipe.network else "none",
-    )
-    _finish(client, stream, f"building the nodes' image on {base}")
+    with step("building the nodes' image"):
+        stream = client.build(
+            fileobj=io.BytesIO(context.archive(files)),
+            custom_context=True,
+            tag=name,
+            rm=True,
+            forcerm=True,
+            buildargs={"BASE": base, **recipe.arguments},
+            network_mode="default" if recipe.network else "none",
+        )
+        _finish(client, stream, f"building the nodes' image on {base}")
 
 
 def _finish(client: APIClient, stream: Iterable[bytes], what: str) -> None:
