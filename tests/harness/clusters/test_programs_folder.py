@@ -11,6 +11,7 @@ import pytest
 from splitbrain.harness.clusters.linux import ledger
 from splitbrain.harness.clusters.linux.identity import Identity
 from splitbrain.harness.clusters.supervised import folder
+from splitbrain.harness.contracts.errors import ClusterError
 from tests.supervised import needs_supervisor
 
 pytestmark = needs_supervisor
@@ -53,3 +54,22 @@ def test_a_sweep_spares_a_run_that_has_just_taken_the_name_of_a_dead_one(monkeyp
         looks = iter([[dead], [living]])
         monkeypatch.setattr(ledger, "records", lambda: next(looks))
         assert folder.sweep() == [] and home.is_dir()
+
+
+def test_simulations_can_be_moved_and_are_cleaned_up_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    chosen = tmp_path / "a disk"
+    monkeypatch.setenv("SPLITBRAIN_SIM_DIR", str(chosen))
+    with folder.taken() as home:
+        assert chosen in home.parents
+    assert not list(chosen.iterdir())
+    home.mkdir(parents=True)
+    home.parent.chmod(0o700)
+    assert folder.sweep() == [f"files {home}"]
+    assert not ledger.SCRATCH.exists()
+
+
+def test_a_file_in_place_of_the_chosen_directory_is_one_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "file").touch()
+    monkeypatch.setenv("SPLITBRAIN_SIM_DIR", str(tmp_path / "file"))
+    with pytest.raises(ClusterError, match=r"cannot create .*/file/"), folder.taken():
+        pass
