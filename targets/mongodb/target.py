@@ -123,6 +123,8 @@ def mongodb(
 ) -> MongoDB:
     """MongoDB 4.2 and later: documents on a replica set, with automatic failover.
 
+    Simulated runs of 4.2.10 replay exactly. Those of 8.3.7 may not, because the simulator has to preempt the server.
+
     Args:
         write_concern: number of members that must have a write before it is acknowledged, or `majority`. `default` uses
             MongoDB's default, which is 1 before version 5.
