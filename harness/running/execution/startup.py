@@ -98,8 +98,8 @@ class Startup:
         ready = [node for node in self._launched if self._event(node, "completed").is_set()]
         if loop := await self._crash_loops.hopeless(self._launched, ready, in_setup=self._in_setup):
             last = loop.exits[-1]
-            problem = f"keeps exiting at its start: {last.program} ended with status {last.status}"
-            raise NodeError(f"{last.node} {problem} {len(loop.exits)} times in a row{_quoted('its log', last.log)}")
+            ending = f"{last.program} ended {len(loop.exits)} times in a row with status {last.status}"
+            raise NodeError(f"{last.node} keeps exiting at its start: {ending}{_quoted('its log', last.log)}")
 
     def _event(self, node: str, condition: Condition) -> asyncio.Event:
         return self._reached.setdefault((node, condition), asyncio.Event())

@@ -223,7 +223,9 @@ def test_a_container_that_crashes_in_varying_ways_is_an_error_with_its_log(healt
 def test_a_crash_loop_is_reported_early_if_nothing_else_is_starting(health: Any, other: SystemNode) -> None:
     lives = {"web": [(0.05, 1)] * 100, "other": [(0.05, 1)] * 100 if other.container else []}
     cluster = Scripted(System((restarting("web", health=health), other)), lives, {"check": [1] * 1000})
-    with pytest.raises(NodeError, match=r"(?s)keeps exiting at its start: .* status 1 \d times in a row.*out of luck"):
+    with pytest.raises(
+        NodeError, match=r"(?s)keeps exiting at its start: .* \d times in a row with status 1.*out of luck"
+    ):
         in_virtual_time(cluster.live())
 
 
