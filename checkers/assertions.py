@@ -31,7 +31,7 @@ class Assertions:
 
     Args:
         require_hits: whether a gate is inconclusive if none of its runs hits some `always`, `sometimes` or `reachable`
-            assertion. A single run ignores this option.
+            assertion. A single run is inconclusive only if it reaches none of them.
     """
 
     @declared(ASSERTIONS)
@@ -62,6 +62,9 @@ class Assertions:
             return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, f"{why}: use an SDK that appends to its file")
         if not known and not messages:
             why = "no program reported anything through an Antithesis SDK"
+            return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, why)
+        if self.require_hits and messages and not reached and any(one.kind == "always" for one in known):
+            why = "the SDK declared assertions, but none was reached: give the system a load that reaches them"
             return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, why)
         why = f"{count(reached, 'assertion')} held" + (f"; {missed:,} not hit in this run" if missed else "")
         return Result(Verdict.PASS, ASSERTIONS, (), stats, why)

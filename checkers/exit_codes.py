@@ -56,8 +56,6 @@ class ExitCodes:
         if requests := command_requests(history):
             sent, served = (sum(one[column] for one in requests) for column in (1, 2))
             why += f", and the system served {served:,} of {count(sent, 'request')} of the load"
-            if sent and not served:
-                return Result(Verdict.INCONCLUSIVE, EXIT_CODES, (), stats, why)
         if others := total.total() - total[OK]:
             why += f", {others:,} were killed, indeterminate or could not start"
         if unused := [name for name in planned.get("all", ()) if name not in outcomes]:

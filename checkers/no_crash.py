@@ -32,12 +32,13 @@ from splitbrain.harness.contracts.option_signatures import Takes, declared, list
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.contracts.versions import RERUN
+from splitbrain.harness.judging._crash_loops import LIFE_NS_MAX, steady_at_ns
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
-LOOP_EXITS, LOOP_GAP_NS = 3, 15_000_000_000
-"""A node is in a crash loop if it exits at least `LOOP_EXITS` times, with at most `LOOP_GAP_NS` between exits."""
+LOOP_EXITS, LOOP_GAP_NS = 3, LIFE_NS_MAX
+"""A crash loop has at least `LOOP_EXITS` exits. It is over once the node has run for twice `LOOP_GAP_NS`, or sooner."""
 
 
 def _is_pattern(value: Any) -> bool:
@@ -97,7 +98,7 @@ class NoCrash:
             nodes = ", ".join(dict.fromkeys(node for node, _ in distinct))
             why = f"{count(len(unexplained), 'unexpected failure')} of {nodes}"
             return Result(Verdict.FAIL, NO_CRASH, list(distinct.values())[:ANOMALIES_MAX], stats, why)
-        if looping := _crash_loop([one for one, _ in found if one.expected and one.status != 0], history):
+        if looping := _crash_loop([one for one, _ in found if one.expected and one.status != 0], history, faults):
             return Result(Verdict.INCONCLUSIVE, NO_CRASH, (), stats, looping)
         allowed = f"; {count(len(reasons), 'exit')} allowed: {'; '.join(list(dict.fromkeys(reasons))[:3])}"
         return Result(Verdict.PASS, NO_CRASH, (), stats, "no node crashed" + (allowed if reasons else ""))
@@ -156,19 +157,23 @@ def _may_isolate(fault: FaultSpan, since_ns: int) -> bool:
     return fault.description.effects != {Effect.SKEWS} and (until_ns is None or until_ns > since_ns)
 
 
-def _crash_loop(exits: Sequence[Failure], history: History) -> str:
-    """Describes a crash loop that continued after all faults were healed. Returns "" if there was no such loop."""
+def _crash_loop(exits: Sequence[Failure], history: History, faults: Sequence[FaultSpan]) -> str:
+    """Describes a crash loop that followed a fault and was not seen to end. Returns "" if there was no such loop."""
     settle = phases(history).get("settle")
+    if settle is None or not faults:
+        return ""
     loops: dict[str, list[Failure]] = {}
-    for one in exits:
-        loop = loops.get(one.node)
-        if loop and one.at_ns - loop[-1].at_ns <= LOOP_GAP_NS:
-            loop.append(one)
-        elif one.after is not None:
-            loops[one.node] = [one]
+    for failure in exits:
+        if failure.at_ns >= faults[0].injected_at_ns:
+            loops.setdefault(failure.node, []).append(failure)
+    end_ns = history[len(history) - 1].time
     for loop in loops.values():
-        if settle and len(loop) >= LOOP_EXITS and loop[-1].at_ns > settle.time:
-            return f"{_describe(loop[0])}; it was still failing at {at(loop[-1].at_ns)}, after {len(loop)} attempts"
+        times = [failure.at_ns for failure in loop]
+        if len(loop) >= LOOP_EXITS and times[-1] > settle.time and end_ns < steady_at_ns(times, 0):
+            return (
+                f"{_describe(loop[0])}; it was still failing at {at(times[-1])}, after {len(loop)} attempts: "
+                "repair the node, or raise --settle if it only needs longer"
+            )
     return ""
 
 

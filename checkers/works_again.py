@@ -8,13 +8,15 @@
 
 The attempts must have failed `PROBES_MIN` times, and still after the bound. A clock that was set back is no excuse.
 Nothing has to work after files were corrupted, or after a fault that the claim does not cover.
+
+The claim passes only if each kind of operation was seen to succeed within the bound.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import takewhile
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
@@ -24,9 +26,9 @@ from splitbrain.checkers.no_crash import FAMILIES
 from splitbrain.checkers.recovery import down_at_the_end
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.faults import Status, phases, spans
+from splitbrain.harness.contracts.faults import FaultSpan, Status, phases, spans
 from splitbrain.harness.contracts.observations import PROBE, PROBES_MIN, RECOVERY_S, WORKS_AGAIN, is_silence, markers
-from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.option_signatures import DURATION, Takes, declared
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
@@ -38,6 +40,9 @@ if TYPE_CHECKING:
 
 _PATIENCE_NS = 1_900_000_000
 """A shorter timeout than the usual 2 s does not show that an operation is broken."""
+
+_CONFLICTS = (200, 400, 402, 404, 409, 410, 412, 422, 423)
+"""The HTTP statuses with which a healthy system refuses an operation whose condition does not hold."""
 
 
 class _Attempt(NamedTuple):
@@ -52,6 +57,7 @@ class _Attempt(NamedTuple):
     error: Any
     key: str | None = None
     """The key, if the probe returned to it on purpose."""
+    took_s: float = 0.0
 
 
 class WorksAgain:
@@ -78,38 +84,64 @@ class WorksAgain:
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the probes. `stats["works_after_s"]` has the time of each kind's first success after the heal."""
-        healed, answers = phases(history).get("settle"), client_answers(history)
-        if healed is None or not any(markers(history, PROBE)):
-            return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, why="no operation was tried again after the faults")
-        attempts = sorted(_attempts(history, answers, healed.time))
+        settle, answers = phases(history).get("settle"), client_answers(history)
         worked = {
             (answers.nodes[at], answers.fs[f])
             for at, f, is_served in zip(answers.node, answers.f, answers.served, strict=True)
             if is_served and at >= 0
         }
-        stats = {"works_after_s": {one.f: round(one.after_s, 3) for one in reversed(attempts) if one.is_served}}
-        anomalies = list(self._anomalies(attempts, worked))
+        kinds = sorted({f for _, f in worked})
+        if settle is None or not any(markers(history, PROBE)):
+            return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, why="no operation was tried again after the faults")
         faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
-        if anomalies and (excuse := excusing_fault(faults, self._faults)):
-            return Result(Verdict.PASS, WORKS_AGAIN, (), stats, f"{anomalies[0].message}, as allowed after {excuse.id}")
-        unproven = [f"{fault.id} was never healed" for fault in faults if fault.healed_at_ns is None]
-        unproven += [f"{node} is not running" for node in down_at_the_end(history, faults, answers)]
+        healed_ns = max((fault.healed_at_ns or settle.time for fault in faults), default=settle.time)
+        since_heal = sorted(_attempts(history, answers, min(healed_ns, settle.time)))
+        at_the_end = sorted(_attempts(history, answers, settle.time))
+        works_after_s = _first_successes_s(since_heal)
+        stats = {"works_after_s": works_after_s}
+        anomalies = list(self._anomalies(at_the_end, worked)) or list(self._outages(since_heal, kinds))
+        doubts = [
+            *self._late(kinds, works_after_s),
+            *(f"{f} failed, but was tried too rarely after the faults" for f in _failing(at_the_end, kinds)),
+        ]
+        if (anomalies or doubts) and (excuse := excusing_fault(faults, self._faults)):
+            found = anomalies[0].message if anomalies else doubts[0]
+            return Result(Verdict.PASS, WORKS_AGAIN, (), stats, f"{found}, as allowed after {excuse.id}")
+        unproven = _unproven(history, faults, answers, anomalies)
         if anomalies and not unproven:
             return Result(Verdict.FAIL, WORKS_AGAIN, anomalies, stats, anomalies[0].message)
-        failing = {one.f for one in attempts} & {f for _, f in worked} - stats["works_after_s"].keys()
-        if anomalies or failing:
-            why = unproven[0] if unproven else f"{min(failing)} failed, but was tried too rarely after the faults"
+        if anomalies or doubts:
+            return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, (), stats, [*unproven, *doubts][0])
+        if never := sorted(set(answers.fs) - set(kinds)):
+            why = f"{' and '.join(never)} never worked: raise --time, or check that the client matches the system"
             return Result(Verdict.INCONCLUSIVE, WORKS_AGAIN, (), stats, why)
-        kinds = sorted(stats["works_after_s"])
         return Result(Verdict.PASS, WORKS_AGAIN, (), stats, f"{', '.join(kinds)} worked again after the faults")
+
+    def _late(self, kinds: Sequence[str], works_after_s: Mapping[str, float]) -> Iterator[str]:
+        """Describes the kinds of operation that were not seen to work within the bound."""
+        for f in kinds:
+            if f not in works_after_s:
+                yield f"{f} was not seen to work after the last heal: raise --time or --rate"
+            elif works_after_s[f] > self._within_s:
+                yield (
+                    f"{f} was first seen to work {works_after_s[f]:.1f} s after the last heal, not within "
+                    f"{self._within_s:g} s: raise the bound, or lower --settle so that it is tried sooner"
+                )
+
+    def _outages(self, attempts: Sequence[_Attempt], kinds: Collection[str]) -> Iterator[Anomaly]:
+        """Yields an anomaly for each kind that no node served until after the bound."""
+        for f in kinds:
+            own = (attempt for attempt in attempts if attempt.f == f)
+            if self._is_overdue(failed := list(takewhile(lambda attempt: not attempt.is_served, own))):
+                yield self._anomaly("no-service", f"no node served {f}", failed, {})
 
     def _anomalies(self, attempts: Sequence[_Attempt], worked: set[tuple[str, str]]) -> Iterator[Anomaly]:
         by_kind: defaultdict[str, list[_Attempt]] = defaultdict(list)
         for one in attempts:
             by_kind[one.f].append(one)
         for f in sorted({f for _, f in worked}):
-            if self._is_overdue(failed := list(takewhile(lambda one: not one.is_served, by_kind[f]))):
-                yield self._anomaly("no-service", f"no node served {f}", failed, {})
+            if outages := list(self._outages(by_kind[f], [f])):
+                yield from outages
                 continue
             for node in sorted(node for node, kind in worked if kind == f):
                 own = [one for one in by_kind[f] if one.node == node]
@@ -133,6 +165,48 @@ class WorksAgain:
         return Anomaly(type, message, (first.event, last.event), None, {**details, "operation": last.f})
 
 
+def _first_successes_s(attempts: Sequence[_Attempt]) -> dict[str, float]:
+    """Returns the time from the heal to the first successful reply, for each kind of operation."""
+    replies = [(attempt.after_s + attempt.took_s, attempt.f) for attempt in attempts if attempt.is_served]
+    return {f: round(after_s, 3) for after_s, f in sorted(replies, reverse=True)}
+
+
+def _failing(attempts: Sequence[_Attempt], kinds: Collection[str]) -> list[str]:
+    """Returns the kinds of operation that were tried, and never served."""
+    served = {attempt.f for attempt in attempts if attempt.is_served}
+    return sorted({attempt.f for attempt in attempts if attempt.f in kinds} - served)
+
+
+def _unproven(
+    history: History, faults: Sequence[FaultSpan], answers: Answers, anomalies: Sequence[Anomaly]
+) -> list[str]:
+    """Returns the reasons why failed attempts may not be the system's fault."""
+    reasons = [f"{fault.id} was never healed" for fault in faults if fault.healed_at_ns is None]
+    reasons += [f"{node} is not running" for node in down_at_the_end(history, faults, answers)]
+    usual = _usual_refusals(history, faults) if anomalies else set()
+    if anomalies and all(_refusal(history[anomaly.ops[-1]]) in usual for anomaly in anomalies):
+        reasons.append(
+            f"{anomalies[0].message}; the system also gave that answer before any fault: "
+            "name the current value under `refused`, so that a correct refusal can be recognized"
+        )
+    return reasons
+
+
+def _usual_refusals(history: History, faults: Sequence[FaultSpan]) -> set[tuple[str, int] | None]:
+    """Returns the refusals that the system gave before the first fault, such as "sold out"."""
+    first_ns = min((fault.injected_at_ns for fault in faults), default=0)
+    early = takewhile(lambda op: op.time < first_ns, history)
+    return {_refusal(op) for op in early} - {None}
+
+
+def _refusal(op: Operation) -> tuple[str, int] | None:
+    """Returns the function and the status of an operation or probe that was refused because of the data's state."""
+    f, error = (op.value.get("f"), op.value.get("error")) if op.f == PROBE else (op.f, op.error)
+    if isinstance(error, Mapping) and error.get("type") == "refused" and error.get("status") in _CONFLICTS:
+        return f, error["status"]
+    return None
+
+
 def _attempts(history: History, answers: Answers, healed_ns: int) -> Iterator[_Attempt]:
     """Yields the operations and the probes after the heal, except for those whose client gave up early."""
     for at in answers.between(healed_ns, None):
@@ -140,10 +214,12 @@ def _attempts(history: History, answers: Answers, healed_ns: int) -> Iterator[_A
             continue
         done, invoked_ns = history[row], answers.invoked_ns[at]
         is_silent, after_s = is_silence(done.type, done.error), (invoked_ns - healed_ns) / 1e9
+        is_served, took_s = bool(answers.served[at]), (done.time - invoked_ns) / 1e9
         if not (is_silent and done.type is Type.INFO and done.time - invoked_ns < _PATIENCE_NS):
-            yield _Attempt(after_s, done.index, str(done.node), done.f, bool(answers.served[at]), is_silent, done.error)
+            yield _Attempt(after_s, done.index, str(done.node), done.f, is_served, is_silent, done.error, None, took_s)
     for op in markers(history, PROBE):
         f, error, after_s = str(op.value.get("f")), op.value.get("error"), (op.value.get("at_ns", 0) - healed_ns) / 1e9
         is_silent = is_silence(Type.INFO if op.value.get("type") == Type.INFO.label else Type.FAIL, error)
         key = str(op.value["key"]) if "key" in op.value else None
-        yield _Attempt(after_s, op.index, str(op.node), f, bool(op.value.get("served")), is_silent, error, key)
+        is_served, took_s = bool(op.value.get("served")), (op.time - op.value.get("at_ns", 0)) / 1e9
+        yield _Attempt(after_s, op.index, str(op.node), f, is_served, is_silent, error, key, took_s)

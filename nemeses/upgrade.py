@@ -20,6 +20,7 @@ from splitbrain.harness.contracts.nemesis import FaultImpact, TooFewNodes
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.versions import RERUN, HasUpgrade, Successor, SwitchesVersions
+from splitbrain.harness.judging._pass_rule.planned import REMAINING
 from splitbrain.harness.running.execution.faults.schedule import IN_ORDER
 from splitbrain.nemeses import down, graceful
 from splitbrain.nemeses.migrations import Migrations
@@ -64,6 +65,7 @@ class Upgrade:
         self._patience_s = options.duration(own, "patience", patience, min_s=0.1, max_s=60)
         self.faults_max: int | None = None
         self._upgraded: set[str] = set()
+        self._reached: set[str] = set()
         self._migrations: Migrations
         self._movable: Sequence[str] | None = None
         self._target: Target
@@ -115,6 +117,8 @@ class Upgrade:
             return Injection(resolved, {node: stopped})
         await _switching(cluster).switch(node, is_new=is_new)
         (self._upgraded.add if is_new else self._upgraded.remove)(node)
+        self._reached.add(node)
+        resolved[REMAINING] = [other for other in self._changing(cluster.nodes) if other not in self._reached]
         measured = {**stopped.measured, "version": labels[is_new], "upgraded_nodes": len(self._upgraded)}
         return Injection(resolved, {node: replace(stopped, status=Status.APPLIED, measured=measured, why="")})
 

@@ -8,9 +8,10 @@ concerned, and its value is one of these JSON objects:
     assertion   {"kind": "always", "message": "...", "hit": true, "condition": false, "location": "store.go:17",
                  "function": "Put", "details": "{...}", "program": "etcd"}
     sdk         {"type": "sdk", "language": "Go", "version": "0.9.0"}, or the type `unreadable` or `truncated`
-    commands    {"all": ["a", "b"], "load": ["a"], "final": ["b"]}: the target's test commands, and those of this run
-    requests    {"at_ms": [0, 100], "sent": [3, 5], "served": [3, 0]}: the requests that test commands sent to other
-                nodes, in short periods before the final checks
+    commands    {"all": ["a", "b"], "load": ["a"], "final": ["b"]}: the target's test commands, and those of this
+                run; `interchangeable` lists the commands of a template among which the seed picks
+    requests    {"at_ms": [0, 100], "sent": [3, 5], "served": [3, 0], "unconnected": [0, 2]}: the requests that test
+                commands sent to other nodes, in short periods before the final commands
     health      {"state": "unhealthy", "text": "it keeps exiting", "log": [...], "waited_s": 60.5}: a node after the
                 faults; the other states are `healthy` and `stopped`
     probe       {"f": "add", "at_ns": 9000000000, "served": false, "type": "info", "error": {...}}: an operation that

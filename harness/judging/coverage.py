@@ -1,10 +1,6 @@
-"""Coverage: a measure of whether a run's faults took effect, and whether the system served requests during the faults.
+"""Coverage: counts of the faults that took effect, and of the operations that the system served meanwhile.
 
-A run has tested nothing if no fault took effect or no request was answered during the faults. A pass would then be
-misleading. Coverage is therefore measured for each fault family, and a pass with insufficient coverage becomes
-`inconclusive`.
-
-Each kind of operation needs coverage too, since a store that answers no reads can never return a wrong value.
+`harness.judging._pass_rule.rule` decides whether the counts are enough for a pass.
 """
 
 from __future__ import annotations
@@ -19,10 +15,12 @@ from typing import Any
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status
 from splitbrain.harness.contracts.observations import COMMAND
 from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.judging._pass_rule import rule
+from splitbrain.harness.judging._pass_rule.planned import REMAINING, Planned
 from splitbrain.harness.judging.answers import Answers
 
 TRIED = 20
-"""If this many operations of one type are attempted and none succeeds, the run is inconclusive."""
+"""If this many operations of one kind are attempted and none succeeds, the cause is not bad luck."""
 
 _Requests = Sequence[tuple[int, int, int]]
 
@@ -36,10 +34,14 @@ class FamilyCoverage:
     lists the distinct reasons why faults were not applied.
 
     If a fault restarts nodes, the window is extended to the next fault of the family, because lost data shows only
-    after the restart. The same applies if no operation succeeded while a system's only server was paused.
+    after the restart. The same applies if no operation succeeded during faults of a node that no other can replace.
 
     A test command may last as long as the whole load, so it counts if it overlaps the window. If the requests of the
     commands were observed, `requests` has the numbers of those sent and served in the extended windows.
+    `unconnected` counts those of them that failed to connect.
+
+    `failed_commands` has the error of each operator command that ran and never succeeded. `remaining` lists the nodes
+    that a rolling series did not reach.
     """
 
     applied: int
@@ -49,6 +51,9 @@ class FamilyCoverage:
     ok_ops: int
     whys: tuple[str, ...] = ()
     requests: tuple[int, int] | None = None
+    unconnected: int = 0
+    failed_commands: Mapping[str, str] = field(default_factory=dict)
+    remaining: Sequence[str] = ()
 
     def to_json(self) -> dict[str, int]:
         return {
@@ -64,9 +69,13 @@ class FamilyCoverage:
 class Coverage:
     """The coverage of a run: counts of client operations, in total and during each kind of fault in the plan.
 
-    `vain` lists the kinds of operation that were tried often and never succeeded, each with its number of invocations.
+    `vain` lists the kinds of operation that never succeeded, each with its number of invocations.
     `errors` describes the most common error of each such kind. If no operation succeeded at all, `errors[None]`
-    describes the most common error overall.
+    describes the most common error overall. `vain_commands` says how each test command ended that never succeeded.
+
+    `requests` and `unconnected` are as in `FamilyCoverage`, for the whole load. `lapsed` maps each kind of work that
+    did not succeed again after a fault to that fault. `is_outage` is true if such work still failed after the
+    system's time to settle. `is_cut_short` is true if the run did not reach its end.
     """
 
     ops: int
@@ -75,6 +84,12 @@ class Coverage:
     families: Mapping[str, FamilyCoverage]
     vain: Mapping[str, int] = field(default_factory=dict)
     errors: Mapping[str | None, str] = field(default_factory=dict)
+    vain_commands: Mapping[str, str] = field(default_factory=dict)
+    requests: tuple[int, int] | None = None
+    unconnected: int = 0
+    lapsed: Mapping[str, str] = field(default_factory=dict)
+    is_outage: bool = False
+    is_cut_short: bool = False
 
     def missing(self, *, answered: bool = True) -> str:
         """Returns why the coverage is insufficient for a pass, or an empty string if the coverage is sufficient.
@@ -83,75 +98,94 @@ class Coverage:
         invocation during those faults is enough. Availability claims use the weaker rule, because they also judge
         requests that got no response.
         """
-        if not (self.ok_ops if answered else self.ops):
-            return self._nothing_ok() if self.ops else "no client operation was invoked"
-        vain = [
-            f"none of {count:,} {f} operations ended ok{self._error(f)}" for f, count in self.vain.items() if answered
-        ]
-        return "; ".join(filter(None, (*vain, *(_missing(name, one, answered) for name, one in self.families.items()))))
+        return "; ".join(gap.fact for gap in rule.gaps(self, needs_service=answered))
 
-    def _nothing_ok(self) -> str:
-        unknown = self.ops - self.failed_ops
-        return (
-            f"no client operation ended ok: of {self.ops:,}, {self.failed_ops:,} failed, {unknown:,} are indeterminate"
-            + self._error(None)
-        )
-
-    def _error(self, f: str | None) -> str:
-        return f"; {error}" if (error := self.errors.get(f)) else ""
+    def may_be_bad_luck(self, kind: str) -> bool:
+        """Returns whether a kind of operation that never succeeded was tried too rarely to suspect a defect."""
+        return self.vain[kind] < TRIED
 
     def to_json(self, *, answered: bool = True) -> dict[str, Any]:
         """Returns the `coverage` object of a claim in verdict.json."""
         why = self.missing(answered=answered)
         families = {name: one.to_json() for name, one in self.families.items()}
-        return {"complete": not why, "why": why, "ops": self.ops, "ok_ops": self.ok_ops, "families": families}
+        counts = {"ops": self.ops, "ok_ops": self.ok_ops, "families": families}
+        return {"complete": not why, "why": why, **counts} | ({"outage": True} if answered and self.is_outage else {})
 
 
 def coverage(
-    answers: Answers, spans: Sequence[FaultSpan], families: Collection[str], requests: _Requests = ()
+    answers: Answers,
+    spans: Sequence[FaultSpan],
+    families: Collection[str],
+    requests: _Requests = (),
+    planned: Planned | None = None,
+    unconnected: Sequence[tuple[int, int]] = (),
 ) -> Coverage:
     """Computes the coverage of a run for the kinds of fault in `families`. Other faults are ignored.
 
-    `requests` are those of the test commands (`harness.contracts.observations.command_requests`).
+    `requests` are those of the test commands (`harness.contracts.observations.command_requests`). `unconnected` has
+    the times and numbers of their failed connections.
     """
-    by_family = {family: [span for span in spans if span.family == family] for family in families}
-    ok_ops = answers.outcome.count(Type.OK)
+    planned = planned or Planned()
+    covered = {}
+    for family in families:
+        own = [span for span in spans if span.family == family]
+        first_ns = min((span.start_ns for span in own if span.applied), default=sys.maxsize)
+        covered[family] = replace(
+            _family(answers, own, planned),
+            requests=_requests_since(first_ns, requests),
+            unconnected=sum(count for at_ns, count in unconnected if at_ns >= first_ns),
+            failed_commands=_failed_commands(own),
+            remaining=() if planned.lists_faults else _remaining(own),
+        )
     return Coverage(
         len(answers),
-        ok_ops,
+        answers.outcome.count(Type.OK),
         answers.outcome.count(Type.FAIL),
-        {name: replace(_family(answers, own), requests=_requests(requests, own)) for name, own in by_family.items()},
+        covered,
         _never_served(answers),
+        requests=_requests_since(0, requests),
+        unconnected=sum(count for _, count in unconnected),
     )
 
 
-def _requests(requests: _Requests, spans: Sequence[FaultSpan]) -> tuple[int, int] | None:
-    """Counts the requests from each applied fault to the next fault of its family.
-
-    An application may rightly serve nothing while its only database is faulty, so the recovery counts too.
-    """
-    windows = [(span.start_ns, _next_start(span, spans)) for span in spans if span.applied]
-    inside = [one for one in requests if any(start_ns <= one[0] < end_ns for start_ns, end_ns in windows)]
-    return (sum(one[1] for one in inside), sum(one[2] for one in inside)) if requests else None
+def _requests_since(start_ns: int, requests: _Requests) -> tuple[int, int] | None:
+    """Returns the numbers of sent and served requests, or None if requests were not observed."""
+    if not requests:
+        return None
+    counts = [(sent, served) for at_ns, sent, served in requests if at_ns >= start_ns]
+    return sum(sent for sent, _ in counts), sum(served for _, served in counts)
 
 
 def _never_served(answers: Answers) -> dict[str, int]:
-    tried, served = Counter(answers.f), Counter(compress(answers.f, answers.served))
-    return {answers.fs[f]: count for f, count in tried.items() if count >= TRIED and not served[f]}
+    tried, served = Counter(answers.f), set(compress(answers.f, answers.served))
+    return {answers.fs[f]: count for f, count in tried.items() if f not in served and answers.fs[f] != COMMAND}
 
 
-def _family(answers: Answers, spans: Sequence[FaultSpan]) -> FamilyCoverage:
+def _failed_commands(spans: Sequence[FaultSpan]) -> dict[str, str]:
+    ran = [span for span in spans if span.has(Effect.OPERATES) and "command" in span.resolved]
+    succeeded = {span.resolved["command"] for span in ran if span.applied}
+    return {span.resolved["command"]: span.why for span in ran if span.resolved["command"] not in succeeded}
+
+
+def _remaining(spans: Sequence[FaultSpan]) -> Sequence[str]:
+    """Returns the nodes that a rolling series never reached."""
+    reported = [span.resolved[REMAINING] for span in spans if span.applied and REMAINING in span.resolved]
+    return reported[-1] if reported else ()
+
+
+def _family(answers: Answers, spans: Sequence[FaultSpan], planned: Planned) -> FamilyCoverage:
     found = _counted(answers, spans, [span.has(Effect.RESTARTS) for span in spans])
-    if found.ops and not found.ok_ops and any(sole := [_pauses_sole_server(answers, span) for span in spans]):
-        return _counted(answers, spans, sole)
-    return found
+    if found.ok_ops or not found.ops:
+        return found
+    may_stop_service = [span.has(Effect.RESTARTS) or _hits_sole_node(answers, span, planned) for span in spans]
+    return _counted(answers, spans, may_stop_service)
 
 
-def _pauses_sole_server(answers: Answers, span: FaultSpan) -> bool:
-    """Returns whether a fault pauses the only node that clients use, or the only node of a role."""
-    paused = list(span.nodes)
-    is_sole = len(paused) == 1 and (paused == answers.nodes or paused in span.resolved.get("roles", ()))
-    return span.has(Effect.PAUSES) and is_sole
+def _hits_sole_node(answers: Answers, span: FaultSpan, planned: Planned) -> bool:
+    """Returns whether a fault affects the only node of a role, or the only node that clients use."""
+    groups = [answers.nodes, *planned.roles, *span.resolved.get("roles", ())]
+    affected = {*span.nodes, *span.resolved.get("nodes", ())}
+    return any(len(group) == 1 and group[0] in affected for group in groups)
 
 
 def _counted(answers: Answers, spans: Sequence[FaultSpan], extended: Sequence[bool]) -> FamilyCoverage:
@@ -187,19 +221,3 @@ def _overlapping(answers: Answers, start_ns: int, end_ns: int) -> Sequence[int]:
 
 def _next_start(span: FaultSpan, spans: Sequence[FaultSpan]) -> int:
     return min((other.start_ns for other in spans if other.start_ns > span.start_ns), default=sys.maxsize)
-
-
-def _missing(family: str, one: FamilyCoverage, answered: bool) -> str:
-    if not one.applied:
-        tried = one.skipped + one.indeterminate
-        if not tried:
-            return f"no {family} was injected"
-        reasons = f" ({'; '.join(one.whys[:3])})" if one.whys else ""
-        return f"none of {tried} {family} faults is known to have been applied{reasons}"
-    if not one.ops:
-        return f"no client operation was invoked inside a {family} window"
-    if answered and not one.ok_ops:
-        return f"none of {one.ops} client operations invoked inside {family} windows ended ok before the window closed"
-    if answered and one.requests and not one.requests[1]:
-        return f"the system served none of the {one.requests[0]:,} requests of test commands since the first {family}"
-    return ""

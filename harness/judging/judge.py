@@ -1,8 +1,6 @@
 """Judging of claims against the recorded history of a run.
 
-- A recorded violation always fails the claim, whatever else went wrong.
-- A pass requires coverage: every fault family took effect at least once, and the system served requests meanwhile.
-  Otherwise the claim is `inconclusive`, with the reason.
+- `harness.judging._pass_rule.rule` turns a checker's result into the verdict.
 - A claim `{not: X}` passes if a violation of X is found. Otherwise it is inconclusive, and it never fails.
 - A checker that crashes causes an `error` only for its own claims.
 """
@@ -13,7 +11,7 @@ import json
 import time
 import traceback
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
@@ -21,15 +19,14 @@ from splitbrain.harness.contracts import options
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Checker, ReadsLogs, Result
 from splitbrain.harness.contracts.claims import Claim, Expectation
 from splitbrain.harness.contracts.errors import SplitbrainError, UnknownName, UsageError
-from splitbrain.harness.contracts.faults import spans
-from splitbrain.harness.contracts.observations import command_requests
+from splitbrain.harness.contracts.optional_attributes import OfChecker
 from splitbrain.harness.contracts.suggestions import did_you_mean
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import flows
-from splitbrain.harness.judging.answers import client_answers
-from splitbrain.harness.judging.common_errors import most_common_error
-from splitbrain.harness.judging.coverage import Coverage, coverage
+from splitbrain.harness.judging._pass_rule import measuring, rule
+from splitbrain.harness.judging._pass_rule.planned import Planned
+from splitbrain.harness.judging.coverage import Coverage
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -115,6 +112,7 @@ def judge(
     checkers: Lookup,
     budget: Budget,
     logs: Path | None = None,
+    planned: Planned | None = None,
 ) -> list[ClaimVerdict]:
     """Judges the claims against a history, in order.
 
@@ -125,34 +123,15 @@ def judge(
     made = [
         (_key(claim.expect, workload), claim, *_checker(claim.expect, workload, checkers, logs)) for claim in claims
     ]
-    scenes = {flow: _Scene.of(flows.select(history, flow), families) for flow in {flow for _, _, flow, _ in made}}
+    selected = {flow: flows.select(history, flow) for flow in {flow for _, _, flow, _ in made}}
+    tested = {flow: measuring.of_run(part, families, planned or Planned()) for flow, part in selected.items()}
     waiting = {key: (flow, checker) for key, _, flow, checker in made}
     deadline = time.monotonic() + budget.seconds
     checks: dict[str, _Check] = {}
     for place, (key, (flow, checker)) in enumerate(waiting.items(), 1):
         reserved = budget.seconds * min(0.5, RESERVED_SHARE * (len(waiting) - place))
-        checks[key] = _check(checker, scenes[flow].history, budget, deadline - time.monotonic() - reserved)
-    verdicts = []
-    for key, claim, flow, checker in made:
-        answered = not getattr(checker, "covered_by_invocations", False)
-        tested = scenes[flow].tested
-        missing = tested.missing(answered=answered)
-        verdicts.append(_verdict(claim, checks[key], missing, tested.to_json(answered=answered)))
-    return verdicts
-
-
-@dataclass(frozen=True, slots=True)
-class _Scene:
-    """The input for checking a claim: a history and its fault coverage. The history may be limited to one flow."""
-
-    history: History
-    tested: Coverage
-
-    @classmethod
-    def of(cls, history: History, families: Collection[str]) -> _Scene:
-        tested = coverage(client_answers(history), spans(history), families, command_requests(history))
-        unserved = [*tested.vain, *([] if tested.ok_ops else [None])]
-        return cls(history, replace(tested, errors={f: most_common_error(history, f) for f in unserved}))
+        checks[key] = _check(checker, selected[flow], budget, deadline - time.monotonic() - reserved)
+    return [_verdict(claim, checker, checks[key], tested[flow]) for key, claim, flow, checker in made]
 
 
 @dataclass(frozen=True, slots=True)
@@ -201,19 +180,18 @@ def _check(checker: Checker, history: History, budget: Budget, seconds: float) -
         return _Check(Result(Verdict.ERROR, "", why=why), traceback.format_exc())
 
 
-def _verdict(claim: Claim, check: _Check, missing: str, tested: Mapping[str, Any]) -> ClaimVerdict:
+def _verdict(claim: Claim, checker: Checker, check: _Check, tested: Coverage) -> ClaimVerdict:
     result = check.result
     verdict, why = result.verdict, result.why or _reason(result)
     if claim.expect.negated:
         verdict, why = _opposite(claim.expect.name, verdict, why)
-    if verdict is Verdict.PASS and missing:
-        verdict, why = Verdict.INCONCLUSIVE, f"too little was tested for a pass: {missing}"
-    elif verdict is Verdict.INCONCLUSIVE and missing and not tested["ok_ops"]:
-        why = f"{why}: {missing}"
+    needs_service = not (claim.expect.negated or OfChecker(checker).covered_by_invocations)
+    verdict, why = rule.decide(verdict, why, tested, needs_service=needs_service)
     if flow := claim.expect.options.get(flows.OPTION):
         why = f"{flow}: {why}"
+    covered = tested.to_json(answered=needs_service)
     return ClaimVerdict(
-        claim.id, claim.expect.to_json(), verdict, why, tested, result.anomalies, result.stats, check.traceback
+        claim.id, claim.expect.to_json(), verdict, why, covered, result.anomalies, result.stats, check.traceback
     )
 
 

@@ -152,7 +152,12 @@ def keep(outcome: Outcome) -> Outcome:
         folder.write_faults(outcome.faults)
         folder.write_verdict(outcome.to_json())
         plugins.load("reports", "html")(folder.path)
-    return replace(outcome, problem=_joined(outcome.problem, *map(outcome.experiment.confidential.hide, problems)))
+    if not problems:
+        return outcome
+    outcome = replace(outcome, problem=_joined(outcome.problem, *map(outcome.experiment.confidential.hide, problems)))
+    with explaining("the verdict was not saved", _log.debug):  # verdict.json must agree with the exit code
+        folder.write_verdict(outcome.to_json())
+    return outcome
 
 
 def needs_replay(outcome: Outcome) -> bool:

@@ -78,9 +78,11 @@ class Described:
         self.folder = None if fields.folder is None else Path(fields.folder)
         has_load = suite.has_load(fields, self._templates)
         has_client = "client" in fields.model_fields_set or (has_api and not has_load)
-        self.workloads: Sequence[str] = (*fields.client.served * has_client, *[WORKLOAD] * (has_load or not has_client))
+        self._has_load = has_load
+        self._claimed = (*fields.client.served * has_client, *[WORKLOAD] * (has_load or not has_client))
+        self.workloads: Sequence[str] = tuple(dict.fromkeys((*self._claimed, *[WORKLOAD] * bool(fields.test))))
         self.dropped_claims = fields.drop_claims
-        self.claims: Sequence[Claim] = _distinct(one for promise in self._promises() for one in self._claims(promise))
+        self.claims: Sequence[Claim] = self._all_claims()
         self.trials: Sequence[Trial] = [trial_of(one, self.workloads) for one in fields.trials]
         self.recovery_s = fields.recovery_time
         if fields.replica:  # only a target that has this attribute is `Replicated`
@@ -94,6 +96,11 @@ class Described:
         self._results = {name: HttpResults(name) for name in fields.client.served}
         self._workload = self.workloads[0]
         self.large_values = self.workloads
+
+    @property
+    def guesses_client(self) -> bool:
+        """Whether the load is the default HTTP API, because the file describes no client."""
+        return self._workload != WORKLOAD and "client" not in self._fields.model_fields_set
 
     def port_of(self, node: str) -> int | None:
         """Returns the port on which a node serves clients, if any."""
@@ -114,7 +121,7 @@ class Described:
             if (others := sorted({*self.ports_of(node)} - {self.port_of(node)}))
         ]
         unused = f"only final test commands run with the workload {self._workload}: the others need --workload commands"
-        return notes[:1] + [unused] * (WORKLOAD in self.workloads)
+        return notes[:1] + [unused] * self._has_load
 
     def peers_of(self, node: str) -> Peers:
         """Returns the format of a node's `{peers}` and `{nodes}`."""
@@ -170,6 +177,9 @@ class Described:
     def meet(self, workload: Workload) -> None:
         """Raises `Unsupported` if the workload deletes keys but the target file has no delete request."""
         self._workload = workload.name
+        if workload.name not in self._claimed:  # final commands alone are a workload only on request
+            self._claimed = (*self._claimed, workload.name)
+            self.claims = self._all_claims()
         requests = self._fields.client.http
         if requests and isinstance(workload, Register) and workload.deletes and DELETE not in requests[workload.name]:
             raise Unsupported(
@@ -236,6 +246,9 @@ class Described:
         address = cluster.address if isinstance(cluster, StartsClients) else str
         return [node.name for node in system.nodes if not found.isdisjoint((*node.names, address(node.name)))]
 
+    def _all_claims(self) -> Sequence[Claim]:
+        return _distinct(claim for promise in self._promises() for claim in self._claims(promise))
+
     def _promises(self) -> Sequence[Promise]:
         """Returns the entries of the target file's `claims` list.
 
@@ -244,7 +257,7 @@ class Described:
         """
         usual = {name: plugins.load("workloads", name).expectations[0] for name in self.workloads if name != WORKLOAD}
         promises = self._fields.claims or [Promise(expect=expect, workload=name) for name, expect in usual.items()]
-        return [*promises, *suite.promises(self._fields)] if WORKLOAD in self.workloads else promises
+        return [*promises, *suite.promises(self._fields)] if WORKLOAD in self._claimed else promises
 
     def _claims(self, promise: Promise) -> list[Claim]:
         """Converts one entry of the target file's `claims` list to `Claim` objects.
@@ -253,7 +266,7 @@ class Described:
         """
         name = plugins.spelled("checkers", Expectation.parse(promise.expect).name)
         able = [
-            one for one in self.workloads if name in (*plugins.load("workloads", one).expectations, NO_CRASH, HEALTHY)
+            one for one in self._claimed if name in (*plugins.load("workloads", one).expectations, NO_CRASH, HEALTHY)
         ]
         described = {name: installed_description(name) for name in plugins.names("nemeses")}
         faults = [name for name, one in described.items() if one.claimed_by_default and not one.on_request]

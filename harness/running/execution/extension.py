@@ -11,20 +11,20 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from itertools import compress
 
-from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.generators import time_limit
 from splitbrain.harness.contracts.generators.context import Context
 from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Pending, node
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
+from splitbrain.harness.judging._pass_rule import measuring
+from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.answers import client_answers
-from splitbrain.harness.judging.coverage import coverage
 
 CHECKS = 20
 """The maximum number of coverage checks while the load phase is extended. Each check reads the whole history."""
 
 
-def has_coverage(history: History, families: Collection[str], keys: int = 0) -> bool:
+def has_coverage(history: History, families: Collection[str], keys: int = 0, planned: Planned | None = None) -> bool:
     """Returns whether the history so far has enough coverage for the run to pass.
 
     Writes must also have succeeded on at least `keys` different keys.
@@ -32,7 +32,7 @@ def has_coverage(history: History, families: Collection[str], keys: int = 0) -> 
     answers = client_answers(history)
     served = compress(zip(answers.key, answers.f, strict=True), answers.served)
     written = {key for key, f in served if answers.fs[f] != "read"}
-    return len(written) >= keys and not coverage(answers, spans(history), families).missing()
+    return len(written) >= keys and not measuring.of_load(history, answers, families, planned or Planned()).missing()
 
 
 def extended(

@@ -11,6 +11,7 @@ from splitbrain.harness.contracts.cluster import Cluster, ReportsExits, RunsComm
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.observations import HEALTH
 from splitbrain.harness.contracts.system import Command, Exit, HealthCheck, SystemNode
+from splitbrain.harness.judging._crash_loops import steady_at_ns
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.execution.log_excerpt import excerpt
 
@@ -22,12 +23,17 @@ _PAUSE_S, _PAUSE_S_MAX = 0.5, 5.0
 _STEADY_S = 1.0
 _CONNECT_S = 2.0
 
+_LOOP_EXITS = 3
+"""The number of further exits after which `no-crash` is certain to see a crash loop."""
+
 
 class HealthObserver:
     """Checks the health of `nodes`. `ports` has a port for some nodes without a health check.
 
     A node is healthy if its health check succeeds. A node without one must keep running for a second, and must accept
-    connections on its port if it ever did. `has_watchdog` is true if every node that stops is started again.
+    connections on its port if it ever did. A node that has crashed must also outlive its previous life.
+    `has_watchdog` is true if every node that stops is started again. The nodes in `restarting` are only watched until
+    they run steadily, so that `no-crash` sees a crash loop.
     """
 
     def __init__(
@@ -38,8 +44,12 @@ class HealthObserver:
         journal: Journal,
         *,
         has_watchdog: bool,
+        restarting: Sequence[SystemNode] = (),
     ) -> None:
         self.nodes = nodes
+        self.has_work = bool(nodes or restarting)
+        self._restarting = restarting
+        self._began_ns = cluster.now()
         self._cluster = cluster
         self._ports = {node.name: ports[node.name] for node in nodes if node.name in ports and not node.health}
         self._journal = journal
@@ -56,7 +66,26 @@ class HealthObserver:
 
     async def check(self) -> None:
         """Waits until each node is healthy or its time is up, and records the results."""
-        await asyncio.gather(*map(self._await, self.nodes))
+        await asyncio.gather(*map(self._await, self.nodes), *map(self._watch, self._restarting))
+
+    async def _watch(self, node: SystemNode) -> None:
+        """Waits until a node runs steadily, or has exited often enough to show a crash loop."""
+        for _ in range(_LOOP_EXITS):
+            if await self._outlives_crashes(node.name):
+                return
+
+    async def _outlives_crashes(self, node: str) -> bool:
+        """Waits until a node has outlived its previous life. Returns false as soon as it crashes again."""
+        if not (crashes := await self._crashes_ns(node)):
+            return True
+        while self._cluster.now() < steady_at_ns(crashes, self._began_ns):
+            await asyncio.sleep(_PAUSE_S)
+            if await self._crashes_ns(node) != crashes:
+                return False
+        return True
+
+    async def _crashes_ns(self, node: str) -> list[int]:
+        return [ended.at_ns for ended in await self._exits(node) if ended.status != 0 and ended.at_ns > self._began_ns]
 
     async def _await(self, node: SystemNode) -> None:
         now = asyncio.get_running_loop().time
@@ -66,6 +95,8 @@ class HealthObserver:
             if not await self._is_alive(node.name) and exits and node.finishes(exits[-1].status):
                 return
             problem, output = await self._problem(node, exits)
+            if not problem and not await self._outlives_crashes(node.name):
+                problem, output = "it keeps exiting", (await self._exits(node.name))[-1].log
             is_stopped = bool(problem) and await self._stays_stopped(node)
             if not problem or is_stopped or now() - began_s >= _limit_s(node):
                 break

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from functools import partial
 
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
 from splitbrain.harness.contracts.command_suite import (
     WORKLOAD,
     CommandSuite,
-    CountsRequests,
     HasCommandSuite,
     ReadsSdkOutput,
 )
@@ -19,8 +19,10 @@ from splitbrain.harness.contracts.observations import COMMANDS, HEALTHY, REQUEST
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.system import SystemNode
 from splitbrain.harness.contracts.target import optional
+from splitbrain.harness.running.execution._guessed_client import UntilRejected, is_guessed
 from splitbrain.harness.running.execution.after_load import AfterLoad
 from splitbrain.harness.running.execution.background import Spawn
+from splitbrain.harness.running.execution.commands import _requests
 from splitbrain.harness.running.execution.commands.generators import Suspendable, Until
 from splitbrain.harness.running.execution.commands.launcher import Launcher
 from splitbrain.harness.running.execution.commands.runner import Runner
@@ -38,6 +40,9 @@ FINAL_COMMANDS = "final-commands"
 
 _FOREVER_S = 1e9
 
+_CONFIRMING_S = 15.0
+"""The least time for which a command is repeated after the faults; about as long as the probes of a workload take."""
+
 
 class SelfChecks:
     """Watches process exits and assertions during one run, and runs the target's test commands.
@@ -52,16 +57,25 @@ class SelfChecks:
         self._journal = journal
         self._network: object = cluster.network
         self._spawn = spawn
+        self._has_faults = bool(experiment.nemeses)
         target = experiment.target
         self._suite = target.command_suite(plan.node_names) if isinstance(target, HasCommandSuite) else CommandSuite()
         self._is_workload = plan.workload.name == WORKLOAD
+        self._is_client_guessed = is_guessed(target)
         self._awaits_setup = self._is_workload and self._suite.awaits_setup
         self.exits = ExitObserver(cluster, experiment.system, journal, epoch_ns, self._awaits_setup)
         self._sdk: SdkObserver | None = None
         if isinstance(cluster, ReadsSdkOutput):
             self._sdk = SdkObserver(cluster, journal, expects_messages=self._is_workload)
         watched = _must_be_healthy(experiment)
-        self._health = HealthObserver(cluster, watched, self._suite.ports, journal, has_watchdog=plan.watchdog)
+        self._health = HealthObserver(
+            cluster,
+            watched,
+            self._suite.ports,
+            journal,
+            has_watchdog=plan.watchdog,
+            restarting=[node for node in _restarting(experiment) if node not in watched],
+        )
         random = experiment.load_streams.stream("commands")
         self._selection = select(self._suite.commands, random, is_workload=self._is_workload)
         self._runner: Runner | None = None
@@ -109,7 +123,7 @@ class SelfChecks:
         """
         runner = self._runner
         if runner is None or not self._is_workload:
-            return load
+            return UntilRejected(load) if self._is_client_guessed else load
         heal = concat(AfterLoad(injectors, [WATCHDOG], healing(injectors)), synchronize(None))
         faults = Suspendable(load, heal, self._sdk.quiet_requests if self._sdk else ())
         extend_s = self._plan.extend if self._selection.repeated or self._selection.anytime else 0
@@ -117,7 +131,7 @@ class SelfChecks:
 
     def final(self, thread: str) -> list[Generator]:
         """Returns the phases that run the final commands and health checks. `thread` is the harness's thread."""
-        if self._runner is None and not self._health.nodes:
+        if self._runner is None and not self._health.has_work:
             return []
         finished = Until(lambda: self._finishing is not None and self._finishing.done(), sleep(_FOREVER_S))
         return [nemesis(thread, Operation(FINAL_COMMANDS)), finished]
@@ -136,25 +150,25 @@ class SelfChecks:
             self._runner.start_load(self._plan.time)
         elif op.value == "heal":
             self._runner.end_load()
-        elif op.value == "final" and self._is_workload and isinstance(self._network, CountsRequests):
-            self._record_requests(await self._network.requests())
-
-    def _record_requests(self, periods: Sequence[tuple[str, int, int, int]]) -> None:
-        nodes, now_ns = {node for one in self._selection.load for node in one.nodes}, self._journal.now()
-        rows = sorted(((now_ns - age_ns) // 1_000_000, *counts) for node, age_ns, *counts in periods if node in nodes)
-        if rows := [row for row in rows if row[0] >= 0]:
-            self._journal.mark(
-                REQUESTS, dict(zip(("at_ms", "sent", "served"), map(list, zip(*rows, strict=True)), strict=True))
-            )
 
     async def _finish(self) -> None:
-        health = self._spawn(self._health.check()) if self._health.nodes else None
+        health = self._spawn(self._health.check()) if self._health.has_work else None
         if health is not None and self._plan.recovery:  # the final commands wait until the services have settled
             await asyncio.wait([health], timeout=max(self._plan.recovery - self._plan.settle, 0))
         if self._runner is not None:
-            await self._runner.finish()
+            await self._finish_commands(self._runner)
         if health is not None:
             await asyncio.wait([health])
+
+    async def _finish_commands(self, runner: Runner) -> None:
+        await runner.drain()
+        senders = {node for command in self._selection.load for node in command.nodes}
+        if self._has_faults:
+            patience_s = max(self._plan.recovery - self._plan.settle, _CONFIRMING_S)
+            await runner.confirm(patience_s, partial(_requests.all_failed, self._network, senders))
+        if requests := await _requests.observed(self._network, senders, self._journal.now()):
+            self._journal.mark(REQUESTS, requests)
+        await runner.finish()
 
     async def _wait_for_setup(self) -> None:
         if not self._awaits_setup or self._sdk is None:
@@ -173,6 +187,9 @@ class SelfChecks:
             "final": [*([selection.ending] if selection.ending else []), *selection.checks],
         }
         value = {group: [one.name for one in commands] for group, commands in groups.items()}
+        picked = [*selection.repeated, *selection.anytime, selection.ending, selection.fallback]
+        if interchangeable := [command.name for command in picked if command and command.template]:
+            value["interchangeable"] = interchangeable
         self._journal.mark(COMMANDS, value | ({"fallback": selection.fallback.name} if selection.fallback else {}))
 
     async def _watch_exits(self) -> None:
@@ -188,6 +205,12 @@ def _must_be_healthy(experiment: Experiment) -> list[SystemNode]:
         return lasting
     is_default = experiment.nemeses and HEALTHY not in optional(experiment.target, "dropped_claims")
     return [node for node in lasting if node.container and is_default]
+
+
+def _restarting(experiment: Experiment) -> list[SystemNode]:
+    """Returns the nodes that a fault may leave in a crash loop."""
+    nodes = experiment.system.nodes if experiment.nemeses else ()
+    return [node for node in nodes if node.restart.when != "no" and not node.one_shot]
 
 
 async def _watch_sdk(observer: SdkObserver) -> None:

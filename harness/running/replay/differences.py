@@ -59,10 +59,16 @@ def explain(run: RunFolder, replay: RunFolder) -> Difference | None:
     """Compares the histories of two runs. Returns None if they are identical."""
     pairs = enumerate(zip_longest(_events(run), _events(replay)))
     first = next(((index, one, other) for index, (one, other) in pairs if one != other), None)
-    if first is None:
+    if first is None or _only_adds_probes(*first[1:]):
         return None
     found = causes(run, replay)
     return Difference(*first, found, [] if found else list(_circumstances(run, replay)))
+
+
+def _only_adds_probes(recorded: str | None, replayed: str | None) -> bool:
+    """Returns whether a replay goes on to probe the system where the run of an earlier release had reached its end."""
+    then, now = json.loads(recorded or "{}"), json.loads(replayed or "{}")
+    return (then.get("f"), then.get("value"), now.get("f")) == ("phase", "end", "probes")
 
 
 def _events(run: RunFolder) -> Iterator[str]:

@@ -36,6 +36,7 @@ from splitbrain.harness.contracts.observations import (
     NO_CRASH,
     NO_RECOVERY,
     PROBE,
+    PROBE_TIMEOUT_S,
     SDK,
     WORKS_AGAIN,
 )
@@ -44,6 +45,7 @@ from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.start_errors import failed_starts
+from splitbrain.harness.running.execution import _guessed_client, probes
 from splitbrain.harness.running.planning.experiment import Experiment
 
 _SUBJECTS = {
@@ -62,6 +64,10 @@ def judge(experiment: Experiment, history: History, logs: Path) -> tuple[list[Cl
     defaults = _defaults(experiment, history)
     verdicts = replace(experiment, claims=[*experiment.claims, *defaults]).judge(history, logs)
     target = experiment.target
+    if advice := _guessed_client.advice(target, history):
+        verdicts = [
+            replace(verdict, why=advice) if verdict.verdict is Verdict.INCONCLUSIVE else verdict for verdict in verdicts
+        ]
     caveats = target.caveats(experiment.plan.node_names) if isinstance(target, HasCaveats) else []
     if not experiment.plan.expect:
         return verdicts, caveats
@@ -90,6 +96,8 @@ def _stayed_down(anomaly: Anomaly) -> bool:
 def _defaults(experiment: Experiment, history: History) -> list[Claim]:
     plan, target = experiment.plan, experiment.target
     recorded = {_SUBJECTS[op.f] for op in nemesis_ops(history) if op.f in _SUBJECTS}
+    if not probes.bound_s(experiment):  # the probes only supplied evidence for the other claims
+        recorded.discard(WORKS_AGAIN)
     if any(failed_starts(history, spans(history))):
         recorded.add(NO_CRASH)
     if recorded and "load" not in phases(history):  # the harness has reported that the system never started
@@ -97,16 +105,16 @@ def _defaults(experiment: Experiment, history: History) -> list[Claim]:
     claims = experiment.claims if plan.expect else [one for one in target.claims if one.workload == plan.workload.name]
     recorded -= {*optional(target, "dropped_claims"), *(claim.expect.name for claim in claims)}
     return [
-        Claim.of(name, _expectation(name, experiment), workload=plan.workload.name, nemeses=plan.families)
+        Claim.of(name, _expectation(name, experiment, history), workload=plan.workload.name, nemeses=plan.families)
         for name in DEFAULT_CLAIMS
         if name in recorded
     ]
 
 
-def _expectation(name: str, experiment: Experiment) -> Any:
+def _expectation(name: str, experiment: Experiment, history: History) -> Any:
     options: dict[str, Any] = {"allow_stopped": True} if name == HEALTHY else {}
     if name == WORKS_AGAIN:
-        options["within"] = format_duration(experiment.plan.recovery)
+        options["within"] = format_duration(_recovery_bound_s(experiment, history))
     if name in (NO_CRASH, HEALTHY, WORKS_AGAIN):
         tolerated = _tolerated(experiment.target)
         tolerated |= {family for family in experiment.plan.families if covers(tolerated, family)}
@@ -115,6 +123,15 @@ def _expectation(name: str, experiment: Experiment) -> Any:
     if name == NO_CRASH and (expected := optional(experiment.target, "expected_exits")):
         options["expected"] = list(expected)
     return {name: options} if options else name
+
+
+def _recovery_bound_s(experiment: Experiment, history: History) -> float:
+    """Returns the plan's `recovery`, plus the time for a probe if the wait for the final reads has used it up."""
+    plan, marks = experiment.plan, phases(history)
+    if "final" not in marks or plan.settle >= plan.recovery:
+        return plan.recovery
+    waited_s = (marks["final"].time - marks["settle"].time) / 1e9
+    return plan.recovery + PROBE_TIMEOUT_S if waited_s >= plan.recovery - PROBE_TIMEOUT_S else plan.recovery
 
 
 def _tolerated(target: Target) -> set[str]:

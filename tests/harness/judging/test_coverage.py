@@ -88,11 +88,9 @@ def test_a_kind_of_operation_that_was_tried_often_and_never_succeeded_is_missing
     assert covered(script.op(99, f="read"), []).missing() == ""
 
 
-def test_a_kind_that_was_tried_a_few_times_may_have_had_bad_luck() -> None:
-    script = Script().op(1, f="write", value=1)
-    for at in range(TRIED - 1):
-        script.op(at, f="read", type=FAIL)
-    assert covered(script, []).missing() == ""
+def test_a_kind_that_was_tried_once_must_succeed_too() -> None:
+    script = Script().op(1).op(2, f="write", value=1, type=INFO)
+    assert covered(script, []).missing() == "none of 1 write operations ended ok"
 
 
 def test_operations_after_a_fault_that_stops_nodes_count_until_the_next_one() -> None:

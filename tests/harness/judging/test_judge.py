@@ -105,11 +105,12 @@ def test_a_pass_without_coverage_is_inconclusive_with_the_reason() -> None:
     one = verdict("holds", UNTESTED)
     assert one.verdict is Verdict.INCONCLUSIVE
     assert one.why == (
-        "too little was tested for a pass: none of 1 kill faults is known to have been applied (n1: not running)"
+        "too little was tested for a pass: none of 1 kill faults is known to have been applied (n1: not running). "
+        "To change that, raise --time, or aim the faults at nodes that they can affect"
     )
     assert not one.coverage["complete"]
-    assert verdict("holds", TESTED, ["kill", "clock"]).why.endswith("no clock was injected")
-    assert verdict("holds", Script().op(1, type=FAIL), []).why.endswith(": of 1, 1 failed, 0 are indeterminate")
+    assert "no clock was injected. " in verdict("holds", TESTED, ["kill", "clock"]).why
+    assert ": of 1, 1 failed, 0 are indeterminate. " in verdict("holds", Script().op(1, type=FAIL), []).why
     assert verdict("holds", Script().op(1), []).verdict is Verdict.PASS
 
 

@@ -31,7 +31,7 @@ def why(*answers: tuple[str, Any]) -> str:
 
 def test_the_most_common_error_is_named_with_its_count() -> None:
     refused = [("read", {"type": "refused", "message": f"port {port}"}) for port in (1, 2, 2)]
-    assert why(*[("read", "busy")] * 2, *refused).endswith("the most common error (3 times) is like refused: port 2")
+    assert "the most common error (3 times) is like refused: port 2. " in why(*[("read", "busy")] * 2, *refused)
 
 
 def test_so_is_that_of_one_kind_of_operation_that_never_succeeds() -> None:

@@ -118,7 +118,8 @@ def test_repeated_failovers_do_not_block_other_faults_during_the_extension(tmp_p
 def test_a_rotation_that_leaves_no_time_to_serve_ends_when_the_extension_begins(tmp_path: Path) -> None:
     target = {"name": "quorum", "n": 3, "r": 3, "w": 3}
     rotation = {"name": "kill", "when": "rotation", "interval": "300ms"}
-    outcome = run(tmp_path, target=target, nemeses=[rotation], time="2s", extend="20s", seed=2)
+    workload = {"name": "read-write", "rate": 30, "keys": 2}  # the store has no compare-and-set
+    outcome = run(tmp_path, target=target, workload=workload, nemeses=[rotation], time="2s", extend="20s", seed=2)
     assert not writes(outcome, outcome.faults[0]["end_ns"], 2 * 10**9)
     assert outcome.verdict is Verdict.PASS and 2 < load_s(outcome) < 10
     assert len({fault["id"] for fault in outcome.faults}) == len(outcome.faults)

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.client import Failed
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.observations import PROBE, markers
@@ -176,3 +177,50 @@ def test_a_plan_skips_claims_by_their_ids() -> None:
     assert [one.id for one in resolve(plan(skip=[first])).claims] == others
     with pytest.raises(UsageError, match="skip: crdt has no claim 'nothing'"):
         resolve(plan(skip=["nothing"]))
+
+
+@pytest.mark.parametrize("settle", [0, 5, 30])
+@pytest.mark.parametrize(("for_s", "passes"), [(0.5, True), (10, False)])
+def test_work_must_resume_within_the_bound_whatever_the_time_to_settle(
+    tmp_path: Path, settle: float, for_s: float, passes: bool
+) -> None:
+    fields = {"nemeses": [{"name": "kill", "targets": "all"}], "fault_times": {"kill-1": {"at": 1, "lasts": 5}}}
+    expect = [{"works-again": {"within": "2s"}}]
+    outcome = run(tmp_path, "refuses", for_s, recovery=0, settle=settle, expect=expect, **fields)
+    assert claim(outcome, "works-again").verdict is (Verdict.PASS if passes else Verdict.FAIL)
+
+
+@pytest.mark.parametrize(("for_s", "verdict"), [(3, Verdict.PASS), (3600, Verdict.INCONCLUSIVE)])
+def test_without_the_setting_writes_are_still_tried_again(tmp_path: Path, for_s: float, verdict: Verdict) -> None:
+    outcome = run(tmp_path, "refuses", for_s, recovery=0, nemeses=[{"name": "kill", "targets": "all"}])
+    assert [(checked.id, checked.verdict) for checked in outcome.claims] == [("kept", verdict)]
+    assert ("no add succeeded after kill-1" in outcome.claims[0].why) is (verdict is Verdict.INCONCLUSIVE)
+
+
+class Terse:
+    """A client whose refusals do not say what the store holds, as with an HTTP status alone."""
+
+    def __init__(self, client: Any) -> None:
+        self._client = client
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._client, name)
+
+    async def invoke(self, op: Operation) -> Any:
+        try:
+            return await self._client.invoke(op)
+        except Failed:
+            raise Failed("no") from None
+
+
+@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("workload", [{"name": "register", "mix": {"read": 2, "write": 1, "cas": 3}}, {"name": "lock"}])
+def test_probes_succeed_on_a_healthy_store_under_contention(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, workload: dict[str, Any], seed: int
+) -> None:
+    make = Toy.client
+    monkeypatch.setattr(Toy, "client", lambda *arguments: Terse(make(*arguments)))
+    fields = {"target": "raft", "nodes": 3, "concurrency": 48, "workload": workload | {"keys": 2}}
+    outcome = attempt(resolve(plan(**fields, seed=seed)), RunFolder.create(tmp_path, "raft", 1))
+    assert claim(outcome, "works-again").verdict is Verdict.PASS, claim(outcome, "works-again").why
+    assert outcome.history and sum(not op.value["served"] for op in markers(outcome.history, PROBE)) < 8

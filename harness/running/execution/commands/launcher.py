@@ -32,6 +32,7 @@ class Launcher:
         self._idle: list[int] = []
         self._processes = 0
         self.was_killed = False
+        self.last_outcome: Type | None = None
 
     async def run(self, one: SuiteCommand, node: str, env: Mapping[str, str]) -> None:
         """Executes a command with additional environment variables. Cancelling the call kills the command."""
@@ -51,6 +52,7 @@ class Launcher:
             self.was_killed |= finished.killed or finished.timed_out
             type, error = self._outcome(one, finished)
         self._journal.complete(invocation, type, error)
+        self.last_outcome = type
         if type is not Type.INFO:  # an indeterminate operation ends its process
             self._idle.append(process)
 

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from random import Random
 
 from splitbrain.harness.contracts.command_suite import SuiteCommand
+from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.commands.launcher import Launcher
 from splitbrain.harness.running.execution.commands.selection import Commands, Selection
@@ -14,9 +16,12 @@ from splitbrain.harness.running.execution.commands.selection import Commands, Se
 LOAD_S = "SPLITBRAIN_LOAD_S"
 """The environment variable that gives a test command the remaining time of the load phase, in whole seconds."""
 
+_CONFIRMING_PAUSE_S = 1.0
+"""The first pause between attempts of a command after the faults. Each pause is twice as long as the one before."""
+
 
 class Runner:
-    """A scheduler of test commands. Call `first`, `start_load`, `end_load` and `finish`, in that order.
+    """A scheduler of test commands. Call `first`, `start_load`, `end_load`, `drain`, `confirm` and `finish`, in order.
 
     At most `rate` repeated commands start per second on average, and at most `concurrency` of them run in parallel.
     `timeout_s` is the timeout of the `CommandSuite`.
@@ -68,15 +73,47 @@ class Runner:
         for task in self._loops:
             task.cancel()
 
-    async def finish(self) -> None:
-        """Waits for the running commands to end, or kills them. Then runs the final commands."""
+    async def drain(self) -> None:
+        """Waits for the running commands to end, or kills them."""
         ending = self._selection.ending
         if self._running and not (ending and ending.kind == "eventually"):
             await asyncio.wait(self._running, timeout=self._timeout_s)
+        await self._kill_running()
+
+    async def confirm(self, patience_s: float, is_unserved: Callable[[float], Awaitable[bool]]) -> None:
+        """Runs each repeated command again, to show that the system works after the faults.
+
+        A command is repeated for up to `patience_s` while it is indeterminate, or while `is_unserved` is true for the
+        seconds that it took. The ending of a template makes all that needless, and otherwise one command stands for it.
+        """
+        selection, now = self._selection, asyncio.get_running_loop().time
+        commands = [] if selection.ending else [*selection.repeated, *selection.anytime]
+        deadline_s, pause_s = now() + patience_s, _CONFIRMING_PAUSE_S
+        with suppress(TimeoutError):
+            async with asyncio.timeout(patience_s + self._timeout_s):
+                for command in commands[:1] if commands and commands[0].template else commands:
+                    while await self._is_unconfirmed(command, is_unserved) and now() < deadline_s:
+                        await asyncio.sleep(min(pause_s, deadline_s - now()))
+                        pause_s *= 2
+        await self._kill_running()
+
+    async def _is_unconfirmed(self, command: SuiteCommand, is_unserved: Callable[[float], Awaitable[bool]]) -> bool:
+        now = asyncio.get_running_loop().time
+        began_s = now()
+        await self._start(command)
+        outcome = self._launcher.last_outcome
+        return outcome is Type.INFO or (outcome is Type.OK and await is_unserved(now() - began_s))
+
+    async def _kill_running(self) -> None:
         for task in self._running:
             task.cancel()
         if self._running:
             await asyncio.wait(self._running)
+
+    async def finish(self) -> None:
+        """Waits for the running commands to end, or kills them. Then runs the final commands."""
+        await self.drain()
+        ending = self._selection.ending
         if ending and ending.kind == "finally" and self._launcher.was_killed:
             ending = self._selection.fallback
         with suppress(TimeoutError):

@@ -1,0 +1,51 @@
+"""Measures everything in a history that the rule for a pass asks about."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from splitbrain.harness.contracts.faults import phases, spans
+from splitbrain.harness.contracts.observations import REQUESTS, command_requests, markers
+from splitbrain.harness.judging._pass_rule import outcomes
+from splitbrain.harness.judging._pass_rule.planned import Planned
+from splitbrain.harness.judging.answers import Answers, client_answers
+from splitbrain.harness.judging.common_errors import most_common_error
+from splitbrain.harness.judging.coverage import Coverage, coverage
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+
+def of_load(history: History, answers: Answers, families: Collection[str], planned: Planned) -> Coverage:
+    """Returns the evidence that only the load can supply. The load may still be running."""
+    return coverage(answers, spans(history), families, command_requests(history), planned, _unconnected(history))
+
+
+def of_run(history: History, families: Collection[str], planned: Planned) -> Coverage:
+    """Returns all evidence of a run."""
+    answers = client_answers(history)
+    tested = of_load(history, answers, families, planned)
+    operations = outcomes.of_operations(history, answers)
+    latest = operations | outcomes.of_commands(history)
+    lapsed = outcomes.lapsed(latest, spans(history))
+    marks = phases(history)
+    unserved = [*tested.vain, *(lapsed.keys() & operations.keys()), *([] if tested.ok_ops else [None])]
+    return replace(
+        tested,
+        errors={kind: most_common_error(history, kind) for kind in unserved},
+        vain_commands=outcomes.vain_commands(history),
+        lapsed=lapsed,
+        is_outage="final" in marks and any(latest[kind].tried_ns >= marks["final"].time for kind in lapsed),
+        is_cut_short=planned.marks_end and "load" in marks and "end" not in marks,
+    )
+
+
+def _unconnected(history: History) -> list[tuple[int, int]]:
+    """Returns the time and the number of the connection attempts of test commands that failed, for each period."""
+    return [
+        (at_ms * 1_000_000, count)
+        for op in markers(history, REQUESTS)
+        for at_ms, count in zip(op.value.get("at_ms", ()), op.value.get("unconnected", ()), strict=False)
+    ]

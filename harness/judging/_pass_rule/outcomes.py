@@ -1,0 +1,132 @@
+"""When each kind of work was last tried, and when it last succeeded.
+
+A kind is a function of the workload, such as `write`, a test command, or the requests that test commands send.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import compress
+from typing import TYPE_CHECKING, Any
+
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, phases, spans
+from splitbrain.harness.contracts.observations import COMMAND, COMMANDS, PROBE, command_requests, commands, markers
+from splitbrain.harness.contracts.operation import Operation, Type
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+    from splitbrain.harness.judging.answers import Answers
+
+_NEVER = -1
+
+
+@dataclass(slots=True)
+class Latest:
+    """The invocation times of the last attempt and of the last success."""
+
+    tried_ns: int = _NEVER
+    served_ns: int = _NEVER
+
+    def add(self, invoked_ns: int, is_served: bool) -> None:
+        self.tried_ns = max(self.tried_ns, invoked_ns)
+        if is_served:
+            self.served_ns = max(self.served_ns, invoked_ns)
+
+
+def of_operations(history: History, answers: Answers) -> dict[str, Latest]:
+    """Returns the latest outcomes of each function of the workload.
+
+    Probes count too, but cannot stand in for final reads that failed, because no checker sees what a probe has read.
+    """
+    tried = dict(zip(answers.f, answers.invoked_ns, strict=True))
+    served = dict(compress(zip(answers.f, answers.invoked_ns, strict=True), answers.served))
+    found = {answers.fs[f]: Latest(tried_ns, served.get(f, _NEVER)) for f, tried_ns in tried.items()}
+    found.pop(COMMAND, None)
+    probed = _outside_final_reads(history, found)
+    for probe in markers(history, PROBE):
+        if latest := probed.get(str(probe.value.get("f"))):
+            latest.add(probe.value.get("at_ns", probe.time), bool(probe.value.get("served")))
+    return found
+
+
+def unconfirmed(history: History, answers: Answers) -> set[str]:
+    """Returns the functions that once worked, and for which only a probe can show that they outlasted the faults."""
+    last_ns = max((fault.end_ns for fault in _survivable(spans(history))), default=_NEVER)
+    latest = _outside_final_reads(history, of_operations(history, answers))
+    return {f for f, last in latest.items() if _NEVER < last.served_ns < last_ns}
+
+
+def _outside_final_reads(history: History, latest: Mapping[str, Latest]) -> Mapping[str, Latest]:
+    final = phases(history).get("final")
+    return {f: last for f, last in latest.items() if final is None or last.tried_ns < final.time}
+
+
+def of_commands(history: History) -> dict[str, Latest]:
+    """Returns the latest outcomes of the test commands, and of their requests."""
+    selected = _selected(history)
+    found: dict[str, Latest] = {}
+    requests = Latest()
+    for invoked, completed in _as_clients(history):
+        is_ok = completed is not None and completed.type is Type.OK
+        found.setdefault(f"test command {_kind(invoked, selected)}", Latest()).add(invoked.time, is_ok)
+        if is_ok and invoked.key in selected.get("final", ()):  # the requests of final commands are not counted
+            requests.add(invoked.time, True)
+    for sent_ns, sent, served in command_requests(history):
+        if sent:
+            requests.add(sent_ns, served > 0)
+    return found | {"request of a test command": requests}
+
+
+def lapsed(latest: Mapping[str, Latest], faults: Sequence[FaultSpan]) -> dict[str, str]:
+    """Returns the kinds that were tried after a fault ended, and never succeeded since, each with that fault."""
+    found: dict[str, str] = {}
+    for fault in _survivable(faults):
+        for kind, last in latest.items():
+            if last.served_ns < fault.end_ns <= last.tried_ns:
+                found.setdefault(kind, fault.id)
+    return found
+
+
+def _survivable(faults: Sequence[FaultSpan]) -> list[FaultSpan]:
+    """Returns the applied faults, or none if one damaged files: the system may then rightly stop for good."""
+    applied = [fault for fault in faults if fault.applied]
+    return [] if any(fault.has(Effect.DAMAGES) for fault in applied) else applied
+
+
+def vain_commands(history: History) -> dict[str, str]:
+    """Returns the test commands that never exited with 0, each with the way in which it last ended."""
+    selected = _selected(history)
+    endings: dict[str, str] = {}
+    succeeded = set()
+    for invoked, completed in _as_clients(history):
+        kind = _kind(invoked, selected)
+        if completed is not None and completed.type is Type.OK:
+            succeeded.add(kind)
+        else:
+            endings[kind] = _ending(completed)
+    return {kind: ending for kind, ending in endings.items() if kind not in succeeded}
+
+
+def _as_clients(history: History) -> Iterator[tuple[Operation, Operation | None]]:
+    """Yields the test commands if they are the workload. Other claims do not depend on a final command."""
+    return (execution for execution in commands(history) if (execution[0].process or 0) >= 0)
+
+
+def _selected(history: History) -> Mapping[str, Any]:
+    return next((op.value for op in markers(history, COMMANDS)), {})
+
+
+def _kind(invoked: Operation, selected: Mapping[str, Any]) -> str:
+    """Returns a command's name. Commands of a template that the seed picks, and that its ending may kill, are one."""
+    name = str(invoked.key)
+    return f"{name.partition('/')[0]}/*" if name in selected.get("interchangeable", ()) else name
+
+
+def _ending(completed: Operation | None) -> str:
+    error = completed.error if completed is not None and isinstance(completed.error, Mapping) else {}
+    if "status" in error:
+        return f"it exited with {error['status']}"
+    if error.get("type") == "killed":
+        return f"it was killed: {error.get('text', 'no reason is known')}"
+    return str(error.get("text") or "it did not end")

@@ -1,0 +1,23 @@
+"""What a run was meant to do, as far as its history does not show that."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+
+REMAINING = "remaining"
+"""The field of a fault's `resolved` that lists the nodes which a rolling series has yet to reach."""
+
+
+@dataclass(frozen=True, slots=True)
+class Planned:
+    """The facts of a plan that the rule for a pass needs. The defaults suit a history without a plan."""
+
+    roles: Collection[Sequence[str]] = ()
+    """The nodes of each role."""
+
+    lists_faults: bool = False
+    """Whether the plan lists its faults one by one. A rolling series then ends where the list does."""
+
+    marks_end: bool = False
+    """Whether the history is that of a whole run, whose last phase is `end`."""

@@ -1,0 +1,132 @@
+"""The rule for a pass. No other code may turn a checker's result into a pass, or withhold one for lack of coverage.
+
+A violation fails a claim, whatever else happened. Without one, a claim passes only on this evidence:
+
+1. The run reached its end, and the checker reached its verdict.
+2. Every planned kind of fault took effect, under load.
+3. The system served: each kind of operation succeeded, operations succeeded with each kind of fault, and whatever was
+   tried after a fault worked again.
+
+A claim that judges unanswered requests too, such as `availability` or `no-crash`, does not need the third. Neither does
+a known limit, whose evidence is the violation. Missing evidence makes the claim inconclusive.
+
+Over many runs, passes outweigh runs that merely tested too little, but not a run that ended in an outage.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+from splitbrain.harness.contracts.verdict import Verdict
+
+if TYPE_CHECKING:
+    from splitbrain.harness.judging.coverage import Coverage, FamilyCoverage
+
+_MORE_LOAD = "raise --time or --rate"
+_MORE_FAULTS = "raise --time, or lower --interval"
+_CHECK_THE_LOAD = "check that the system starts, and that the client or test command matches it"
+_CHECK_RECOVERY = "repair the system, or raise --settle or --recovery if it only needs longer"
+
+_REASONS_SHOWN = 3
+
+
+class Gap(NamedTuple):
+    """A piece of evidence that a run lacks, and the change that would supply it."""
+
+    fact: str
+    advice: str
+
+
+def decide(checked: Verdict, why: str, tested: Coverage, *, needs_service: bool) -> tuple[Verdict, str]:
+    """Returns the verdict on a claim and its reason, given those of the claim's checker."""
+    lacking = gaps(tested, needs_service=needs_service)
+    if checked is Verdict.PASS and lacking:
+        return Verdict.INCONCLUSIVE, f"too little was tested for a pass: {_explained(lacking)}"
+    if checked is Verdict.INCONCLUSIVE and lacking and not tested.ok_ops:
+        return checked, f"{why}: {_explained(lacking)}"
+    return checked, why
+
+
+def gaps(tested: Coverage, *, needs_service: bool) -> list[Gap]:
+    """Returns the evidence for a pass that a run lacks."""
+    if tested.is_cut_short:
+        return [Gap("the run ended before its final checks", "run it again, to its end")]
+    if not tested.ops:
+        return [Gap("no client operation was invoked", _MORE_LOAD)]
+    if needs_service and not tested.ok_ops:
+        return [_nothing_succeeded(tested)]
+    if needs_service and tested.requests and not tested.requests[1]:
+        return [_unserved(tested.requests[0], tested.unconnected, "")]
+    found = list(_each_kind_succeeded(tested)) if needs_service else []
+    for name, family in tested.families.items():
+        if faults_gaps := list(_faults_happened(name, family)):
+            found += faults_gaps
+        elif needs_service:
+            found += _served_with_faults(name, family)
+    if needs_service and not found:  # each of the gaps above already implies an outage, or makes one meaningless
+        found += _worked_again(tested)
+    return found
+
+
+def _faults_happened(name: str, family: FamilyCoverage) -> Iterator[Gap]:
+    tried = family.applied + family.skipped + family.indeterminate
+    if not tried:
+        yield Gap(f"no {name} was injected", _MORE_FAULTS)
+        return
+    if not family.applied:
+        reasons = f" ({'; '.join(family.whys[:_REASONS_SHOWN])})" if family.whys else ""
+        advice = "raise --time, or aim the faults at nodes that they can affect"
+        yield Gap(f"none of {tried} {name} faults is known to have been applied{reasons}", advice)
+        return
+    for command, why in family.failed_commands.items():
+        yield Gap(f"the {name} command {command} never succeeded ({why})", "correct the command, or leave it out")
+    if family.remaining:
+        yield Gap(f"the {name} did not reach {', '.join(family.remaining)}", _MORE_FAULTS)
+    if not family.ops:
+        yield Gap(f"no client operation was invoked inside a {name} window", _MORE_LOAD)
+
+
+def _nothing_succeeded(tested: Coverage) -> Gap:
+    unknown = tested.ops - tested.failed_ops
+    counts = f"of {tested.ops:,}, {tested.failed_ops:,} failed, {unknown:,} are indeterminate"
+    return Gap(f"no client operation ended ok: {counts}{_error(tested, None)}", _CHECK_THE_LOAD)
+
+
+def _each_kind_succeeded(tested: Coverage) -> Iterator[Gap]:
+    for kind, count in tested.vain.items():
+        advice = _MORE_LOAD if tested.may_be_bad_luck(kind) else _CHECK_THE_LOAD
+        yield Gap(f"none of {count:,} {kind} operations ended ok{_error(tested, kind)}", advice)
+    for command, ending in tested.vain_commands.items():
+        advice = "find out why in its log, or raise test_timeout if it only needs longer"
+        yield Gap(f"the test command {command} never exited with 0 ({ending})", advice)
+
+
+def _served_with_faults(name: str, family: FamilyCoverage) -> Iterator[Gap]:
+    if not family.ok_ops:
+        fact = f"none of {family.ops} client operations invoked inside {name} windows ended ok before the window closed"
+        yield Gap(fact, "raise --time or --interval, or aim the faults at fewer nodes")
+    elif family.requests and not family.requests[1]:
+        yield _unserved(family.requests[0], family.unconnected, f" since the first {name}")
+
+
+def _unserved(sent: int, unconnected: int, since: str) -> Gap:
+    if not sent:
+        advice = "check that the tests are not skipped, and that they last as long as the faults"
+        return Gap(f"the test commands sent no request to the system{since}", advice)
+    failed = f" (the connection was refused or timed out for {unconnected:,})" if unconnected else ""
+    return Gap(f"the system served none of the {sent:,} requests of test commands{since}{failed}", _CHECK_THE_LOAD)
+
+
+def _worked_again(tested: Coverage) -> Iterator[Gap]:
+    for kind, fault in tested.lapsed.items():
+        yield Gap(f"no {kind} succeeded after {fault}{_error(tested, kind)}", _CHECK_RECOVERY)
+
+
+def _error(tested: Coverage, kind: str | None) -> str:
+    return f"; {error}" if (error := tested.errors.get(kind)) else ""
+
+
+def _explained(lacking: Sequence[Gap]) -> str:
+    """Joins the facts, and adds the advice for the first, which often causes the others."""
+    return f"{'; '.join(gap.fact for gap in lacking)}. To change that, {lacking[0].advice}"

@@ -1,0 +1,128 @@
+"""The evidence that a pass needs, beyond the counts of coverage."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule import measuring, rule
+from splitbrain.harness.judging._pass_rule.planned import Planned
+from tests.histories import FAIL, INFO, OK, Script, applied, indeterminate
+
+APPLICATION = Planned([["web1", "web2"], ["db"]])
+
+
+def why_not(script: Script, *families: str, planned: Planned = APPLICATION) -> str:
+    """Returns why a claim whose checker found nothing does not pass, or an empty string."""
+    tested = measuring.of_run(script.history(), families, planned)
+    verdict, why = rule.decide(Verdict.PASS, "", tested, needs_service=True)
+    assert (verdict is Verdict.PASS) == (why == "")
+    return why
+
+
+def mark(script: Script, at: float, f: str, value: Any) -> Script:
+    return script.nemesis(at, f, value, done=at, worker=9)
+
+
+def fault(script: Script, id: str, at: float, resolved: dict[str, Any], evidence: Any = None, **more: Any) -> Script:
+    family, begun = id.rpartition("-")[0], {"fault": id, "draw": {}, **more}
+    told = begun | {"resolved": resolved, "nodes": {"web1": evidence or applied()}}
+    script.nemesis(at, f"start-{family}", begun, done=at + 0.1, result=told)
+    return script.nemesis(at + 1, f"stop-{family}", {"fault": id}, done=at + 1.1)
+
+
+def command(script: Script, at: float, name: str, error: Any = None) -> Script:
+    return script.op(at, "tests", INFO if error else OK, f="command", key=name, error=error, took=1)
+
+
+@pytest.mark.parametrize("family", ["pause", "packet", "limits"])
+def test_an_application_may_stall_with_its_only_database(family: str) -> None:
+    def stalled(node: str) -> Script:
+        return Script().op(1, "web1").op(1, "web2").fault(f"{family}-1", 2, 4, [node]).op(3, "web1", INFO)
+
+    assert why_not(stalled("db").op(5, "web1"), family) == ""
+    assert "ended ok before the window closed" in why_not(stalled("db"), family)
+    assert "ended ok before the window closed" in why_not(stalled("web2").op(5, "web1"), family)
+
+
+def two_kills() -> Script:
+    script = Script().fault("kill-1", 1, 2, ["db"]).fault("kill-2", 5, 6, ["db"]).phase("final", 10)
+    return script.op(3).op(3, f="write", value=1)
+
+
+def test_a_system_that_dies_in_its_second_fault_does_not_pass() -> None:
+    script = two_kills().op(11, type=FAIL, error="refused")
+    assert "no read succeeded after kill-2; the most common error (once) is refused" in why_not(script, "kill")
+    assert measuring.of_run(script.history(), ["kill"], APPLICATION).to_json()["outage"]
+
+
+@pytest.mark.parametrize("is_served", [True, False])
+def test_a_probe_shows_whether_writes_work_again(is_served: bool) -> None:
+    script = two_kills().op(7, type=FAIL, f="write", value=2).op(11)
+    mark(script, 12, "probe", {"f": "write", "at_ns": 12 * 10**9, "served": is_served})
+    assert (why_not(script, "kill") == "") is is_served
+
+
+def test_a_probe_does_not_replace_the_final_reads() -> None:
+    script = mark(two_kills().op(11, type=FAIL), 12, "probe", {"f": "read", "at_ns": 12 * 10**9, "served": True})
+    assert "no read succeeded after kill-2" in why_not(script, "kill")
+
+
+def test_a_system_may_stop_after_its_files_were_damaged() -> None:
+    script = two_kills().fault("corruption-1", 7, 8, ["db"]).op(11, type=FAIL)
+    assert why_not(script, "kill") == ""
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_a_harmless_fault_never_hides_an_outage(seed: int) -> None:
+    script, at = two_kills().op(11, type=FAIL), Random(seed).uniform(0, 9)
+    assert why_not(script.fault("clock-1", at, at + 0.5, ["web1"], worker=1), "kill")
+
+
+def test_every_command_must_succeed_once() -> None:
+    script = command(command(Script(), 0, "ping"), 0, "counts", {"type": "killed", "text": "its time was up"})
+    assert "the test command counts never exited with 0 (it was killed: its time was up)" in why_not(script)
+    assert why_not(command(script, 2, "counts")) == ""
+
+
+def test_the_commands_of_a_template_stand_for_each_other() -> None:
+    script = command(command(Script(), 0, "main/a"), 0, "main/b", {"type": "killed"})
+    assert why_not(mark(script, 0, "commands", {"interchangeable": ["main/a", "main/b"]})) == ""
+
+
+@pytest.mark.parametrize(
+    ("counts", "told"),
+    [
+        ((2, 1, 1), ""),
+        ((2, 0, 2), "none of the 2 requests of test commands (the connection was refused or timed out for 2)"),
+        ((0, 0, 0), "sent no request to the system. To change that, check that the tests are not skipped"),
+    ],
+)
+def test_commands_must_be_served(counts: tuple[int, int, int], told: str) -> None:
+    value = {name: [count] for name, count in zip(("sent", "served", "unconnected"), counts, strict=True)}
+    why = why_not(mark(command(Script(), 0, "tests"), 2, "requests", {"at_ms": [500], **value}))
+    assert told in why and bool(why) == bool(told)
+
+
+def test_an_operator_command_that_never_works_is_named_with_its_error() -> None:
+    described = {"description": {"effects": ["operates"]}}
+    script = fault(Script().steady(0, 9, ["web1"]), "operator-1", 1, {"command": "status"}, **described)
+    fault(script, "operator-2", 3, {"command": "backup"}, indeterminate("backup failed: not found"), **described)
+    assert "command backup never succeeded (web1: backup failed: not found)" in why_not(script, "operator")
+    assert why_not(fault(script, "operator-3", 5, {"command": "backup"}, **described), "operator") == ""
+
+
+def test_an_upgrade_must_reach_every_node_unless_the_plan_lists_its_steps() -> None:
+    script = fault(Script().steady(0, 9, ["web1"]), "upgrade-1", 1, {"remaining": ["web2", "db"]})
+    assert "the upgrade did not reach web2, db. To change that, raise --time" in why_not(script, "upgrade")
+    assert why_not(script, "upgrade", planned=Planned(lists_faults=True)) == ""
+    assert why_not(fault(script, "upgrade-2", 3, {"remaining": []}), "upgrade") == ""
+
+
+def test_a_run_that_was_cut_short_does_not_pass() -> None:
+    script, whole_run = Script().phase("load", 0).op(1), Planned(marks_end=True)
+    assert "the run ended before its final checks" in why_not(script, planned=whole_run)
+    assert why_not(script.phase("end", 2), planned=whole_run) == ""
