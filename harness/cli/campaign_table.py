@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 EARLIER_MAX = 20
 _UNCHECKED_MAX = 30
 _LOG_NOTES_MAX = 8
+_UNPROVEN_MAX = 3
 
 
 def show_answer(found: dict[str, Any], runs_root: Path) -> None:
@@ -42,6 +43,8 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
     _coverage(out, found)
     _log_notes(out, found["log_notes"])
     _unchecked(out, found["unchecked"])
+    for run in found.get("unproven", ())[:_UNPROVEN_MAX]:
+        out.print(f"not proven  {show.plain(run['target'])}, seed {run['seed']}: {show.plain(run['why'])}")
     show.never_hit(out, found["never_hit"])
     _sum(out, found)
 
@@ -138,6 +141,8 @@ def _sum(out: Console, found: dict[str, Any]) -> None:
     failures = f"; {len(seen)} distinct failure{'s' if len(seen) != 1 else ''}, {new} new" if seen else ""
     if left := len(found["unchecked"]):
         failures += f"; {left} claim{'s' if left != 1 else ''} not checked: continue the campaign"
+    if found.get("stopped"):
+        failures += "; stopped early"
     total = found["total"]
     before = f"; {_runs(total['runs'])} in {total['calls']} invocations" if total["calls"] > 1 else ""
     torn = f"; {found['torn']} lines of the record could not be read" if found["torn"] else ""

@@ -14,6 +14,7 @@ the command. The JSON document contains:
                   (inconclusive runs and errors), errors, here (runs of this call), verdict (of this call), bound (null
                   once violated), sure (the confidence as a sentence)
     unchecked[]   claims that no run has checked, and that prevent a pass: target, workload, claim
+    unproven[]    inconclusive runs that prevent a pass: target, seed, why
     limits[]      target, claim, runs, shown
     problems[]    harness errors in this call: seed, target, why, run
     coverage      workloads {name: runs}, faults {family: {runs, applied}}, nodes {number: runs}, mixes (distinct)
@@ -34,6 +35,7 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import Any
 
+from splitbrain.harness.batch.campaign._unproven import unproven
 from splitbrain.harness.batch.campaign.log_notes import log_notes
 from splitbrain.harness.batch.campaign.reached import never_hit
 from splitbrain.harness.batch.campaign.record import FORMAT, ClaimKey, Failure, Record, Run
@@ -218,6 +220,7 @@ def document(
     searched = [run for run in record.runs if not run.is_measuring]
     left = unchecked_in(record, call)
     worst = verdict(here, call, left)
+    doubtful = unproven(here) or [run for run in here if run.doubt and worst is Verdict.INCONCLUSIVE]
     found = [finding.to_json(call) for finding in findings(record.runs)]
     found.sort(key=lambda one: (not one["here"], not one["new"], -one["times"]))
     return {
@@ -236,6 +239,7 @@ def document(
         "failures": found,
         "claims": [promise.to_json() for promise in promises(record.runs, call)],
         "unchecked": [{"target": target, "workload": workload, "claim": claim} for target, workload, claim in left],
+        "unproven": [{"target": run.target, "seed": run.seed, "why": run.doubt} for run in doubtful[:PROBLEMS_MAX]],
         "limits": _limits(searched),
         "problems": [
             {"seed": run.seed, "target": run.target, "why": run.problem, "run": run.folder}
@@ -262,10 +266,10 @@ def verdict(here: Sequence[Run], call: int, left: Sequence[ClaimKey] = ()) -> Ve
     """Returns the overall verdict for the runs of one invocation of the command.
 
     A claim passes if at least one run passed and all other runs were inconclusive. A harness failure in any run
-    prevents a pass, and so does an unchecked claim in `left`.
+    prevents a pass, and so do an unchecked claim in `left` and an `unproven` run.
     """
     decisive = [run.verdict for run in here if run.verdict in (Verdict.FAIL, Verdict.ERROR)]
-    missing = [Verdict.INCONCLUSIVE] if left else []
+    missing = [Verdict.INCONCLUSIVE] if left or unproven(here) else []
     return Verdict.worst([*decisive, *missing, *(promise.verdict for promise in promises(here, call))])
 
 

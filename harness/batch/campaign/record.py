@@ -105,6 +105,10 @@ class Run:
     logged: Mapping[str, str] = field(default_factory=dict)
     skipped: tuple[int, ...] = ()
     is_measuring: bool = False
+    doubt: str = ""
+    """The reason why the run is inconclusive, if it is."""
+    is_outage: bool = False
+    """Whether it is inconclusive because the system never worked again."""
 
     @property
     def is_broken(self) -> bool:
@@ -122,7 +126,7 @@ class Run:
 
         Omits `call`, because a reader derives `call` from the run's position in the file.
         """
-        optional = ("properties", "excused", "logged", "skipped", "is_measuring")
+        optional = ("properties", "excused", "logged", "skipped", "is_measuring", "doubt", "is_outage")
         omitted = {"call", *(name for name in optional if not getattr(self, name))}
         return {name: value for name, value in asdict(self).items() if name not in omitted}
 
@@ -154,6 +158,8 @@ class Run:
                 _named(raw.get("logged", {}), _string),
                 tuple(map(_integer, _list(raw.get("skipped", [])))),
                 raw.get("is_measuring") is True,
+                _string(raw.get("doubt", "")),
+                raw.get("is_outage") is True,
             )
         except (KeyError, TypeError, ValueError, AttributeError):
             return None
