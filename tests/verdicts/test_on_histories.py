@@ -1,0 +1,40 @@
+"""Both tables, on scripted histories: the rule for a pass with the real checkers."""
+
+from __future__ import annotations
+
+import pytest
+
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.checker import Budget
+from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.planned import Planned
+from splitbrain.harness.judging.judge import ClaimVerdict, judge
+from splitbrain.harness.running.planning.experiment import checker_factory
+from tests.verdicts import scripted
+from tests.verdicts.tables import AWKWARD, BROKEN, LOADS, crossed
+
+
+def judged(system: str, load_name: str) -> list[ClaimVerdict]:
+    load, run = LOADS[load_name], scripted.Run(system)
+    load.record(run)
+    return judge(
+        run.history(),
+        [Claim.of(name, name, workload=load.workload) for name in (load.claim, "no-crash")],
+        workload=plugins.load("workloads", load.workload)(),
+        families=[run.family],
+        checkers=checker_factory,
+        budget=Budget(),
+        planned=Planned([["web"], ["db"]], marks_end=True),
+    )
+
+
+@pytest.mark.parametrize(("system", "load"), crossed(BROKEN))
+def test_a_broken_system_never_passes(system: str, load: str) -> None:
+    verdicts = judged(system, load)
+    assert Verdict.worst(claim.verdict for claim in verdicts) in (Verdict.FAIL, Verdict.INCONCLUSIVE), verdicts
+
+
+@pytest.mark.parametrize(("system", "load"), crossed(AWKWARD))
+def test_an_awkward_system_passes(system: str, load: str) -> None:
+    assert [claim.why for claim in judged(system, load) if claim.verdict is not Verdict.PASS] == []
