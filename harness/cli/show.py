@@ -96,7 +96,7 @@ def _outcome(result: Outcome) -> None:
             out.print(f"      and {len(shown) - 3} more in the report")
     if result.faults:
         out.print(f"  faults: {faults(result.faults)}")
-    elif not plan.nemeses and result.verdict is not Verdict.FAIL:
+    elif not plan.families and result.verdict is not Verdict.FAIL:
         out.print(f"  faults: none injected; add --nemesis {faults_to_try(result.experiment)} to test under faults")
     is_judged = any(claim.id == NO_CRASH for claim in result.claims)
     for crash in crashes(result.history) if result.history and not is_judged else ():

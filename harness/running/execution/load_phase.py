@@ -71,8 +71,8 @@ def _faults(experiment: Experiment, injector: FaultInjector) -> Generator:
     timing = timing_of(when_of(nemesis, streams))
     groups = _exposed_roles(experiment, nemesis)
     peers = [node for group in groups for node in group] if timing.visits_all_roles else max(groups, key=len)
-    planned = faults_of(nemesis, streams, plan.faults, plan.fault_times, plan.await_recovery, peers)
-    if plan.fault_times or not plan.extend or not timing.never_heals_all:
+    planned = faults_of(nemesis, streams, plan.faults, plan.timed_faults, plan.await_recovery, peers)
+    if plan.timed_faults or not plan.extend or not timing.never_heals_all:
         return planned
 
     def ordinary(_: object) -> Generator:

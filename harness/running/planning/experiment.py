@@ -37,15 +37,14 @@ from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
 from splitbrain.harness.running.planning import (
     _fixed_load,
-    _region_names,
     _regions,
     aiming,
     large_values,
     nemesis_packages,
     target_files,
-    turns,
     unmasked,
 )
+from splitbrain.harness.running.planning._script import nemeses as planned_nemeses
 from splitbrain.harness.running.planning.confidential import Confidential
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.planning.successor import successor_of
@@ -166,10 +165,8 @@ def resolve(plan: Plan) -> Experiment:
         with _about("workload", "target"):
             target.meet(workload)
     with _about("nemeses", "target"):
-        placed = [_region_names.with_nodes(part, layout, system) for part in plan.nemeses]
-        made = [make("nemeses", part) for part in placed]
-        parts = zip(made, placed, strict=True)
-        nemeses = [turns.configured(one, part, system, partial(make, "nemeses")) for one, part in parts]
+        created = list(planned_nemeses.of_plan(plan, system, layout, partial(make, "nemeses")))
+        made, nemeses = [plugin for plugin, _ in created], [nemesis for _, nemesis in created]
         for nemesis in nemeses:
             if isinstance(nemesis, MeetsTarget):
                 nemesis.meet(target)
@@ -383,7 +380,8 @@ def _claim_id(raw: Any) -> str:
 def secrets_of(plan: Plan) -> Confidential:
     """Looks up the secrets that the options of a plan's plugins refer to."""
     parts = (plan.target, plan.cluster, plan.workload, *plan.nemeses)
-    return Confidential.of([*(part.options for part in parts), [part.name for part in parts], plan.node_names])
+    settings = [*(part.options for part in parts), *(entry.options for entry in plan.script)]
+    return Confidential.of([*settings, [part.name for part in parts], plan.node_names])
 
 
 def check_nodes(experiment: Experiment) -> None:
@@ -399,6 +397,7 @@ def check_nodes(experiment: Experiment) -> None:
             except AlwaysSkipped as problem:
                 skipped.append(problem)
         waiting = [part.name for part in experiment.plan.nemeses if part.options.get("when") == "command"]
+        waiting += [entry.family for entry in experiment.plan.script if entry.options.get("when") == "command"]
         operates = any(description_of(nemesis).has(Effect.OPERATES) for nemesis in experiment.nemeses)
         if waiting and not operates and not experiment.plan.faults:  # shrinking may remove all commands
             raise UsageError(f"{waiting[0]}: `when: command` waits for an operator command: add the nemesis operator")
