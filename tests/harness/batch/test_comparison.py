@@ -51,7 +51,7 @@ def test_every_cell_of_a_history_with_known_answers(tmp_path: Path) -> None:
     assert found["strongest_model"] == "sequential"
     assert found["workload"] == "register"
     assert found["violation"]["model"] == "linearizable"
-    assert found["availability"] == {"majority": 1, "minority": 0.5}
+    assert found["availability"] == {"majority": 1, "minority": pytest.approx(0.65, abs=0.01)}, "by time"
     assert found["asked"] == {"majority": 2, "minority": 2}
     assert found["availability_by_f"] == {"majority": {"write": 1, "read": 1}, "minority": {"write": 0, "read": 1}}
     assert found["latency_ms"] == {"calm": {"p50": 10, "p99": 10}, "faults": {"p50": 40, "p99": 40}}
