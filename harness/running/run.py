@@ -26,7 +26,6 @@ from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.target import Built
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging.witness import invocations_of
 from splitbrain.harness.running.execution.installing import installed
 from splitbrain.harness.running.execution.lifecycle import Progress, run_on_cluster
 from splitbrain.harness.running.execution.live_checks import Stop
@@ -166,9 +165,7 @@ def needs_replay(outcome: Outcome) -> bool:
         return False
     if issubclass(outcome.experiment.cluster_class, SupervisedCluster):
         return "quota" not in outcome.stats
-    history = outcome.history
-    has_operations = any(invocations_of(history, one) for claim in outcome.claims for one in claim.anomalies)
-    return has_operations and violation_messages.can_retrace(outcome.experiment, outcome.claims)
+    return violation_messages.can_retrace(outcome.experiment, outcome.claims)
 
 
 def explain(outcome: Outcome, progress: Progress | None = None) -> None:
