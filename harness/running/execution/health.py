@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from splitbrain.harness.contracts._containers import as_running
 from splitbrain.harness.contracts.cluster import Cluster, ReportsExits, RunsCommands
 from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.observations import HEALTH
@@ -88,6 +89,7 @@ class HealthObserver:
         return [ended.at_ns for ended in await self._exits(node) if ended.status != 0 and ended.at_ns > self._began_ns]
 
     async def _await(self, node: SystemNode) -> None:
+        node = as_running(self._cluster, node)
         now = asyncio.get_running_loop().time
         began_s, pause_s = now(), _PAUSE_S
         while True:
