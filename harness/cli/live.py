@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.cli.show import tested
 from splitbrain.harness.cli.ticker import Ticker
+from splitbrain.harness.contracts import _steps
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.running.execution.live_checks import Standings, summary
 from splitbrain.harness.running.run import Outcome, explain, needs_replay
@@ -96,6 +97,8 @@ class Live(Ticker):
             self._active_faults.pop(fault, None)
 
     def line(self) -> str:
+        if step := _steps.current():
+            return f"{tested(self._plan)}: {step.text} · {time.monotonic() - step.began_s:.0f} s"
         elapsed_s = max(time.monotonic() - self._began, 1e-3)
         now_s, whole_s = self._now_ns / 1e9, self._plan.time + self._plan.settle
         faults = ", ".join(list(self._active_faults)) or "no faults"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import threading
 import time
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ from cli.conftest import Splitbrain
 from splitbrain.harness.cli import ticker
 from splitbrain.harness.cli.live import Live
 from splitbrain.harness.cli.ticker import Ticker
+from splitbrain.harness.clusters.docker import image
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -94,3 +96,18 @@ def test_a_terminal_is_told_that_a_verdict_needs_the_whole_history(splitbrain: S
     """The last line is drawn however short the run is."""
     words = ("run", "multi-leader", "--nodes", "3", "--time", "2s", "--seed", "7", "--expect", "converges")
     assert "checked at the end: converges" in splitbrain.on_terminal(*words).decode(errors="replace")
+
+
+def test_the_line_names_the_step_while_the_nodes_image_is_built() -> None:
+    live, lines = Live(Plan.build({"target": "raft", "cluster": "docker"})), []
+
+    class Engine:
+        def build(self, **_: Any) -> Iterator[bytes]:
+            lines.append(live.line())
+            yield b"{}"
+
+    live.phase("creating")
+    engine: Any = Engine()
+    image._build(engine, "node:1", "base", image.Recipe("FROM base", {}, {}, network=False))
+    assert re.fullmatch(r"raft: building the nodes' image · \d+ s", lines[0])
+    assert live.line().startswith("raft: creating")
