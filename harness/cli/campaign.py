@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import signal
 import time
 from collections.abc import Sequence
 from dataclasses import replace
@@ -25,6 +26,7 @@ from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.cli.plan_from_options import quotas_from
 from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution.installing import download
 from splitbrain.harness.running.planning import large_values, target_files
 from splitbrain.harness.running.planning.experiment import admit, make, resolve
@@ -79,6 +81,8 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     found = findings.document(name, record, len(record.calls) - 1, time.monotonic() - began, missing)
     measured = {} if given["blind"] else stored_profiles.stored(menus, record)
     found["profiles"] = {target: profile.to_json() for target, profile in measured.items()}
+    if ending is not None:
+        found |= _stopped_early(Verdict(found["verdict"]), ending)
     if as_json:
         echo(json.dumps(found))
     else:
@@ -89,6 +93,16 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
             raise ending
         echo(f"splitbrain: stopped early: {str(ending) or 'interrupted'}", err=True)
     return int(found["exit_code"])
+
+
+def _stopped_early(verdict: Verdict, ending: BaseException) -> dict[str, Any]:
+    """Returns the fields of the answer that change. A campaign that did not reach its end does not pass."""
+    if verdict is Verdict.FAIL:
+        return {"stopped": True}
+    if isinstance(ending, KeyboardInterrupt):
+        worst = Verdict.worst([verdict, Verdict.INCONCLUSIVE])
+        return {"stopped": True, "verdict": worst.value, "exit_code": 128 + signal.SIGINT}
+    return {"stopped": True, "verdict": Verdict.ERROR.value, "exit_code": Verdict.ERROR.exit_code}
 
 
 def _name(targets: Sequence[str], given: dict[str, Any]) -> str:

@@ -100,7 +100,7 @@ def test_an_interrupted_one_tells_what_it_has_and_leaves_its_record(
         printed, told = running.communicate(timeout=120)
     assert (running.returncode, "Traceback" in told) == (130, False), told
     found = json.loads(printed)
-    assert found["verdict"] == "pass"
+    assert (found["verdict"], found["exit_code"], found["stopped"]) == ("inconclusive", 130, True)
     assert found["runs"] == len(runs_in(folder / RECORD)) >= 2
     assert not list(folder.glob("runs/raft/*"))
 

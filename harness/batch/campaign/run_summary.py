@@ -54,6 +54,10 @@ def summary(seed: int, plan: Plan, done: Done, runs_root: Path) -> Run:
         cpu_s=round(found.cpu_s, 3),
         properties=found.properties,
         logged=found.logged,
+        doubt=next((judged.why for judged in promised if judged.verdict is Verdict.INCONCLUSIVE), "")[
+            :MESSAGE_CHARS_MAX
+        ],
+        is_outage=any(judged.is_outage for judged in promised),
     )
 
 

@@ -57,6 +57,7 @@ class CaseStatus:
     known: dict[Accepted, Counterexample] = field(default_factory=dict)
     given_up: str = ""
     properties: Properties = field(default_factory=Properties)
+    outages: list[tuple[int, str]] = field(default_factory=list)
 
     @property
     def wants(self) -> int:
@@ -93,6 +94,8 @@ class CaseStatus:
             self.clean += 1
         else:
             self.unsure.append((trial.seed, judged.why))
+            if judged.is_outage:
+                self.outages.append((trial.seed, judged.why))
 
     def _note_failure(self, trial: JudgedRun, judged: Judged) -> None:
         for sighting in self._sightings(judged):
@@ -135,6 +138,8 @@ class CaseStatus:
             return Verdict.FAIL
         if self.errors:
             return Verdict.ERROR
+        if self.outages:
+            return Verdict.INCONCLUSIVE
         return Verdict.PASS if self.clean >= self.case.wanted and not self.missed else Verdict.INCONCLUSIVE
 
     @property
@@ -146,6 +151,8 @@ class CaseStatus:
             return f"seed {self.shown.seed}: {self.shown.sighting.message}"
         if self.errors:
             return f"the harness failed in {_runs(len(self.errors))}: {_first(self.errors)}"
+        if self.outages:
+            return f"the system did not work again in {_runs(len(self.outages))}: {_first(self.outages)}"
         sure = sentence(self.clean, self.case.confidence)
         if self.known:
             known = ", ".join(sorted({entry.anomaly for entry in self.known}))

@@ -84,6 +84,8 @@ class Judged:
     sightings: tuple[Violation, ...] = ()
     is_excused: bool = False
     """True if data is missing, but the claim passed because indeterminate operations may explain the loss."""
+    is_outage: bool = False
+    """True if the claim is inconclusive because the system never worked again. Other runs cannot make up for that."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,7 +214,8 @@ def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
         for anomaly in claim.anomalies[:ANOMALIES_MAX]
     )
     is_excused = claim.verdict is Verdict.PASS and bool(claim.stats.get(EXCUSED))
-    return Judged(claim.id, negated, claim.verdict, claim.why, sightings, is_excused)
+    is_outage = claim.verdict is Verdict.INCONCLUSIVE and bool(claim.coverage.get("outage"))
+    return Judged(claim.id, negated, claim.verdict, claim.why, sightings, is_excused, is_outage)
 
 
 def _witness(outcome: Outcome, anomaly: Anomaly) -> tuple[str, ...]:

@@ -40,6 +40,11 @@ class Dependencies:
         """See `harness.contracts.command_suite.CountsRequests`."""
         return [(node, age_ns, sent, served) for node, age_ns, sent, served in self._control.ask("requests")]
 
+    async def reach(self) -> Mapping[str, Any]:
+        """See `harness.running.execution.commands._requests.SeesReach`."""
+        found: Mapping[str, Any] = self._control.ask("requests", reach=True)
+        return found
+
     async def disrupt(self, fault: str, links: Sequence[Dependency], disruption: Disruption) -> Mapping[str, Evidence]:
         check_nodes(self._nodes, [node for link in links for node in link])
         found = self._control.ask(

@@ -219,6 +219,7 @@ class _Life:
         return phases(
             _mark_of("load"),
             healed,
+            *probes.after_heal(),
             _mark_of("settle"),
             sleep(plan.settle),
             *([IfConnected(injectors, settling(self.experiment, self.recorder))] if plan.recovery else []),

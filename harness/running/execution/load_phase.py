@@ -44,7 +44,7 @@ def load_of(
     keys = getattr(experiment.workload, "keys_to_write", 0)
 
     def is_covered() -> bool:
-        return has_coverage(History(recorded.history()), plan.families, keys)
+        return has_coverage(History(recorded.history()), plan.families, keys, experiment.planned)
 
     return extended(load, plan.time, plan.extend, is_covered, takes_turns=plan.await_recovery > 0)
 

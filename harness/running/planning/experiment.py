@@ -35,6 +35,7 @@ from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.versions import Upgrades
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
+from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.running.planning import (
     _fixed_load,
     _regions,
@@ -92,6 +93,12 @@ class Experiment:
         return _regions.layout_of(self.plan.regions, self.system, needs_round_trips=False)
 
     @property
+    def planned(self) -> Planned:
+        """The facts of the plan that the rule for a pass needs."""
+        lists_faults = bool(self.plan.faults or self.plan.fault_times or self.plan.script)
+        return Planned(list(self.system.roles.values()), lists_faults, marks_end=True)
+
+    @property
     def confidential(self) -> Confidential:
         """The secrets that must not be stored."""
         return secrets_of(self.plan)
@@ -109,6 +116,7 @@ class Experiment:
                 checkers=checker_factory,
                 budget=self.budget,
                 logs=original_logs or logs,
+                planned=self.planned,
             )
         return [unmasked.masked_again(verdict, masks) for verdict in verdicts]
 

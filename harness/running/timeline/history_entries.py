@@ -33,7 +33,7 @@ def fault_words(resolved: Mapping[str, Any], nodes: Mapping[str, Any], family: s
     whom = describe(resolved, affected(resolved, nodes))
     fields = {name: _plain(value) for name, value in resolved.items()} | {"nodes": whom}
     text = _FIELD.sub(lambda field: fields.get(field[1], field[0]), action) or f"Inject {family} into {whom}"
-    named = ("nodes", "drops", "roles", "seed", *_FIELD.findall(action))
+    named = ("nodes", "drops", "roles", "seed", "remaining", *_FIELD.findall(action))
     details = ", ".join(f"{name} {value}" for name, value in fields.items() if name not in named).replace('"', "")
     return f"{text} ({details[:300]})" if details else text
 

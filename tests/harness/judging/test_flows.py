@@ -56,7 +56,9 @@ def test_a_pass_needs_coverage_of_its_own_flow() -> None:
     script.phase("final", 11).op(12, key="browse/1").op(12, "n2", key="browse/1")
     one = verdict(script, {"converges": {"flow": "browse"}}, ("pause",))
     assert one.verdict is Verdict.INCONCLUSIVE
-    assert one.why.endswith("no client operation was invoked inside a pause window")
+    assert one.why.endswith(
+        "no client operation was invoked inside a pause window. To change that, raise --time or --rate"
+    )
     assert one.coverage["ops"] == 3
     assert Convergence().check(flows.select(script.history(), "browse"), budget=Budget()).verdict is Verdict.PASS
 

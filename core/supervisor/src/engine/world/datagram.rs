@@ -129,6 +129,7 @@ impl World {
         let from = (ip.source.unwrap_or(from.0), from.1);
         // A datagram to an address that the node does not reach is dropped.
         if let Ok(other) = self.route(node, Protocol::Udp, to) {
+            self.note_datagram(node, other);
             self.send((node, other), Packet::Datagram(Datagram { socket: object, from, to, bytes, ip }));
         }
         Ok(())

@@ -72,7 +72,10 @@ impl Engine {
         let credentials = self.credentials(c);
         let stream = self.world.stream(object).ok_or(EOPNOTSUPP)?;
         (stream.stage, stream.backlog_max) = (Stage::Listening, (c.args[1] as u32).min(BACKLOG_MAX) as usize);
-        if !stream.socket.is_inet() {
+        if stream.socket.is_inet() {
+            let node = stream.socket.node;
+            self.world.note_listening(node);
+        } else {
             stream.socket.credentials = credentials;
         }
         Ok(Return(0))

@@ -53,7 +53,7 @@ pub struct Calls {
     /// The thread whose system call is being handled.
     pub thread: i32,
     /// Whether that thread belongs to a command, not to one of a node's own programs.
-    is_command: bool,
+    pub(super) is_command: bool,
     /// For each thread, the socket of a call that it has begun and not yet waited for.
     unawaited: BTreeMap<i32, usize>,
     statistics: BTreeMap<Link, Statistics>,

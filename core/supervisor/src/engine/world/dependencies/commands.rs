@@ -53,6 +53,7 @@ impl World {
                 }
                 links.into_iter().map(|link| json!(self.names_of(link))).collect()
             }
+            "requests" if command["reach"] == true => self.describe_reach(),
             "requests" => {
                 let steps = self.dependencies.requests.steps();
                 steps.map(|(node, at, sent, served)| json!([self.nodes[node].name, now - at, sent, served])).collect()

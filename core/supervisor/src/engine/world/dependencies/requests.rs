@@ -1,27 +1,107 @@
 //! Counts the requests that commands send to other nodes, and those that were served, as evidence of coverage.
 use crate::engine::clock::MILLISECOND;
-use std::collections::BTreeMap;
+use crate::engine::world::World;
+use serde_json::{json, Value};
+use std::collections::{BTreeMap, BTreeSet};
 
 const STEP: u64 = 100 * MILLISECOND;
 
-/// The numbers of sent and of served requests, by the sender's node and the step of time in which they were sent.
+/// The sender's node, and the step of time in which it sent something.
+type Period = (usize, u64);
+
 #[derive(Default)]
-pub(super) struct Requests(BTreeMap<(usize, u64), (u64, u64)>);
+pub(super) struct Requests {
+    /// The numbers of sent and of served requests.
+    counts: BTreeMap<Period, (u64, u64)>,
+    /// The number of connection attempts that have not succeeded.
+    unconnected: BTreeMap<Period, u64>,
+    /// The period in which each socket of a command began its connection attempt.
+    connecting: BTreeMap<usize, Period>,
+    /// The nodes on which a program has listened for TCP connections.
+    servers: BTreeSet<usize>,
+    /// The nodes whose commands have sent datagrams to other nodes. Such requests are not counted.
+    datagram_senders: BTreeSet<usize>,
+}
 
 impl Requests {
     pub fn sent(&mut self, node: usize, at: u64) {
-        self.0.entry((node, at / STEP)).or_default().0 += 1;
+        self.counts.entry((node, at / STEP)).or_default().0 += 1;
     }
 
     /// Notes the first bytes that have arrived for a request that was sent at `at`. They are empty at the stream's end.
     pub fn answered(&mut self, node: usize, at: u64, reply: &[u8]) {
-        // A proxy answers with such a status even if everything behind it is down.
-        let is_server_error = reply.starts_with(b"HTTP/1.") && reply.get(8..10) == Some(b" 5");
-        self.0.entry((node, at / STEP)).or_default().1 += u64::from(!reply.is_empty() && !is_server_error);
+        self.counts.entry((node, at / STEP)).or_default().1 += u64::from(shows_service(reply));
     }
 
     /// Returns the node, the start time and the two counts of each step.
     pub fn steps(&self) -> impl Iterator<Item = (usize, u64, u64, u64)> + '_ {
-        self.0.iter().map(|((node, step), (sent, served))| (*node, step * STEP, *sent, *served))
+        self.counts.iter().map(|((node, step), (sent, served))| (*node, step * STEP, *sent, *served))
+    }
+}
+
+/// Returns false for the HTTP statuses that a proxy or a login layer gives even if everything behind it is down.
+fn shows_service(reply: &[u8]) -> bool {
+    let status = reply.get(9..12).filter(|_| reply.starts_with(b"HTTP/1."));
+    !reply.is_empty() && !matches!(status, Some([b'5', ..] | b"401" | b"403" | b"407" | b"408" | b"429"))
+}
+
+impl World {
+    /// Notes that `socket` tries to connect from `node` to `remote_node`.
+    pub(in crate::engine::world) fn note_connecting(&mut self, socket: usize, node: usize, remote_node: usize) {
+        let (period, is_command) = ((node, self.clock.now() / STEP), self.dependencies.calls.is_command);
+        let requests = &mut self.dependencies.requests;
+        requests.connecting.remove(&socket); // the number may have belonged to an attempt that failed
+        if is_command && remote_node != node {
+            requests.connecting.insert(socket, period);
+            *requests.unconnected.entry(period).or_default() += 1;
+        }
+    }
+
+    pub(in crate::engine::world) fn note_connected(&mut self, socket: usize) {
+        let requests = &mut self.dependencies.requests;
+        if let Some(period) = requests.connecting.remove(&socket) {
+            requests.unconnected.entry(period).and_modify(|count| *count -= 1);
+        }
+    }
+
+    pub(in crate::engine::world) fn note_datagram(&mut self, node: usize, remote_node: usize) {
+        if self.dependencies.calls.is_command && remote_node != node {
+            self.dependencies.requests.datagram_senders.insert(node);
+        }
+    }
+
+    /// Notes that a program on `node` listens for TCP connections.
+    pub fn note_listening(&mut self, node: usize) {
+        if !self.dependencies.calls.is_command {
+            self.dependencies.requests.servers.insert(node);
+        }
+    }
+
+    /// Returns what explains missing requests: failed connections, datagrams, and the nodes that accept requests.
+    pub(super) fn describe_reach(&self) -> Value {
+        let (now, requests) = (self.clock.now(), &self.dependencies.requests);
+        let names = |nodes: &BTreeSet<usize>| nodes.iter().map(|node| json!(self.nodes[*node].name)).collect::<Value>();
+        let failed = requests.unconnected.iter().filter(|(_, count)| **count > 0);
+        let unconnected = failed.map(|((node, step), count)| json!([self.nodes[*node].name, now - step * STEP, count]));
+        json!({
+            "unconnected": unconnected.collect::<Value>(),
+            "servers": names(&requests.servers),
+            "datagram_senders": names(&requests.datagram_senders),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::shows_service;
+
+    #[test]
+    fn an_answer_shows_service_unless_a_front_end_could_give_it_alone() {
+        for reply in ["HTTP/1.1 200 OK", "HTTP/1.0 404 Not Found", "HTTP/1.1 409", "+PONG", "401"] {
+            assert!(shows_service(reply.as_bytes()), "{reply}");
+        }
+        for reply in ["", "HTTP/1.1 502 Bad Gateway", "HTTP/1.0 401 X", "HTTP/1.1 403 X", "HTTP/1.1 429 X"] {
+            assert!(!shows_service(reply.as_bytes()), "{reply}");
+        }
     }
 }

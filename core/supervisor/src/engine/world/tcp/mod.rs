@@ -72,6 +72,7 @@ impl World {
         let ip = if is_wildcard(ip) { source(to.0, self.nodes[node].ip) } else { ip };
         let port = if port == 0 { self.choose_port(node, Protocol::Tcp, to.0) } else { port };
         let remote_node = route.unwrap_or(node);
+        self.note_connecting(socket, node, remote_node);
         let flow = (remote_node != node).then_some(Flow { link: (node, remote_node), port: to.1, client: socket });
         let stream = self.stream(socket).ok_or(ENOTSOCK)?;
         (stream.stage, stream.socket.local, stream.remote) = (Stage::Connecting, (ip, port), to);
@@ -135,6 +136,7 @@ impl World {
             Some(client) if client.stage == Stage::Connecting => {
                 (client.stage, client.peer, client.tcp.last_heard) = (Stage::Connected, Some(peer), now);
                 self.stalls.remove(&socket);
+                self.note_connected(socket);
                 self.restart_keepalive(socket);
                 self.notify(socket);
             }
