@@ -56,10 +56,10 @@ class CatchingUp:
         self.read = read
 
     def check(self, history: History, *, budget: Budget) -> Result:
-        """Measures the catch-up time of each heal. `stats` has `heals`, `worst_s` and `stalest_ms`.
+        """Measures the catch-up time of each heal. `stats` has `heals`, `worst_s`, `stalest_ms` and `load`.
 
-        `stalest_ms` is None for registers. The result is inconclusive if updates are not unique, or if nothing was read
-        after any heal.
+        `stalest_ms` is None for registers. `load` counts the `reads` of the load and the `stale` ones. The result is
+        inconclusive if updates are not unique, or if nothing was read after any heal.
         """
         try:
             found = things(history, self.read)
@@ -71,20 +71,25 @@ class CatchingUp:
         for backlog in backlogs:
             backlog.reads = sum(backlog.spans(start_ns) for start_ns in read)
         stalest_ns = None if any(thing.kind is Kind.REGISTER for thing in found) or not read else 0
+        stale_reads: dict[tuple[int, ...], int] = {}
         for miss in _every(found):
+            stale_reads[miss.read.ops] = miss.read.start_ns
             if stalest_ns is not None:
                 stalest_ns = max(stalest_ns, miss.read.start_ns - miss.update.known_ns)
             for backlog in backlogs:
                 backlog.take(miss)
-        return self._result(backlogs, stalest_ns)
+        end_ns = load_end_ns(history)
+        load = {"reads": sum(ns < end_ns for ns in read), "stale": sum(ns < end_ns for ns in stale_reads.values())}
+        return self._result(backlogs, stalest_ns, load)
 
-    def _result(self, backlogs: Sequence[_Backlog], stalest_ns: int | None) -> Result:
+    def _result(self, backlogs: Sequence[_Backlog], stalest_ns: int | None, load: Mapping[str, int]) -> Result:
         measured = [one for one in backlogs if one.reads]
         worst = max(measured, key=lambda one: one.seconds, default=None)
         stats: dict[str, Any] = {
             "heals": [one.to_json() for one in backlogs],
             "worst_s": None if worst is None else worst.seconds,
             "stalest_ms": None if stalest_ns is None else round(stalest_ns / 1e6, 6),
+            "load": load,
         }
         if worst is None:
             why = "nothing was read after a heal" if backlogs else "no fault was healed"

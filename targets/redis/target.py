@@ -10,13 +10,15 @@ from dataclasses import dataclass
 from functools import partial
 
 from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageError
-from splitbrain.harness.contracts.options import duration, integer
+from splitbrain.harness.contracts.options import choices, duration, integer
 from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, OperatorCommand, Trial
 from splitbrain.targets.operator_commands import operator_command
+from splitbrain.targets.postgresql.standbys import LocalReads
 from splitbrain.targets.redis import _background
-from splitbrain.targets.redis.clients import CLIENTS, RedisClient
+from splitbrain.targets.redis.clients import CLIENTS
 from splitbrain.targets.redis.daemons import GROUP, SENTINEL_PORT, sentinel, server, server_port
 from splitbrain.targets.redis.resp import Line
 from splitbrain.targets.redis.sentinel import epoch, open_primary, primary_of, role
@@ -59,6 +61,7 @@ class Redis:
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()
     recovery_s: float = 2
+    reads: str = "primary"
 
     @property
     def claims(self) -> Sequence[Claim]:
@@ -83,11 +86,12 @@ class Redis:
             "failover": operator_command(_fail_over),
         }
 
-    def client(self, workload: str, cluster: Cluster, node: str) -> RedisClient:
+    def client(self, workload: str, cluster: Cluster, node: str) -> Client:
         """Returns a client for the workload. The client asks the sentinel on `node` which server is primary."""
         if workload not in CLIENTS:
             raise UnknownName(f"redis has no client for workload {workload!r}; supported: {', '.join(CLIENTS)}")
-        return CLIENTS[workload](cluster, node, lock_ms=self.lock_ms, copies=self.copies)
+        writer = CLIENTS[workload](cluster, node, lock_ms=self.lock_ms, copies=self.copies)
+        return LocalReads(writer, CLIENTS[workload](cluster, node, local=True)) if self.reads == "local" else writer
 
     async def ready(self, cluster: Cluster) -> None:
         """Waits until every sentinel has discovered all replicas and sentinels, and reports a working primary."""
@@ -122,6 +126,7 @@ def redis(
     lock: float | str = "10s",
     copies: int = 0,
     sync: str = "always",
+    reads: str = "primary",
     version: str | None = None,
 ) -> Redis:
     """Redis 7 with Sentinel: a primary with asynchronous replicas and automatic failover.
@@ -135,6 +140,7 @@ def redis(
         copies: number of replicas that must have a write before it counts as acknowledged (Redis's `WAIT`).
         sync: when servers sync changes to their disks: `always` before they are acknowledged, or `everysec`, as Redis
             does by default.
+        reads: the server that answers reads: `primary`, or `local` for the one on each client's own node.
         version: a release to download from conda-forge; by default the installed one.
     """
     down_after_ms = round(1000 * duration("redis", "down_after", down_after, min_s=0.1, max_s=600))
@@ -142,6 +148,7 @@ def redis(
     replicas = integer("redis", "min_replicas", min_replicas, min=0, max=100)
     lock_ms = round(1000 * duration("redis", "lock", lock, min_s=0.01, max_s=3600))
     copies = integer("redis", "copies", copies, min=0, max=100)
+    [reads] = choices("redis", "reads", str(reads), ("primary", "local"))
     if sync not in SYNCS:
         raise UsageError(f"redis: sync must be {' or '.join(SYNCS)}, not {sync!r}")
 
@@ -158,7 +165,8 @@ def redis(
         downloads=downloads("redis", version),
     )
     # Allow for failure detection, one failover attempt, and a retry after twice the failover timeout.
-    return Redis(service, lock_ms, SETTLE_S + math.ceil((down_after_ms + 3 * failover_ms) / 1000), copies)
+    settles_s = SETTLE_S + math.ceil((down_after_ms + 3 * failover_ms) / 1000)
+    return Redis(service, lock_ms, settles_s, copies, reads=reads)
 
 
 def _converges(name: str, within_s: int, nemeses: Sequence[str]) -> Claim:

@@ -38,6 +38,7 @@ from splitbrain.harness.judging import judge
 from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.running.planning import (
     _fixed_load,
+    _narrower_workloads,
     _regions,
     aiming,
     large_values,
@@ -139,6 +140,7 @@ def resolve(plan: Plan) -> Experiment:
     """
     with _about("target"):
         target: Target = make("targets", plan.target)
+    plan = _narrower_workloads.widened(plan, target)
     if (names := list(optional(target, "node_names") or ())) != list(plan.names):
         plan = plan.model_copy(update={"names": names})
     with _about("cluster"):
