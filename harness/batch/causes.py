@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from splitbrain.harness.batch.error_lines import is_error
+from splitbrain.harness.running.execution._log_text import is_varying
 from splitbrain.harness.running.execution.log_excerpt import excerpt
 
 _CAUSES_MAX = 8
@@ -18,7 +19,6 @@ _FAILED_CHECK = re.compile(r"^\W*(?:FAILED|FAIL|VIOLATED|VIOLATION|not ok)\b\W+\
 _DATA = re.compile(r"""\[[^\]]*[\d,'"][^\]]*\]?|\([^)]*[\d,'"][^)]*\)?|\{[^}]*\}?|\[\]|\B'[^']*'|\B"[^"]*\"""")
 """Matches a list, a tuple, an object or a quotation."""
 
-_VARYING = re.compile(r"\S*\d\S*|\b(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Mar|Apr|May|Ju[nl]|Aug|Sep|Oct|Nov|Dec)\b")
 _LOGGED_MESSAGE = re.compile(r'\b(?:msg|message)"?[:=] ?"((?:[^"\\]|\\.)+)')
 
 
@@ -44,7 +44,7 @@ def _general(line: str) -> str:
         line = logged[1]
     words: list[str] = []
     for part in _DATA.split(line):
-        words += _VARYING.sub(" ", part).split()
+        words += [word for word in part.split() if not is_varying(word)]
         if len(words) > 2:
             break
     return " ".join(words[:_WORDS_MAX]).removesuffix("e.g.").strip(" :,;=-")

@@ -2,34 +2,28 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from splitbrain.harness.batch.log_patterns import Line, pattern
+from splitbrain.harness.running.execution._log_text import Severity, severity, without_colours
 
 _BYTES_MAX = 1 << 21
 """The number of bytes that are read from each end of a log file."""
 
 _LINE_CHARS_MAX = 1000
-_COLOURS = re.compile(r"\x1b\[[0-9;]*m")
-_ERROR = re.compile(
-    r"\b(?:ERROR|ERR|FATAL|PANIC|CRITICAL|SEVERE|Error)\b|\[(?:error|crit|critical|alert|emerg)\]|^[EF]\d{4} "
-    r'|\b(?:level|severity)"?[:=] ?"?(?:error|fatal|panic|critical)|"s":"[EF]"|^(?:panic|fatal error|error): '
-    r"|panicked at |^Exception in thread |^(?:Caused by: )?[\w.$]+(?:Error|Exception)\b|\b[Aa]ssertion\b.{0,200}\bfail"
-)
 
 
 def is_error(line: str) -> bool:
     """Returns whether a line of a log reports an error, in the format of a common logger or runtime."""
-    return bool(_ERROR.search(line))
+    return severity(line) >= Severity.ERROR
 
 
 def of_logs(logs: Path, limit: int) -> dict[str, Line]:
     """Returns the first error line of each pattern in the logs of a run, for at most `limit` patterns."""
     found: dict[str, Line] = {}
     for file in sorted(path for path in logs.glob("*/*") if path.is_file()):
-        for text in _errors(_COLOURS.sub("", _ends(file)).splitlines()):
+        for text in _errors(without_colours(_ends(file)).splitlines()):
             line = Line(file.parent.name, text)
             found.setdefault(pattern(line), line)
             if len(found) >= limit:

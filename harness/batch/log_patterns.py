@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
@@ -10,16 +9,13 @@ from itertools import chain
 
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.running.execution._log_text import generalized, without_colours
 from splitbrain.harness.running.run_directory import RunFolder
 
 _PATTERNS_MAX = 50_000
 _LINE_BYTES_MAX = 4096
 _PATTERN_CHARS_MAX = 240
 _CLIENTS = "clients"
-
-_COLOURS = re.compile(r"\x1b\[[0-9;]*m")
-_VARYING = re.compile(r"\b(?:\w*\d\w*|[a-f]{8,}|Mon|Tue|Wed|Thu|Fri|Sat|Sun)\b")
-_SERIES = re.compile(r"#(?:[-\s,.:/'\"]*#)+")
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,8 +28,7 @@ class Line:
 
 def pattern(line: Line) -> str:
     """Returns a line without its numbers, identifiers and times. Replicas, whose names differ in a number, share it."""
-    text = _SERIES.sub("#", _VARYING.sub("#", " ".join(line.text.split())))
-    return f"{line.source.rstrip('0123456789')}: {text[:_PATTERN_CHARS_MAX]}"
+    return f"{line.source.rstrip('0123456789')}: {generalized(line.text)[:_PATTERN_CHARS_MAX]}"
 
 
 def of_run(folder: RunFolder, history: History | None) -> dict[str, Line]:
@@ -50,7 +45,7 @@ def _logged(folder: RunFolder) -> Iterator[Line]:
     for file in sorted(path for path in folder.logs.glob("*/*") if path.is_file()):
         with file.open("rb") as log:
             for raw in iter(partial(log.readline, _LINE_BYTES_MAX), b""):
-                if text := _COLOURS.sub("", raw.decode(errors="replace")).strip():
+                if text := without_colours(raw.decode(errors="replace")).strip():
                     yield Line(file.parent.name, text)
 
 

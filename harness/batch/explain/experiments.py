@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
@@ -18,6 +17,7 @@ from splitbrain.harness.batch.verify.failure_rate import FailureRate
 from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.execution._log_text import severity
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Branch, Plan
@@ -42,7 +42,6 @@ _CONFIRMED_MAX = 4
 _BISECTIONS, _RESOLUTION_S = 8, 0.02
 _LINES_MAX = 8
 _LINE_CHARS_MAX = 300
-_ALARMING = re.compile(r"error|exception|fatal|panic|fail|warn|timed? ?out|refused|lost", re.IGNORECASE)
 
 
 class Experiments:
@@ -165,7 +164,7 @@ class Experiments:
         usual = frozenset[str]().union(*self._passing)
         counts = {key: sum(key in run for run in self._failing) for key in self._lines if key not in usual}
         keys = [key for key, count in counts.items() if 2 * count > len(self._failing)]
-        keys.sort(key=lambda key: (not _ALARMING.search(key), -counts[key]))
+        keys.sort(key=lambda key: (-severity(self._lines[key].text), -counts[key]))
         lines = ((self._lines[key], counts[key]) for key in keys[:_LINES_MAX])
         return [
             TellingLine(source=line.source, text=self._hide(line.text)[:_LINE_CHARS_MAX], failing=count)

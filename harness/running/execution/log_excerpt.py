@@ -2,18 +2,10 @@
 
 from __future__ import annotations
 
-import re
+from splitbrain.harness.running.execution._log_text import Severity, severity, without_colours
 
 LINES = 20
 LINE_CHARS = 400
-
-_CAUSE = re.compile(
-    r'^panic: |^fatal error: |panicked at |^Exception in thread |^[\w.]+(?:Error|Exception)\b|\bFATAL\b|"level":"(?:fa'
-    r'tal|panic)"|\b[Aa]ssertion\b.{0,200}\bfail|^Caused by: '
-)
-"""Matches a fatal error line, such as a panic or an uncaught exception, from a common runtime or logger."""
-
-_COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 
 
 def excerpt(output: str) -> tuple[list[str], str]:
@@ -21,11 +13,11 @@ def excerpt(output: str) -> tuple[list[str], str]:
 
     A stack dump can push the cause out of the last lines. The lines then begin with the cause.
     """
-    text = _COLOUR.sub("", output.encode("utf-8", "replace").decode())
+    text = without_colours(output.encode("utf-8", "replace").decode())
     lines = [line[:LINE_CHARS].rstrip() for line in text.splitlines() if line.strip()]
     if not lines:
         return [], ""
-    at = next((at for at in reversed(range(len(lines))) if _CAUSE.search(lines[at])), len(lines) - 1)
+    at = next((at for at in reversed(range(len(lines))) if severity(lines[at]) is Severity.FATAL), len(lines) - 1)
     half = LINES // 2
     shown = lines[-LINES:] if len(lines) - at <= LINES else [*lines[at : at + half], "...", *lines[-half:]]
     return shown, lines[at].strip()

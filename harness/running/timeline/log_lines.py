@@ -17,6 +17,7 @@ from pathlib import Path
 
 from splitbrain.harness.clusters.linux import logs
 from splitbrain.harness.clusters.maelstrom.exchange import FOLDER
+from splitbrain.harness.running.execution._log_text import without_colours
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
 from splitbrain.harness.running.timeline.entries import LOG, PROGRAM, Entry, seconds
 
@@ -24,7 +25,6 @@ _HEAD = 100
 _VIRTUAL = re.compile(r"(\d{1,10})\.(\d{6}) ")
 _ISO = re.compile(r"(\d{4}[-/]\d\d[-/]\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d{1,9}))?(Z|[+-]\d\d:?\d\d)?")
 _REDIS = re.compile(r"(\d\d [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d)\.(\d{3})")
-_COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 
 
 class LogLines:
@@ -93,7 +93,7 @@ class LogLines:
                 self._unread += log.tell()
             for line in log:
                 if text := line.decode("utf-8", "replace").rstrip("\r\n"):
-                    yield _COLOUR.sub("", text) if "\x1b" in text else text
+                    yield without_colours(text)
 
 
 def log_files(folder: Path) -> list[Path]:

@@ -6,16 +6,10 @@ import re
 from base64 import b64encode
 from collections.abc import Callable
 
+from splitbrain.harness.running.execution._log_text import Severity, generalized, severity
 from splitbrain.harness.running.timeline.entries import EXCHANGE, LOG, Entry
 
 _TERM = re.compile(r'(-?)(?:"([^"]+)"|(\S+))')
-
-_ERROR = re.compile(
-    r"error(?![\w\"=]|-severity)|fatal|panic|exception|traceback|warn|\bfail(?:ed|ure)\b|refused|unavailable"
-    r"|timed out|time-out|bad gateway|\bERR\b|\b[EWF]\d{4} \d\d:",
-    re.IGNORECASE,
-)
-_VARYING = bytes(range(48, 58)) + b"abcdef"
 
 
 def matcher(query: str) -> Callable[[Entry], bool]:
@@ -52,11 +46,11 @@ def _pattern(term: str) -> str:
 
 
 def shape(text: str) -> bytes:
-    """Returns a key that is equal for texts that differ only in numbers and hexadecimal IDs."""
-    return text[:300].encode(errors="replace").translate(None, _VARYING)[:160]
+    """Returns a key that is equal for texts that differ only in numbers, identifiers and dates."""
+    return generalized(text[:300]).encode(errors="replace")[:160]
 
 
 def looks_like_error(entry: Entry) -> bool:
     """Returns whether an entry is an error, or is a log line or reply with a word such as `error` or `warning`."""
     text = entry.text[:300] if entry.kind == LOG else entry.reply[:60] if entry.kind == EXCHANGE else ""
-    return entry.is_error or bool(text and _ERROR.search(text))
+    return entry.is_error or severity(text) >= Severity.WARNING
