@@ -14,8 +14,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from hashlib import shake_128
-from os.path import commonprefix
 from typing import Any
+
+from splitbrain.harness.contracts._prefixes import common_prefix_length
 
 SIZE_MIN, SIZE_MAX = 32, 8 << 20
 
@@ -51,7 +52,7 @@ def identify(found: Any) -> int | str:
     written = payload(int(match[1]))
     if stored == written:
         return int(match[1])
-    intact = len(commonprefix([stored, written]))  # noqa: RUF071 - these are not paths
+    intact = common_prefix_length(stored, written)
     if intact == len(stored):
         return f"corrupted: {match[1]}, cut off after {intact} of {len(written)} bytes"
     return f"corrupted: {match[1]}, altered after {intact} of {len(written)} bytes"

@@ -7,9 +7,7 @@ secrets are.
 
 from __future__ import annotations
 
-import base64
 import functools
-import json
 import os
 import re
 from bisect import bisect_left
@@ -17,9 +15,10 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from itertools import islice
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote, quote_plus
 
+from splitbrain.harness.contracts._prefixes import common_prefix_length
 from splitbrain.harness.running.planning import literal_secrets
+from splitbrain.harness.running.planning._escapes import FORMS
 from splitbrain.harness.running.planning.secret_references import map_texts
 
 _WORD = re.compile(r"[A-Za-z][a-z]{,11}|[A-Z]{,12}|[0-9]{,12}|.{,7}", re.DOTALL)
@@ -47,38 +46,18 @@ _PARTS = re.compile(
 
 _PARTS_MAX = 200
 _CUT_CHARS_MIN, _CUT_TEXT_CHARS_MIN = 10, 60
-"""A value that was cut off is masked if this much of it remains, in a text that is long enough to have been cut."""
+"""A value that was cut off is masked if this much of it remains, at an ellipsis or at an edge of a long text."""
+
+_ELLIPSIS = re.compile(r"""["']? ?\[?(?:\.\.\.|…)\]? ?["']?""")
+"""Matches the mark of a cut, with any quotation marks that close and reopen the text around it."""
+
+_ELLIPSIS_AT_END = re.compile(rf"{_ELLIPSIS.pattern}\Z")
+_ELLIPSIS_CHARS_MAX = 9
 
 _FREE_TEXT = frozenset({"log", "cause", "text", "message", "details", "why", "error", "value", "output", "key"})
 """The fields of splitbrain's own records that quote the system under test."""
 
 _BLOCK_BYTES = 1 << 20
-
-
-def _base64_inside(shift: int, alphabet: bytes) -> Callable[[str], str]:
-    """Returns the encoder for a value that starts `shift` bytes into a group of a longer Base64 text."""
-
-    def encode(text: str) -> str:
-        data = bytes(shift) + os.fsencode(text)
-        return base64.b64encode(data, alphabet).decode()[(shift * 4 + 2) // 3 : len(data) * 4 // 3]
-
-    return encode
-
-
-_FORMS: Mapping[str, Callable[[str], str]] = {
-    "": str,
-    "json": lambda text: json.dumps(text)[1:-1],
-    "repr": lambda text: repr(text)[1:-1],
-    "latin1": lambda text: os.fsencode(text).decode("latin-1"),
-    "url": lambda text: quote(os.fsencode(text), safe=""),
-    "path": lambda text: quote(os.fsencode(text)),
-    "form": lambda text: quote_plus(os.fsencode(text)),
-    "hex": lambda text: os.fsencode(text).hex(),
-    "HEX": lambda text: os.fsencode(text).hex().upper(),
-    "base64": lambda text: base64.b64encode(os.fsencode(text)).decode(),
-    **{f"base64.{shift}": _base64_inside(shift, b"+/") for shift in range(3)},
-    **{f"base64url.{shift}": _base64_inside(shift, b"-_") for shift in range(3)},
-}
 
 
 class Masks:
@@ -99,12 +78,12 @@ class Masks:
                     continue
                 part = "" if text == value else f"[{start}:{stop}]"
                 for form in forms:
-                    if (encoded := _FORMS[form](text)) == text or len(encoded) >= 6:
+                    if (encoded := FORMS[form](text)) == text or len(encoded) >= 6:
                         self._labels.setdefault(encoded, f"${{{name}{part}{form and f'|{form}'}}}")
                 self._cuttable += [(name, start, text)] if len(text) > _CUT_CHARS_MIN else []
         self._all = tuple(sorted(self._labels, key=len, reverse=True))
         self._distinctive = tuple(text for text in self._all if not _WORD.fullmatch(text))
-        names, forms = ("|".join(map(re.escape, one)) or "(?!)" for one in (values, list(_FORMS)[1:]))
+        names, forms = ("|".join(map(re.escape, one)) or "(?!)" for one in (values, list(FORMS)[1:]))
         self._mask = rf"\$(\\*)\{{({names})(?:\[([0-9]{{1,9}}):([0-9]{{1,9}})\])?(?:\|({forms}))?\}}"
 
     def __bool__(self) -> bool:
@@ -172,23 +151,26 @@ class Masks:
             return f"$\\{found[0][1:]}" if escape else found[0]
 
         masked = _pattern(present, self._mask).sub(label, text) if present or "$" in text else text
-        return self._without_cuts(masked) if len(text) >= _CUT_TEXT_CHARS_MIN else masked
+        may_be_cut = len(text) >= _CUT_TEXT_CHARS_MIN
+        return self._without_cuts(masked, at_edges=may_be_cut) if may_be_cut or _ELLIPSIS.search(text) else masked
 
-    def _without_cuts(self, text: str) -> str:
-        """Masks the start of a value before an ellipsis or the text's end, and the end of one at the text's start."""
+    def _without_cuts(self, text: str, *, at_edges: bool) -> str:
+        """Masks the start of a value before an ellipsis, and its end after one.
+
+        With `at_edges`, the start and the end of the text count as ellipses.
+        """
         for name, start, value in self._cuttable:
             if value[:_CUT_CHARS_MIN] in text:
-                text = _without_starts(text, name, start, value)
-            size = text.find(value[-_CUT_CHARS_MIN:], 0, len(value)) + _CUT_CHARS_MIN
-            if size >= _CUT_CHARS_MIN and value.endswith(text[:size]):
-                text = f"${{{name}[{start + len(value) - size}:{start + len(value)}]}}{text[size:]}"
+                text = _without_starts(text, name, start, value, at_edges=at_edges)
+            if value[-_CUT_CHARS_MIN:] in text:
+                text = _without_ends(text, name, start, value, at_edges=at_edges)
         return text
 
     def _decoded(self, found: re.Match[str]) -> str:
         escapes, name, start, stop, form = found.groups()
         if escapes:
             return f"${found[0][2:]}"
-        return _FORMS[form or ""](self._values[name][int(start) : int(stop)] if start else self._values[name])
+        return FORMS[form or ""](self._values[name][int(start) : int(stop)] if start else self._values[name])
 
 
 @functools.lru_cache(maxsize=256)
@@ -200,13 +182,25 @@ def _occurrence(text: str) -> str:
     return f"{_BEFORE}{re.escape(text)}{_AFTER}" if _WORD.fullmatch(text) else re.escape(text)
 
 
-def _without_starts(text: str, name: str, start: int, value: str) -> str:
+def _without_starts(text: str, name: str, start: int, value: str, *, at_edges: bool) -> str:
     head, (first, *pieces) = value[:_CUT_CHARS_MIN], text.split(value[:_CUT_CHARS_MIN])
     for place, piece in enumerate(pieces):
-        size = len(os.path.commonprefix([value[len(head) :], piece[: len(value)]]))  # noqa: RUF071 - not paths
-        is_cut = piece.startswith(("...", '"...', "…"), size) or (size == len(piece) and place == len(pieces) - 1)
+        size = common_prefix_length(value[len(head) :], piece)
+        ends_text = size == len(piece) and place == len(pieces) - 1
+        is_cut = _ELLIPSIS.match(piece, size) or (at_edges and ends_text)
         pieces[place] = f"${{{name}[{start}:{start + len(head) + size}]}}{piece[size:]}" if is_cut else head + piece
     return first + "".join(pieces)
+
+
+def _without_ends(text: str, name: str, start: int, value: str, *, at_edges: bool) -> str:
+    tail, stop = value[-_CUT_CHARS_MIN:], start + len(value)
+    *pieces, last = text.split(tail)
+    for place, piece in enumerate(pieces):
+        size = common_prefix_length(value[: -len(tail)][::-1], piece[-len(value) :][::-1])
+        before = piece[: len(piece) - size]
+        is_cut = _ELLIPSIS_AT_END.search(before[-_ELLIPSIS_CHARS_MAX:]) or (at_edges and not before and place == 0)
+        pieces[place] = f"{before}${{{name}[{stop - len(tail) - size}:{stop}]}}" if is_cut else piece + tail
+    return "".join(pieces) + last
 
 
 def _shows(public: str, text: str) -> bool:
@@ -217,8 +211,8 @@ def _parts(value: str) -> Iterator[tuple[int, int, Iterable[str]]]:
     """Yields the spans of a value that a program may print by themselves, each with the forms in which to mask it."""
     if "\0" in value:  # a key store
         return
-    yield 0, len(value), _FORMS
-    yield from ((start, stop, _FORMS) for start, stop in literal_secrets.spans(value)[:_PARTS_MAX])
+    yield 0, len(value), FORMS
+    yield from ((start, stop, FORMS) for start, stop in literal_secrets.spans(value)[:_PARTS_MAX])
     lines = (line for line in _PARTS.finditer(value) if line[1] != value and not line[1].startswith(("-----", "#")))
     yield from ((*line.span(1), ("", "json")) for line in islice(lines, _PARTS_MAX))
 

@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import base64
+import html
 import json
+import re
+import shlex
 from urllib.parse import quote
 
+import markupsafe
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -61,3 +65,39 @@ def test_common_and_public_values_are_not_masked(value: str) -> None:
 def test_the_keywords_of_records_stay() -> None:
     record = {"applied": "applied", "status": "applied", "log": ["applied"], "other": "was applied"}
     assert Masks({"A": "applied"}).encode_record(record) == record | {"log": ["${A}"], "other": "was ${A}"}
+
+
+PASSWORD = "Plum&Tree's-4471<x \"é/$"
+
+
+@pytest.mark.parametrize(
+    "shown",
+    [
+        "+ true 'Plum&Tree'\\''s-4471<x \"é/$'",  # set -x
+        shlex.quote(PASSWORD),
+        'declare -x A="Plum&Tree\'s-4471<x \\"é/\\$"',
+        "Plum\\&Tree\\'s-4471\\<x\\ \\\"é/\\$",  # printf %q
+        html.escape(PASSWORD),
+        html.escape(PASSWORD, quote=False),
+        str(markupsafe.escape(PASSWORD)),
+        "ALTER USER me PASSWORD 'Plum&Tree''s-4471<x \"é/$'",
+        '"Plum\\u0026Tree\'s-4471\\u003cx \\"é/$"',  # Go's encoding/json
+        json.dumps(json.dumps(PASSWORD)),
+        json.dumps(PASSWORD, ensure_ascii=False),
+        repr(PASSWORD.encode()),
+        re.escape(PASSWORD),
+    ],
+)
+def test_common_escapes(shown: str) -> None:
+    masks = Masks({"A": PASSWORD})
+    masked = masks.encode(shown)
+    assert "Plum" not in masked and "4471" not in masked
+    assert masks.decode(masked) == shown
+
+
+@pytest.mark.parametrize("ellipsis", ["...", "…", "[...]", " ... ", "'...'"])
+def test_both_sides_of_an_ellipsis(ellipsis: str) -> None:
+    token = "Qm7vXk2LpR9sTw4ZbN6cYd3HfJ8gKa5E"
+    masks, shown = Masks({"A": token}), f"assert '{token[:12]}{ellipsis}{token[-13:]}' == 'me'"
+    assert masks.encode(shown) == f"assert '${{A[0:12]}}{ellipsis}${{A[19:32]}}' == 'me'"
+    assert masks.decode(masks.encode(shown)) == shown
