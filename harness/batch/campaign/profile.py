@@ -23,12 +23,15 @@ class RoleDependency(_Stored):
     """The calls from the nodes of one role to those of another.
 
     `timeout_s` is None if no timeout was observed. `is_unbounded` is true if a caller was seen to wait without one.
+    `is_guess` is true if `timeout_s` is merely a timer of the caller's event loop. The search tries it, but it is not
+    reported as a timeout.
     """
 
     caller: _Name
     callee: _Name
     timeout_s: _Seconds | None = None
     is_unbounded: bool = False
+    is_guess: bool = False
 
 
 class Profile(_Stored):
@@ -110,5 +113,6 @@ def _roles(roles: tuple[str, ...]) -> str:
 
 
 def _timeout(dependency: RoleDependency) -> str:
-    known = [f"timeout {format_duration(dependency.timeout_s)}"] if dependency.timeout_s else []
+    timeout_s = None if dependency.is_guess else dependency.timeout_s
+    known = [f"timeout {format_duration(timeout_s)}"] if timeout_s else []
     return " or ".join([*known, *(["no timeout"] if dependency.is_unbounded else [])]) or "timeout unknown"

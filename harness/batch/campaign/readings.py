@@ -167,7 +167,8 @@ def _groups(system: System, links: Collection[tuple[str, str]]) -> list[tuple[st
 def _dependency(caller: str, callee: str, links: Sequence[Mapping[str, Any]]) -> RoleDependency:
     """Estimates a timeout from the best evidence: when callers gave up, how long they meant to wait, or their loops.
 
-    An event loop waits only for its nearest timer, so its longest wait is the best estimate.
+    An event loop waits only for its nearest timer, so its longest wait is only a guess: the timer may concern
+    anything else.
     """
 
     def counted(name: str) -> Counter[float]:
@@ -185,6 +186,7 @@ def _dependency(caller: str, callee: str, links: Sequence[Mapping[str, Any]]) ->
         callee=callee,
         timeout_s=max(gave_up_s or waits_s, default=None),
         is_unbounded=any(link.get("unbounded") for link in links),
+        is_guess=bool(waits_s) and not (gave_up_s or usual),
     )
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from splitbrain.harness.batch.campaign.log_notes import logged_errors
@@ -20,6 +21,9 @@ from splitbrain.harness.running.run import Outcome
 MESSAGE_CHARS_MAX = 1_000
 """The length limit for a violation's message. Messages can quote very large values. The run's report has more detail.
 """
+
+_OUTAGES = ("no-service", "no-answer")
+"""The anomalies whose cause is a kind of operation."""
 
 
 def study(outcome: Outcome) -> Mapping[str, str]:
@@ -72,13 +76,24 @@ def _failures(plan: Plan, claims: Sequence[Judged]) -> Iterator[Failure]:
     """
     for judged in (one for one in claims if one.verdict is Verdict.FAIL):
         firsts: dict[tuple[str, str], Violation] = {}
-        for one in judged.sightings or [Violation(judged.claim, judged.why, ())]:
+        for one in _as_one_outage(judged.sightings) or [Violation(judged.claim, judged.why, ())]:
             for cause in one.causes or ("",):
                 firsts.setdefault((one.subject, cause), one)
         for (subject, cause), one in firsts.items():
             kind = " ".join(filter(None, (one.anomaly, subject, cause)))
             known = fingerprint(plan.target.name, judged.claim, kind, plan.workload.name, ())
             yield Failure(judged.claim, one.anomaly, one.message[:MESSAGE_CHARS_MAX], known, subject[:CHARS_MAX], cause)
+
+
+def _as_one_outage(sightings: Sequence[Violation]) -> Sequence[Violation]:
+    """Merges the violations of a run in which several kinds of operation stopped working, because that is one outage.
+
+    A single broken kind, such as writes after a full disk, remains a failure of its own.
+    """
+    outages = [sighting for sighting in sightings if sighting.anomaly in _OUTAGES]
+    if len({outage.causes for outage in outages}) < 2:
+        return sightings
+    return [replace(outages[0], causes=()), *(other for other in sightings if other.anomaly not in _OUTAGES)]
 
 
 def _command(plan: Plan, folder: str) -> str:

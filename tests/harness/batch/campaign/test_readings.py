@@ -1,0 +1,27 @@
+"""The profile that follows from the readings of measuring runs."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.batch.campaign.readings import Readings, profile_of
+
+
+@pytest.mark.parametrize(
+    ("observed", "expected"),
+    [
+        ({"loop_timeouts_ms": [[24_000, 1], [900, 3]]}, "timeout unknown"),
+        ({"loop_timeouts_ms": [[24_000, 1]], "gave_up_ms": [[2000, 1]]}, "timeout 2s"),
+        ({"timeouts_ms": [[800, 5]]}, "timeout 800ms"),
+    ],
+)
+def test_a_timer_of_an_event_loop_is_not_reported_as_a_timeout(observed: dict[str, Any], expected: str) -> None:
+    nodes = [SimpleNamespace(name=name, role=name, one_shot=False, container=None) for name in ("web", "redis")]
+    for node in nodes:
+        node.is_spared = lambda family: False
+    system: Any = SimpleNamespace(nodes=nodes, roles={node.role: [node.name] for node in nodes})
+    readings = Readings(system, True, 1.0, [{"caller": "web", "callee": "redis", **observed}])
+    assert f"web calls redis ({expected})" in profile_of([readings], 1).lines()

@@ -1,0 +1,31 @@
+"""The failures into which a campaign divides the violations of one run."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+from splitbrain.harness.batch.campaign.record import Failure
+from splitbrain.harness.batch.campaign.run_summary import summary
+from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violation
+from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning.plan import Plan
+
+
+def failures(*broken: str) -> tuple[Failure, ...]:
+    sightings = tuple(Violation("no-service", f"no node served {f}", (), "", (f,)) for f in broken)
+    judged = Judged("works-again", False, Verdict.FAIL, "", sightings)
+    done: Any = SimpleNamespace(result=JudgedRun(1, (judged,), "", "", 0, 0.0, 0.0))
+    return summary(1, Plan.model_validate({"target": "raft", "workload": "register", "seed": 1}), done, Path()).failures
+
+
+def test_an_outage_of_reads_and_writes_is_one_failure() -> None:
+    [outage] = failures("read", "write")
+    assert outage.matches(Anomaly("no-service", "", details={"operation": "write"}))
+
+
+def test_broken_writes_alone_are_another_failure() -> None:
+    [outage], [writes] = failures("read", "write"), failures("write")
+    assert writes.cause == "write" and writes.fingerprint != outage.fingerprint
