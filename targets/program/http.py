@@ -32,9 +32,13 @@ class Answer:
     unreadable: str = ""
 
     @property
+    def text(self) -> str:
+        return "" if self.body is None else str(self.body)
+
+    @property
     def excerpt(self) -> str:
         """The beginning of the body, for use in error messages."""
-        return plain(str(self.body)[:200])
+        return plain(self.text[:200])
 
 
 class Requests(HttpConnection):

@@ -1,0 +1,10 @@
+"""The text of an HTTP response in error messages."""
+
+from __future__ import annotations
+
+from splitbrain.targets.program.http import Answer
+
+
+def test_an_empty_body_is_an_empty_text() -> None:
+    assert Answer(504, None).excerpt == Answer(504, None).text == ""
+    assert Answer(200, 0).excerpt == "0"
