@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from splitbrain.harness.cli.output import echo
 from splitbrain.harness.cli.show import tested
 from splitbrain.harness.cli.ticker import Ticker
+from splitbrain.harness.clusters.linux.interruption import termination_as_interrupt
 from splitbrain.harness.contracts import _steps
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.running.execution.live_checks import Standings, summary
@@ -120,11 +121,17 @@ def replay_for_messages(outcome: Outcome) -> None:
     """Replays a failed run to add its network messages to the report.
 
     Call this function after printing the verdict, because the replay can take several times as long as the run.
+    Ctrl-C ends only the replay, so the command still exits with the code of its verdict.
     """
-    if needs_replay(outcome):
-        echo("replaying the run to add its messages to the report; the verdict above is final", err=True)
-        with _Replaying(outcome.experiment.plan):
-            explain(outcome)
+    if not needs_replay(outcome):
+        return
+    try:
+        with termination_as_interrupt():
+            echo("replaying the run to add its messages to the report; the verdict above is final", err=True)
+            with _Replaying(outcome.experiment.plan):
+                explain(outcome)
+    except KeyboardInterrupt:
+        echo("splitbrain: the replay was interrupted; `splitbrain replay` gives a report with the messages", err=True)
 
 
 class _Replaying(Ticker):

@@ -9,6 +9,8 @@ import stat
 from pathlib import Path, PurePosixPath
 from typing import BinaryIO
 
+from splitbrain.harness.clusters.linux._command_output import UnfinishedOutput
+
 FILE_BYTES_MAX = 64 << 20
 """The maximum size of a collected log. Only the end of a longer log is saved, since the end usually shows what went
 wrong."""
@@ -43,14 +45,25 @@ def opened(path: Path) -> BinaryIO:
 
 def copy(source: Path, directory: Path) -> None:
     """Copies the regular files of a log directory. If a file cannot be read, its copy contains an error message
-    instead. Raises OSError if the copies cannot be written or `source` does not exist."""
+    instead. Raises OSError if the copies cannot be written or `source` does not exist.
+
+    The output of commands that are still running is appended to the copies of their logs.
+    """
     directory.mkdir(parents=True, exist_ok=True)
+    unfinished: list[tuple[UnfinishedOutput, str]] = []
+    written: set[str] = set()
     for name in names(source):
-        try:
-            content = _end(source / name)
-        except OSError as problem:
-            content = f"splitbrain: cannot collect this log: {problem}\n".encode()
-        (directory / name).write_bytes(content)
+        if output := UnfinishedOutput.of(name):
+            unfinished.append((output, name))
+        else:
+            (directory / name).write_bytes(_collected(source / name))
+            written.add(name)
+    for output, name in sorted(unfinished):
+        if is_harmless(output.log):
+            log = f"{output.log}.log"
+            with (directory / log).open("ab" if log in written else "wb") as file:
+                file.write(_collected(source / name))
+            written.add(log)
 
 
 def tail(path: Path, lines: int = TAIL_BYTES) -> str:
@@ -81,6 +94,13 @@ def note_missing(directory: Path, problem: Exception) -> None:
     """Writes a `node.log` that explains why a node's logs could not be collected. Raises OSError."""
     directory.mkdir(parents=True, exist_ok=True)
     (directory / "node.log").write_text(f"splitbrain: cannot collect the logs: {problem}\n", encoding="utf-8")
+
+
+def _collected(path: Path) -> bytes:
+    try:
+        return _end(path)
+    except OSError as problem:
+        return f"splitbrain: cannot collect this log: {problem}\n".encode()
 
 
 def _is_regular(path: Path) -> bool:

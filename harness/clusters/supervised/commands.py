@@ -9,6 +9,7 @@ from itertools import count
 from typing import Any
 
 from splitbrain.harness.clusters.linux import logs
+from splitbrain.harness.clusters.linux._command_output import UnfinishedOutput
 from splitbrain.harness.clusters.linux.programs import as_program
 from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.clusters.supervised.processes import PAUSED, STOPPED, Processes
@@ -39,7 +40,8 @@ class Commands:
         """See `harness.contracts.cluster.RunsCommands`."""
         node = self._processes.nodes[check_nodes(self._processes.nodes, [name])[0]]
         number = next(self._numbers)
-        program, output = f"{PREFIX}{number}", node.logs / f".command-{number}"
+        log = command.log if command.log and logs.is_harmless(command.log) else ""
+        program, output = f"{PREFIX}{number}", node.logs / UnfinishedOutput(number, log).file_name
         description = self._processes.description(node, as_program(command, node.daemons[0]))
         if node.described.container is None and not description["argv"][0].startswith("/"):
             return Finished(NOT_FOUND, f"{command.argv[0]}: command not found")

@@ -36,3 +36,13 @@ def test_their_number_is_bounded(tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", ["", ".", "..", "../up", "a/b", "-x", "\x07", "\ud800", "x" * 101])
 def test_what_a_file_cannot_be_called(name: str) -> None:
     assert not logs.is_harmless(name) and logs.is_harmless("node.log")
+
+
+def test_the_output_of_running_commands_is_appended_to_their_logs(tmp_path: Path) -> None:
+    source, copies = tmp_path / "source", tmp_path / "copies"
+    source.mkdir()
+    for name, text in {"talk.log": "a", ".10.talk": "c", ".9.talk": "b", ".11.new": "d", ".12.": "no log"}.items():
+        (source / name).write_text(text)
+    for _ in range(2):
+        logs.copy(source, copies)
+        assert {file.name: file.read_text() for file in copies.iterdir()} == {"talk.log": "abc", "new.log": "d"}
