@@ -118,6 +118,7 @@
 //! | `chance` | Counts of the events that may make the run nondeterministic. |
 //! | `machine` | The reasons why the history on this host may differ from the history on other hosts. These reasons do not affect a replay on this host. |
 //! | `paths` | `{"n1": {"/usr/bin/etcd": "executed"}}`: the paths that each node `executed`, `read` or `examined`, whether or not they exist. |
+//! | `waits` | `{"found": [...], "omitted": 0}`: the waits of a second or more on TCP connections. Each has `node`, `pid`, `command`, `peer`, `port`, `is_caller`, `keepalive_s`, and the wall-clock times `since_ns` and `until_ns`. `awaited` is `connection`, `reply`, `data` or `room`. `limit` is `timeout` (with `timeout_ns`), `none`, `loop` or `loop-without-timer`. `peer_states` lists `[ns, state]`, where the state is `gone`, `unreachable`, `paused`, `not-reading` or `silent`. |
 //! | `programs` | `[{"name", "node", "pid", "alive", "status", "cpu_s"}]` |
 #![deny(clippy::undocumented_unsafe_blocks)]
 

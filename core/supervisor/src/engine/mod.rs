@@ -24,6 +24,7 @@ mod inputs;
 mod isolation;
 mod kernel;
 mod launch;
+mod long_waits;
 mod output;
 mod random;
 mod record;
@@ -101,6 +102,8 @@ pub struct Engine {
     free_hint_pages: Vec<usize>,
     record: Record,
     inputs: inputs::Inputs,
+    long_waits: long_waits::LongWaits,
+    next_observation: u64,
     ending: Option<Ending>,
     stall_random: Random,
     disk_random: Random,

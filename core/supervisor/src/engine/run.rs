@@ -16,6 +16,8 @@ use std::sync::atomic::Ordering::SeqCst;
 const PREEMPTION_COST: u64 = 10 * MILLISECOND;
 /// The number of system calls between two checks for interruption.
 const CALLS_PER_CHECK: u64 = 4096;
+/// The virtual time between two observations, and therefore the precision of the end of a reported wait.
+const OBSERVATION_INTERVAL: u64 = 100 * MILLISECOND;
 
 impl Engine {
     pub(super) fn run(&mut self, is_interrupted: &mut dyn FnMut() -> bool) -> Ending {
@@ -164,7 +166,19 @@ impl Engine {
         }
     }
 
+    /// Does the periodic work for the reports. It is not queued as an event, because that would change the run.
+    fn observe(&mut self) {
+        let now = self.clock.now();
+        if now < self.next_observation {
+            return;
+        }
+        self.next_observation = now + OBSERVATION_INTERVAL;
+        self.record_long_waits();
+        self.world.flush_message_log();
+    }
+
     fn process_due_events(&mut self) {
+        self.observe();
         self.run_disks();
         // Copying is not queued as an event, because the next event limits shortcuts, and that would change the run.
         if self.config.copy.is_some() {

@@ -89,6 +89,8 @@ impl Engine {
             free_hint_pages: if config.shortcuts { (1..PROCESSES_MAX).rev().collect() } else { vec![] },
             record,
             inputs: Default::default(),
+            long_waits: Default::default(),
+            next_observation: 0,
             ending: None,
             stall_random: Random::stream(config.seed, STALLS_STREAM),
             disk_random: Random::stream(config.seed, DISKS_STREAM),
@@ -161,6 +163,7 @@ impl Engine {
             "machine": self.report_machine(),
             "paths": self.report_paths(),
             "dependencies": self.world.report_calls(),
+            "waits": self.report_long_waits(),
             "disks": self.report_disk_events(),
             "programs": self.list_programs(true),
         })

@@ -73,6 +73,8 @@ pub struct Thread {
     pub waits_for_wall_clock: bool,
     pub is_timed_out: bool,
     pub has_waited: bool,
+    /// The time at which the current system call first blocked.
+    pub blocked_at: u64,
     /// The number of bytes that the current call has transferred.
     pub moved: usize,
     /// The address of the futex that the kernel clears when the thread exits (`CLONE_CHILD_CLEARTID`), or 0.
@@ -115,6 +117,7 @@ impl Thread {
             waits_for_wall_clock: false,
             is_timed_out: false,
             has_waited: false,
+            blocked_at: 0,
             moved: 0,
             clear_on_exit: 0,
             child_clear_on_exit: 0,

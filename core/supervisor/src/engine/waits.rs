@@ -12,6 +12,9 @@ impl Engine {
         let Some(thread) = self.threads.get_mut(&tid) else { return };
         thread.state = State::Waiting;
         thread.waits += 1;
+        if !thread.has_waited {
+            thread.blocked_at = self.clock.now();
+        }
         thread.has_waited = true;
         self.processes[thread.process].sysmon.waits(tid);
         thread.deadline = thread.deadline.or(deadline);

@@ -56,6 +56,13 @@ impl World {
         Some(number)
     }
 
+    /// Writes out the buffered lines. A replay kills the supervisor as soon as it has passed the time of interest.
+    pub fn flush_message_log(&mut self) {
+        if let Some(file) = &mut self.messages {
+            let _ = file.flush();
+        }
+    }
+
     /// Logs the arrival of a packet, and whether its destination socket still exists.
     ///
     /// A reset or refusal that a fault has forged was never sent. It is logged now, with the fate `forged`.

@@ -24,6 +24,7 @@ pub mod options;
 pub mod output_log;
 pub mod pipe;
 pub mod ports;
+pub mod silence;
 pub mod socket;
 mod split_input;
 pub mod stream;

@@ -5,6 +5,7 @@
 //! every caller has one.
 use super::Flow;
 use crate::engine::clock::MILLISECOND;
+use crate::engine::long_waits::OWN_WAIT_OBJECTS;
 use crate::engine::world::links::Link;
 use crate::engine::world::object::Kind;
 use crate::engine::world::World;
@@ -13,8 +14,6 @@ use std::collections::BTreeMap;
 
 /// The number of distinct durations that one histogram holds.
 const DURATIONS_MAX: usize = 64;
-/// The number of objects above which a wait counts as that of an event loop. A second one may serve to wake the thread.
-const OWN_WAIT_OBJECTS: usize = 2;
 
 /// Counts of durations, in milliseconds and rounded to two significant digits.
 #[derive(Default)]

@@ -25,6 +25,8 @@ pub struct Connection {
     /// True until the program has been told that this connection attempt succeeded. A repeated `connect` reports the
     /// success by returning 0.
     pub connect_is_open: bool,
+    /// The time of the call to `connect`, or `None` if the connection was accepted.
+    pub(super) connect_began: Option<u64>,
     /// Whether the connection was reset or has timed out.
     pub is_aborted: bool,
     /// The number of bytes that have been sent but have not yet arrived.
@@ -76,7 +78,8 @@ impl World {
         let flow = (remote_node != node).then_some(Flow { link: (node, remote_node), port: to.1, client: socket });
         let stream = self.stream(socket).ok_or(ENOTSOCK)?;
         (stream.stage, stream.socket.local, stream.remote) = (Stage::Connecting, (ip, port), to);
-        stream.tcp = Connection { remote_node, flow, connect_is_open: true, ..Connection::default() };
+        stream.tcp =
+            Connection { remote_node, flow, connect_is_open: true, connect_began: Some(now), ..Connection::default() };
         match route {
             _ if self.is_supervisor(to) => {
                 let control = self.add(Kind::Control { client: socket, text: vec![], is_hub: false }, true);
