@@ -23,6 +23,7 @@ from splitbrain.harness.judging.witness import quoted_log, witness
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.harness.running.timeline._diagnosis.selection import Diagnosis
 from splitbrain.reports.affected_nodes import whom
 from splitbrain.reports.data import FaultRecord, RunData
 from splitbrain.reports.markdown import fenced
@@ -31,6 +32,7 @@ from splitbrain.reports.text import clean, count
 
 FILE = "finding.md"
 FAULTS_MAX = 20
+_FACTS_MAX = 6
 
 _FIELD = re.compile(r"\{(\w+)\}")
 
@@ -81,6 +83,8 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
     if run.file_system:
         caveat = "" if run.file_system == "ext4" else " The failure may be impossible on ext4."
         yield f"\nUnsynced data was lost as on the file system {_code(run.file_system)}.{caveat}"
+    if anomaly and (facts := Diagnosis(run.folder, run.history).of_violation(anomaly, _FACTS_MAX)):
+        yield from ("", *fenced(facts, "text"))
     if anomaly and (operations := witness(run.history, anomaly)):
         lead = (
             "The program's log ends with" if quoted_log(anomaly) else "These events of the history show the violation"

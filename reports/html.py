@@ -17,6 +17,7 @@ from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.harness.running.timeline._diagnosis.selection import Diagnosis
 from splitbrain.reports import figures, lanes
 from splitbrain.reports.affected_nodes import whom
 from splitbrain.reports.backdrop import OUTCOME_LOOKS, Backdrop
@@ -33,6 +34,7 @@ ANOMALIES_DRAWN_MAX = 8
 FAULTS_MAX = 2000
 SENTENCES_MAX = 2000
 PLAN_CHARS_MAX = 100_000
+_FACTS_MAX = 6
 
 
 def write_report(folder: Path, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int | None = None) -> Path:
@@ -82,6 +84,8 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
         Violation(None, one.type, one.key, sentences.get(_identity(one), one.message), one.ops, _time_ns(one))
         for _, one in anomalies[len(shown) :]
     ]
+    diagnosis = Diagnosis(run.folder, run.history)
+    is_undecided = run.verdict in (Verdict.INCONCLUSIVE, Verdict.ERROR)
     return render(
         "report.html.j2",
         shell=REPORT,
@@ -96,6 +100,8 @@ def report(run: RunData, *, embed_ops_max: int = OPS_MAX, embed_lines_max: int |
         figures=charts,
         violations=shown,
         diagrams={example.id: diagram(run, example, back) for _, example in shown},
+        facts={example.id: diagnosis.of_violation(example.anomaly, _FACTS_MAX) for _, example in shown},
+        run_facts=diagnosis.of_undecided_run(_FACTS_MAX) if is_undecided else [],
         events=events(run, embed_lines_max),
         searches=searches,
         unheard=run.messages.why,

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     "--kind",
     "kinds",
     multiple=True,
-    help="Show only these kinds: violation, phase, fault, program, assertion, operation, exchange, log.",
+    help="Show only these kinds: violation, phase, fault, program, assertion, operation, exchange, log, wait.",
 )
 @click.option("--errors", is_flag=True, help="Show only errors, warnings, and failed operations and exchanges.")
 @click.option("--since", metavar="TIME", help="Start at this time, such as 12.5s. The load begins at 0.")
@@ -48,7 +48,7 @@ def command(
     until: str | None,
     as_json: bool,
 ) -> None:
-    """Print the timeline of RUN: faults, exits, operations, assertions, log lines and exchanges, on one clock.
+    """Print the timeline of RUN: faults, exits, operations, assertions, log lines, exchanges and waits.
 
     \b
     Examples:

@@ -20,6 +20,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.witness import quoted_log
 from splitbrain.harness.running.advice import faults_to_try
 from splitbrain.harness.running.execution.watchdog import crashes
+from splitbrain.harness.running.timeline._diagnosis.selection import Diagnosis
 
 if TYPE_CHECKING:
     from splitbrain.harness.running.planning.plan import Plan
@@ -40,6 +41,9 @@ TAIL = 300
 """The number of characters kept from the end of a shortened text. `SHOWN_MAX` includes these characters."""
 
 NEVER_HIT_MAX = 30
+
+_FACTS_MAX = 3
+"""The number of waits, and of disk losses, that are printed with a violation. The report has more."""
 
 _MARKS = {"pass": "✓", "fail": "✗", "inconclusive": "?", "error": "!"}
 
@@ -84,6 +88,7 @@ def _outcome(result: Outcome) -> None:
     if result.problem:
         # The problem may span several lines, because it can quote the end of a log.
         out.print("  [bold magenta]harness:[/] " + "\n    ".join(map(plain, result.problem.splitlines())))
+    facts = _facts(result)
     for claim in result.claims:
         out.print(f"  {verdict(claim.verdict.value)}  {plain(claim.id)}: {plain(claim.why)}")
         shown = claim.anomalies if claim.verdict is Verdict.FAIL else ()
@@ -94,6 +99,8 @@ def _outcome(result: Outcome) -> None:
                 out.print(f"        | {plain(line)}", style="dim")
         if len(shown) > 3:
             out.print(f"      and {len(shown) - 3} more in the report")
+        for fact in facts.get(claim.id, ()):
+            out.print(f"      {plain(fact)}")
     if result.faults:
         out.print(f"  faults: {faults(result.faults)}")
     elif not plan.families and result.verdict is not Verdict.FAIL:
@@ -107,6 +114,24 @@ def _outcome(result: Outcome) -> None:
     for note in result.notes:
         out.print(f"  [bold yellow]note:[/] {plain(note)}")
     out.print(f"  {plain(result.folder.report if result.folder.report.exists() else result.folder.path)}", style="dim")
+
+
+def _facts(result: Outcome) -> dict[str, list[str]]:
+    """Returns the sentences about waits and lost data, by the claim under which to print them. None is repeated."""
+    if result.history is None or result.verdict is Verdict.PASS:
+        return {}
+    diagnosis = Diagnosis(result.folder, result.history)
+    if result.verdict is not Verdict.FAIL:
+        undecided = [claim.id for claim in result.claims if claim.verdict is not Verdict.PASS]
+        return {undecided[0]: diagnosis.of_undecided_run(_FACTS_MAX)} if undecided else {}
+    facts: dict[str, list[str]] = {}
+    printed: set[str] = set()
+    for claim in result.claims:
+        if claim.verdict is Verdict.FAIL and claim.anomalies:
+            sentences = diagnosis.of_violation(claim.anomalies[0], _FACTS_MAX)
+            facts[claim.id] = [sentence for sentence in sentences if sentence not in printed]
+            printed.update(sentences)
+    return facts
 
 
 def never_hit(out: Console, missed: Sequence[Mapping[str, str]]) -> None:

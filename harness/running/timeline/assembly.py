@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import json
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.timeline import exchanges, history_entries
+from splitbrain.harness.running.timeline._diagnosis.selection import Diagnosis
+from splitbrain.harness.running.timeline._stored_violations import stored_violations
 from splitbrain.harness.running.timeline.entries import FAULT, PROGRAM, Entry
 from splitbrain.harness.running.timeline.log_lines import LogLines
 
@@ -43,6 +43,7 @@ def assemble(
     end_ns = history.column("time")[-1] if len(history) else math.inf  # later exits are the cluster's removal
     entries = [
         *history_entries.fault_entries(history),
+        *Diagnosis(run, history).entries(),
         *history_entries.observed_entries(history, exits=not (lines and lines.has_exits)),
         *(history_entries.client_entries(history) if clients else ()),
         *(one for one in (lines.entries if lines else ()) if one.kind != PROGRAM or (one.time_ns or 0) < end_ns),
@@ -56,30 +57,7 @@ def assemble(
 def load(run: RunFolder, *, clients: bool = True) -> Timeline:
     """Returns the timeline of a run directory, even if the run did not finish. Raises `UsageError`."""
     history = History.read(run.history) if run.history.exists() else History(Recorder(None).history())
-    return assemble(run, history, _violations(run), clients=clients)
-
-
-def _violations(run: RunFolder) -> list[tuple[str, Anomaly]]:
-    try:
-        claims = json.loads(run.verdict.read_bytes()).get("claims") or ()
-        found = [(str(claim["id"]), one) for claim in claims for one in claim.get("anomalies") or ()]
-        return [
-            (
-                id,
-                Anomaly(
-                    one["type"],
-                    one["message"],
-                    tuple(map(int, one.get("ops") or ())),
-                    None,
-                    dict(one.get("details") or {}),
-                ),
-            )
-            for id, one in found
-        ]
-    except FileNotFoundError:
-        return []
-    except (OSError, ValueError, KeyError, TypeError, AttributeError) as problem:
-        raise UsageError(f"{run.verdict} is not a valid verdict file ({type(problem).__name__}: {problem})") from None
+    return assemble(run, history, stored_violations(run), clients=clients)
 
 
 def node_names(run: RunFolder, timeline: Timeline) -> list[str]:

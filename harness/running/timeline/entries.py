@@ -6,16 +6,15 @@ import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-KINDS = VIOLATION, PHASE, FAULT, PROGRAM, ASSERTION, OPERATION, EXCHANGE, LOG = (
-    "violation",
-    "phase",
-    "fault",
-    "program",
-    "assertion",
-    "operation",
-    "exchange",
-    "log",
-)
+VIOLATION = "violation"
+PHASE = "phase"
+FAULT = "fault"
+PROGRAM = "program"
+ASSERTION = "assertion"
+OPERATION = "operation"
+EXCHANGE = "exchange"
+LOG = "log"
+KINDS = (VIOLATION, PHASE, FAULT, PROGRAM, ASSERTION, OPERATION, EXCHANGE, LOG, "wait")
 
 _INTEGER = re.compile(rb"\x00\x00\x00(?:\x02([\x00-\x1f].)|\x04(\x00...)|\x08(\x00{5}...))", re.DOTALL)
 _LINE_BREAKS = re.compile(r"(?:\r?\n)+(?![\x00-\x08])")
