@@ -10,7 +10,7 @@ from markupsafe import Markup
 from splitbrain.harness.judging.messages import Fate, Message
 from splitbrain.reports.charts import figure, label, tag
 from splitbrain.reports.lifelines import STEP_MAX, Columns, Time
-from splitbrain.reports.text import duration, show
+from splitbrain.reports.text import brief, duration, show
 
 FATES = {
     Fate.ARRIVED: "arrived",
@@ -25,7 +25,8 @@ FATES = {
 TAKEN = (Fate.ARRIVED, Fate.HELD)
 _SHORT = 1.8
 """The arrow of an undelivered message stops this far from the receiver's line, in percent of the diagram's width."""
-_INKS = {"about": "#1d2026", "other": "#9aa0aa"}
+_INKS = {"proof": "#2450b8", "about": "#1d2026", "other": "#9aa0aa"}
+_WIDTHS = {"proof": 2, "about": 1.4, "other": 1}
 _GONE = "#D55E00"
 _TIP_CHARS, _TIP_LINES = 64, 2
 
@@ -56,17 +57,22 @@ def points(id: str) -> Markup:
     return tag("defs", *heads)
 
 
-def arrow(message: Message, number: int, columns: Columns, time: Time, id: str, *, crowded: bool = False) -> Markup:
+def arrow(
+    message: Message, number: int, columns: Columns, time: Time, id: str, *, crowded: bool = False, operation: str = ""
+) -> Markup:
     """Draws a message as an arrow from sender to receiver. The arrow links to the message's row in the table.
 
     The arrow of an undelivered message stops short and ends in a cross. A ring marks the intended receiver. If
-    `crowded` is true, the label omits the faults that dropped the message.
+    `crowded` is true, the label omits the faults that dropped the message. `operation` is the number of the proving
+    operation to which the message belongs, if any.
     """
     source, dest = columns.of_end(message.source, message.process), columns.of_end(message.dest, message.process)
     if source is None or dest is None:
         return Markup("")
     way = _Way.of(message, columns.x(source), columns.x(dest), time)
     taken, kind = message.fate in TAKEN, "about" if message.about else "other"
+    if operation:
+        kind = "proof"
     ink = _INKS[kind] if taken else _GONE
     ends = {"x1": f"{way.x1:.2f}%", "x2": f"{way.x2:.2f}%", "y1": way.y1, "y2": way.y2}
     parts = [
@@ -76,7 +82,7 @@ def arrow(message: Message, number: int, columns: Columns, time: Time, id: str, 
             **ends,
             class_="arrow",
             stroke=ink,
-            stroke_width=1.4 if message.about else 1,
+            stroke_width=_WIDTHS[kind],
             stroke_dasharray=None if taken else "5 3",
             marker_end=f"url(#{id}-{kind})" if taken else None,
         ),
@@ -86,10 +92,11 @@ def arrow(message: Message, number: int, columns: Columns, time: Time, id: str, 
     if not taken and message.fate is not Fate.UNDER_WAY:
         cross = tag("path", d="M-4,-4L4,4M4,-4L-4,4", class_="cross", stroke=ink, stroke_width=2)
         parts.append(tag("svg", cross, x=f"{way.x2:.2f}%", y=way.y2, overflow="visible", width=1, height=1))
-    if message.about or not taken:
+    if kind != "other" or not taken:
         to = "" if taken else f" to {columns.name_of(message.dest, message.process)}"
         by = f": {', '.join(message.faults[:2])}" if message.faults and not crowded else ""
-        parts.append(_name(show(message.type, 24) + to + show(by, 40), way))
+        owner = f"{operation} · " if operation else ""
+        parts.append(_name(owner + brief(message.type, 24) + to + show(by, 40), way, is_above=bool(operation)))
     parts.append(_tip(message, way))
     between = f"{columns.name_of(message.source, message.process)} to {columns.name_of(message.dest, message.process)}"
     return tag(
@@ -98,7 +105,7 @@ def arrow(message: Message, number: int, columns: Columns, time: Time, id: str, 
         href=f"#{id}-m{number}",
         class_=f"message {kind}{'' if taken else ' gone'}",
         aria_label=f"{show(message.type, 60)} from {between}: {fate(message)}",
-        tabindex=0 if message.about else -1,
+        tabindex=-1 if kind == "other" else 0,
     )
 
 
@@ -129,11 +136,12 @@ def _destination(x: float, way: _Way, ink: str) -> Markup:
     return tag("circle", cx=f"{x:.2f}%", cy=way.y2, r=3, class_="missed", fill="none", stroke=ink, stroke_width=1.4)
 
 
-def _name(text: str, way: _Way) -> Markup:
+def _name(text: str, way: _Way, *, is_above: bool) -> Markup:
+    """Labels an arrow near its head. With `is_above`, the label clears the whole arrow."""
     return label(
         text,
         f"{way.x2:.2f}%",
-        way.y2 - 4,
+        (way.y1 if is_above else way.y2) - 4,
         class_="label said",
         dx=-9 if way.rightwards else 9,
         text_anchor="end" if way.rightwards else "start",

@@ -7,8 +7,9 @@ come from `reports.operations`.
 
 from __future__ import annotations
 
+import math
 import re
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -33,6 +34,9 @@ _PASSING_LOG_BYTES_MAX = 64 << 10
 
 _CHARS_PER_ENTRY = 150
 """Entries that are longer than this on average lower the limit."""
+
+_AFTERMATH_WEIGHT = 8
+"""A cause precedes its violation, so the page reaches this many times as far back as ahead."""
 
 _TEXT_CHARS_MAX = 4100
 _VIOLATIONS_MAX, _ERRORS_MAX, _LATEST_MAX, _VALUES_MAX = 2000, 30, 10, 6
@@ -103,18 +107,19 @@ def _selected(entries: list[Entry], limit: int) -> list[Entry]:
         ranks.append(rank := seen.get(key, 0))
         seen[key] = rank + 1
     kept = set(sorted(range(len(bulk)), key=ranks.__getitem__)[: limit // 2])
-    moments = [bisect_left(bulk, place) for place, one in enumerate(entries) if one.kind == VIOLATION][:3] or [
-        len(bulk)
-    ]
-    for distance in range(len(bulk)):  # a cause precedes its violation, so reach further back than ahead
-        near = [
-            at for moment in moments for at in (moment - 1 - distance, moment + distance // 8) if 0 <= at < len(bulk)
-        ]
-        kept.update(near[: limit - len(kept)])
-        if len(kept) >= limit:
-            break
+    moments = [bisect_left(bulk, place) for place, one in enumerate(entries) if one.kind == VIOLATION] or [len(bulk)]
+    others = (at for at in range(len(bulk)) if at not in kept)
+    kept.update(nsmallest(limit - len(kept), others, key=lambda at: _distance(at, moments)))
     omitted = {place for at, place in enumerate(bulk) if at not in kept}
     return [one for place, one in enumerate(entries) if place not in omitted]
+
+
+def _distance(at: int, moments: Sequence[int]) -> float:
+    """Returns the distance of a position from the nearest of the ascending positions of the violations."""
+    following = bisect_right(moments, at)
+    until_next = moments[following] - at if following < len(moments) else math.inf
+    since_last = at + 1 - moments[following - 1] if following else math.inf
+    return min(until_next, _AFTERMATH_WEIGHT * since_last)
 
 
 def _groups(errors: Sequence[Entry]) -> list[ErrorGroup]:

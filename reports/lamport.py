@@ -6,7 +6,8 @@ receiver, and an operation is a block on its client's line.
 Time is not to scale, because a violation may consist of three busy milliseconds and two idle seconds. Events that are
 close in time are spread out, and long pauses are shortened and labelled. The order of events is preserved.
 
-Messages about the violated key are dark, and other messages are faint. Lost messages are dashed and end in a cross.
+The messages of the operations that prove the violation are blue, and carry the operation's number. Other messages about
+the violated key are dark, and the rest are faint. Lost messages are dashed and end in a cross.
 Hovering over or focusing an arrow shows the message body. A table gives the same information for screen readers.
 """
 
@@ -63,6 +64,7 @@ def lamport(
     id: str,
 ) -> Lamport:
     """Draws the messages around a violation, together with the violation's operations and the active faults."""
+    said = _without_prelude(said, spans)
     columns = Columns.of(said, spans, nodes)
     time = Time.of(said, spans)
     height = time.height
@@ -73,7 +75,10 @@ def lamport(
     parts += [_span(span, columns, time) for span in spans]
     drawn = sorted(enumerate(said.messages, 1), key=lambda numbered: numbered[1].about)
     dropped = Counter(one.sent_ns for one in said.messages if one.fate not in TAKEN)
-    parts += [arrow(one, number, columns, time, id, crowded=dropped[one.sent_ns] > 1) for number, one in drawn]
+    for number, message in drawn:
+        is_crowded = dropped[message.sent_ns] > 1
+        operation = _operation(message, spans, nodes)
+        parts.append(arrow(message, number, columns, time, id, crowded=is_crowded, operation=operation))
     lost = sum(message.fate not in (*TAKEN, Fate.UNDER_WAY) for message in said.messages)
     desc = (
         f"{count(len(said.messages), 'message')} between {', '.join(columns.heads())}; {lost} of them did not arrive. "
@@ -85,6 +90,31 @@ def lamport(
         for number, one in enumerate(said.messages, 1)
     ]
     return Lamport(id, _heads(columns), svg, rows, len(columns.names), said.left_out)
+
+
+def _without_prelude(said: Conversation, spans: Sequence[Span]) -> Conversation:
+    """Omits the unrelated messages that arrived before the first operation, which would push it out of view."""
+    start_ns = min((span.start_ns for span in spans), default=0)
+    if not any(message.about and message.sent_ns >= start_ns for message in said.messages):
+        return said
+    kept = [
+        message
+        for message in said.messages
+        if message.about or message.fate is not Fate.ARRIVED or (message.ended_ns or 0) >= start_ns
+    ]
+    return Conversation(kept, said.left_out + len(said.messages) - len(kept))
+
+
+def _operation(message: Message, spans: Sequence[Span], nodes: Sequence[str]) -> str:
+    """Returns the number of the operation to which a client's request or its reply belongs, or an empty string."""
+    for span in spans:
+        if message.process is None or message.process != span.invocation.process or message.sent_ns < span.start_ns:
+            continue
+        # A request at the instant of the completion belongs to the process's next operation.
+        is_last_reply = message.sent_ns == span.end_ns and message.source in nodes
+        if span.open or message.sent_ns < span.end_ns or is_last_reply:
+            return str(span.number)
+    return ""
 
 
 def _heads(columns: Columns) -> Markup:

@@ -12,7 +12,7 @@ from splitbrain.harness.running.run_directory import Epoch, RunFolder
 from splitbrain.harness.running.timeline import exchanges
 from splitbrain.harness.running.timeline.entries import Entry
 from splitbrain.reports.data import RunData
-from splitbrain.reports.events import events
+from splitbrain.reports.events import _selected, events
 from splitbrain.reports.html import report, save
 from tests.reports.chromium import Chromium
 from tests.reports.markup import parse
@@ -104,3 +104,11 @@ def test_search_filters_and_jumps(tmp_path: Path) -> None:
         browser.evaluate("document.querySelector('.entries').scrollTop = 1e6")
         browser.until("document.querySelector('.entry button').innerText !== '0.0000'")
         assert first.endswith("tick 0") and browser.messages == []
+
+
+def test_the_lines_before_every_violation_are_embedded() -> None:
+    lines = [Entry(time, "log", "n1", "node.log", f"tick {time}") for time in range(1000)]
+    moments = range(100, 1000, 100)
+    violations = [Entry(time, "violation", "", "claim", "") for time in moments]
+    kept = _selected(sorted(lines + violations, key=lambda entry: entry.time_ns or 0), 100)
+    assert {f"tick {time - back}" for time in moments for back in range(3)} <= {entry.text for entry in kept}

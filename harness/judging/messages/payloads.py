@@ -33,6 +33,8 @@ def decoded(data: bytes) -> dict[str, Any]:
 
 def _words(text: str) -> dict[str, Any]:
     words = _PRINTABLE.findall(text[:_WORDS_BYTES_MAX])
+    if not words and (short := text.strip()) and short.isascii() and short.isprintable():
+        words = [short]
     return {"type": " ".join(words)[:40] or "binary", "text": words} if words else {"type": "binary"}
 
 

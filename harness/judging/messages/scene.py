@@ -23,7 +23,8 @@ MARGIN_NS = 50_000_000
 class Scene:
     """A violation, with the time span, keys and values that identify the network messages related to it.
 
-    `moments` holds the start and end times of the operations that prove the violation.
+    `moments` holds the start and end times of the operations that prove the violation. `operations` holds the
+    process, the start and the end of each. An indeterminate operation lasts until `end_ns`, for its late reply.
     """
 
     anomaly: Anomaly
@@ -31,6 +32,7 @@ class Scene:
     end_ns: int
     topic: Topic
     moments: Sequence[int]
+    operations: Sequence[tuple[int | None, int, int]] = ()
 
     @classmethod
     def of(cls, history: History, anomaly: Anomaly) -> Scene | None:
@@ -49,12 +51,22 @@ class Scene:
         types = history.types()
         steps += [step for row in during if types[row] == Type.INVOKE for step in _steps(history[row])]
         values = frozenset(value for key, value in steps if key in keys and value is not None)
-        return cls(anomaly, start_ns, end_ns, Topic(keys, values), moments)
+        operations = [(history[row].process, history[row].time, _end_ns(history, row, end_ns)) for row in sorted(rows)]
+        return cls(anomaly, start_ns, end_ns, Topic(keys, values), moments, operations)
+
+    def proves(self, process: int | None, time_ns: int) -> bool:
+        """Returns whether a client's message belongs to one of the operations that prove the violation."""
+        return any(process == owner and start_ns <= time_ns <= end_ns for owner, start_ns, end_ns in self.operations)
 
     def distance_ns(self, time_ns: int) -> int:
         """Returns the distance from `time_ns` to the nearest invocation or completion in the violation."""
         place = bisect_left(self.moments, time_ns)
         return min(abs(moment - time_ns) for moment in self.moments[max(place - 1, 0) : place + 1])
+
+
+def _end_ns(history: History, row: int, default_ns: int) -> int:
+    end = history.completion(row)
+    return default_ns if end is None or history[end].type is Type.INFO else history[end].time
 
 
 def _steps(op: Operation) -> Iterator[tuple[str, str | None]]:

@@ -16,6 +16,9 @@ MESSAGES_MAX = 200
 OTHERS_MAX = 60
 """The maximum number of unrelated messages that are saved around a violation for context."""
 
+_PROOF_RANK = 1
+"""The rank of the messages of the operations that prove a violation. No other message has a rank above 0."""
+
 
 @dataclass(slots=True)
 class Kept:
@@ -53,7 +56,8 @@ class Tap:
         """Records a message that was sent at the cluster time `now_ns`. Returns the record, or None if the message is
         not saved.
 
-        A reply counts as related to a violation if either the reply or `request` mentions the violation's keys.
+        A message is related to a violation if it belongs to one of the violation's operations, or if the message or
+        its `request` mentions the violation's keys.
         """
         if self.epoch_ns is None:
             return None
@@ -61,11 +65,12 @@ class Tap:
         for candidates in self._scenes:
             if candidates.scene.start_ns <= at_ns <= candidates.scene.end_ns:
                 candidates.seen += 1
-                rank = (-candidates.scene.distance_ns(at_ns), -candidates.seen)
+                is_proof = process is not None and candidates.scene.proves(process, at_ns)
+                rank = (_PROOF_RANK if is_proof else -candidates.scene.distance_ns(at_ns), -candidates.seen)
                 if not candidates.may_take(rank):
                     continue
                 topic = candidates.scene.topic
-                about = topic.named_in(body) or topic.named_in(request)
+                about = is_proof or topic.named_in(body) or topic.named_in(request)
                 if candidates.has_room(about, rank):
                     made = made or to_message(source, dest, body, at_ns, process, self._hide)
                     candidates.take(about, rank, made)

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import json
-from bisect import bisect_right
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -12,9 +11,9 @@ from typing import Any
 from splitbrain.harness.clusters.supervised.nodes import HARNESS
 from splitbrain.harness.contracts import faults
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.messages import Fate, Message, MessageRecorder, Topic, decoded
 from splitbrain.harness.node.wire import Malformed, decode
+from splitbrain.harness.running.replay._attribution import Attribution
 from splitbrain.harness.running.timeline.packets import CLIENT as CLIENT
 
 LINES = ":0"
@@ -37,7 +36,8 @@ def hear(
 ) -> None:
     """Passes the messages of a replay to `tap`, from `start_ns` to `end_ns`."""
     tap.epoch_ns = repeated.epoch_ns
-    calls, cuts = _Calls(history, end_ns, workload), _Cuts.of(history)
+    calls = Attribution(history, end_ns, lambda topic: with_qualified_keys(topic, workload))
+    cuts = _Cuts.of(history)
     in_flight: dict[int, Message] = {}
     with repeated.messages.open(encoding="utf-8", errors="replace") as lines:
         for line in lines:
@@ -51,6 +51,8 @@ def hear(
                 if message := in_flight.pop(entry["number"], None):
                     tap.ended(message, entry["ns"], _ARRIVALS[entry["fate"]])
                 continue
+            if entry["kind"] == "open":
+                calls.connect(entry, at_ns)
             if at_ns < start_ns or not entry["data"]:
                 continue
             entry = _with_names(entry)
@@ -65,50 +67,6 @@ def hear(
 
 
 _ARRIVALS = {"arrived": Fate.ARRIVED, "refused": Fate.CLOSED}
-
-
-class _Calls:
-    """Attributes client messages to operations.
-
-    A connection does not show which operation sent a request. The request is therefore attributed to the latest open
-    operation whose key appears in the request. Operations on the destination node are preferred.
-    """
-
-    def __init__(self, history: History, end_ns: int, workload: str) -> None:
-        self._workload = workload
-        self._ops = [op for op in _until(history, end_ns) if op.process is not None and op.process >= 0]
-        self._begun = 0
-        self._open: dict[int, Operation] = {}
-        self._asked: dict[tuple[str, str], tuple[int | None, dict[str, Any]]] = {}
-
-    def match(
-        self, entry: Mapping[str, Any], body: dict[str, Any], at_ns: int
-    ) -> tuple[int | None, dict[str, Any] | None]:
-        """Returns the client process that a message belongs to. For a response, also returns the request.
-
-        Each result is None if unknown. A response is matched with the preceding request on the same connection.
-        """
-        if entry["to"] == HARNESS:
-            return self._asked.get((entry["target"], entry["source"]), (None, None))
-        if entry["from"] != HARNESS:
-            return None, None
-        while self._begun < len(self._ops) and self._ops[self._begun].time <= at_ns:
-            op = self._ops[self._begun]
-            self._begun += 1
-            if op.type is Type.INVOKE:
-                self._open[op.process or 0] = op
-            else:
-                self._open.pop(op.process or 0, None)
-        named = [op for op in self._open.values() if self._topic(op).named_in(body)]
-        mine = max(named, key=lambda op: (op.node == entry["to"], op.time), default=None)
-        process = mine.process if mine else None
-        self._asked[entry["source"], entry["target"]] = process, body
-        return process, None
-
-    def _topic(self, op: Operation) -> Topic:
-        steps = [step for step in op.value if isinstance(step, list)] if isinstance(op.value, list) else []
-        keys = [op.key] if op.key is not None else [step[1] for step in steps if len(step) > 1]  # a poll has no key
-        return with_qualified_keys(Topic(frozenset(map(str, keys)), frozenset()), self._workload)
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,10 +103,6 @@ def _with_names(entry: dict[str, Any]) -> dict[str, Any]:
     ends = {"from": source, "to": dest}
     services = {end: name for end, name in ends.items() if entry[end] == HARNESS and not name.startswith("c")}
     return {**entry, "source": source, "target": dest, **services}
-
-
-def _until(history: History, end_ns: int) -> Iterable[Operation]:
-    return (history[row] for row in range(bisect_right(history.column("time"), end_ns)))
 
 
 def with_qualified_keys(topic: Topic, workload: str) -> Topic:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
@@ -14,11 +13,12 @@ from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.replay.replayers import Listener, Overhearing
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.timeline import exchanges, pcapng
+from splitbrain.harness.running.timeline._retention import Retention
 from splitbrain.harness.running.timeline.entries import EXCHANGE, Entry, duration, seconds
 from splitbrain.harness.running.timeline.packets import CLIENT, Traffic
 
 _MESSAGES_MAX = 50_000
-"""The number of messages of a Python store that are kept: the last ones before the end of the replay."""
+"""The number of messages of a Python store that are kept: those before each violation, and the last ones."""
 
 _FATES = {
     Fate.HELD: "held at a paused node",
@@ -32,13 +32,19 @@ _encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), default=re
 
 
 class KeepingTap(Tap):
-    """A `Tap` that also keeps the last messages before `end_ns`, whatever they are about."""
+    """A `Tap` that also keeps the last messages before `end_ns` and before `moments_ns`, whatever they are about."""
 
-    def __init__(self, scenes: Sequence[Scene], end_ns: int, hide: Callable[[Any], Any]) -> None:
+    def __init__(
+        self, scenes: Sequence[Scene], end_ns: int, hide: Callable[[Any], Any], moments_ns: Sequence[int] = ()
+    ) -> None:
         super().__init__(scenes, caller=lambda: None, hide=hide)
         self.end_ns = end_ns
-        self.last: deque[Message] = deque(maxlen=_MESSAGES_MAX)
+        self._kept = Retention[Message](moments_ns, _MESSAGES_MAX)
         self.count = 0
+
+    @property
+    def last(self) -> list[Message]:
+        return [message for stretch in self._kept.stretches() for message in stretch]
 
     def sent(
         self,
@@ -57,7 +63,7 @@ class KeepingTap(Tap):
             message = Message(
                 source, dest, at_ns, "", text[:BODY_CHARS_MAX], len(text) > BODY_CHARS_MAX, False, process
             )
-        self.last.append(message)
+        self._kept.add(at_ns, message)
         self.count += 1
         return message
 
@@ -83,12 +89,10 @@ def save_traffic(
         entries, omitted = list(exchanges.paired(recorded)), recorded.omitted
         _write_capture(run, recorded)
     notes = []
-    if omitted and entries:
-        notes.append(
-            f"The {omitted:,} messages before {seconds(entries[0].time_ns or 0)} exceed the limit, and are omitted."
-        )
+    if omitted:
+        notes.append(f"{omitted:,} messages exceed the limit. The latest are kept, and those before each violation.")
     if recorded.end_ns < last_ns:
-        notes.append(f"Exchanges were recorded until {seconds(recorded.end_ns)}, just after the violation.")
+        notes.append(f"Exchanges were recorded until {seconds(recorded.end_ns)}, just after the last violation.")
     exchanges.write(run, entries, notes)
 
 

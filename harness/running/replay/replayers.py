@@ -145,10 +145,17 @@ class Overhearing:
     """A replayer that passes the messages of real programs to `tap`. The replay stops after the last scene.
 
     A scene is the part of a run that surrounds one violation. If `end_ns` is later, the replay continues until then.
-    `traffic` then holds all packets of the replay.
+    `traffic` then holds the packets of the replay, and always those just before each of `moments_ns`.
     """
 
-    def __init__(self, scenes: Sequence[Scene], experiment: Experiment, limit_s: float, end_ns: int = 0) -> None:
+    def __init__(
+        self,
+        scenes: Sequence[Scene],
+        experiment: Experiment,
+        limit_s: float,
+        end_ns: int = 0,
+        moments_ns: Sequence[int] = (),
+    ) -> None:
         self.tap = Tap(
             [replace(scene, topic=with_qualified_keys(scene.topic, experiment.plan.workload.name)) for scene in scenes],
             caller=lambda: None,
@@ -156,6 +163,7 @@ class Overhearing:
         )
         self._experiment = experiment
         self._scenes = scenes
+        self._moments_ns = moments_ns
         self._end_ns = max([end_ns, *(scene.end_ns for scene in scenes)])
         self._until_s = time.monotonic() + limit_s
         self.traffic = packets.Traffic((), 0, self._end_ns)
@@ -168,7 +176,7 @@ class Overhearing:
             repeated = repeat(self._experiment, history, run, self._end_ns, until_s=self._until_s)
             if repeated:
                 masks = self._experiment.confidential.masks
-                self.traffic = packets.read(repeated.messages, repeated.epoch_ns, self._end_ns, masks)
+                self.traffic = packets.read(repeated.messages, repeated.epoch_ns, self._end_ns, masks, self._moments_ns)
             if repeated and self._scenes:
                 start_ns, end_ns = min(one.start_ns for one in self._scenes), max(one.end_ns for one in self._scenes)
                 hear(repeated, self.tap, history, end_ns, self._experiment.plan.workload.name, start_ns)

@@ -31,6 +31,7 @@ from splitbrain.harness.running.replay.recording import KeepingTap, save_traffic
 from splitbrain.harness.running.replay.replayers import Listener, Overhearing
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.timeline import exchanges
+from splitbrain.harness.running.timeline._stored_violations import stored_violations
 from splitbrain.harness.running.timeline.history_entries import moment_ns
 
 _DIVERGED = "the replay diverged from the recorded run, so its messages are unknown"
@@ -40,13 +41,9 @@ _AFTER_NS = 1_000_000_000
 
 
 def can_retrace(experiment: Experiment, claims: Sequence[Judged]) -> bool:
-    """Returns whether a replay can capture messages for the run's violations.
-
-    A store that is a Python class needs a violation that refers to operations.
-    """
-    has_operations = any(anomaly.ops for _, anomaly in violations(claims)[:SCENES_MAX])
+    """Returns whether a replay can capture messages for the run's violations."""
     kind = experiment.cluster_class
-    return issubclass(kind, SupervisedCluster) or (issubclass(kind, Tapped) and has_operations)
+    return issubclass(kind, SupervisedCluster) or (issubclass(kind, Tapped) and bool(violations(claims)))
 
 
 def has_diagram(history: History, anomaly: Anomaly) -> bool:
@@ -71,15 +68,16 @@ def retrace(
     The replay ends after the last violation. It is abandoned after `limit_s` seconds of
     real time. Returns no lines if there is nothing to record.
     """
-    anomalies = [anomaly for _, anomaly in violations(claims)[:SCENES_MAX]]
-    scenes = [scene for one in anomalies if has_diagram(history, one) and (scene := Scene.of(history, one))]
+    anomalies = [anomaly for _, anomaly in violations(claims)]
+    drawn = [anomaly for anomaly in anomalies[:SCENES_MAX] if has_diagram(history, anomaly)]
+    scenes = [scene for anomaly in drawn if (scene := Scene.of(history, anomaly))]
     if not can_retrace(experiment, claims) or not (scenes or folder):
         return []
-    end_ns = last_ns = history.column("time")[-1]
-    if anomalies:
-        end_ns = min(last_ns, max(moment_ns(history, one) for one in anomalies) + _AFTER_NS)
+    last_ns = history.column("time")[-1]
+    moments_ns = [moment_ns(history, anomaly) for anomaly in anomalies]
+    end_ns = min(last_ns, max(moments_ns, default=last_ns) + _AFTER_NS)
     try:
-        follower = _follower(scenes, resolve(experiment.plan), limit_s, end_ns if folder else 0)
+        follower = _follower(scenes, resolve(experiment.plan), limit_s, end_ns if folder else 0, moments_ns)
         why = "" if follower.follow(history, run_id) else _DIVERGED
     except TimeoutError:
         why = f"the replay timed out after {limit_s:.0f} s"
@@ -106,7 +104,8 @@ def record_exchanges(run: RunFolder) -> None:
     if not len(history := History.read(run.history)):
         raise UsageError(f"{run.path} cannot be replayed: its history is empty")
     last_ns = history.column("time")[-1]
-    follower = _follower((), experiment, math.inf, last_ns)
+    moments_ns = [moment_ns(history, anomaly) for _, anomaly in stored_violations(run)]
+    follower = _follower((), experiment, math.inf, last_ns, moments_ns)
     if not follower.follow(history, run.path.name):
         raise ClusterError(f"{_DIVERGED}; `splitbrain replay` shows where and why")
     save_traffic(run, follower, experiment, last_ns)
@@ -123,9 +122,9 @@ class Follower(Protocol):
 
 
 def _follower(
-    scenes: Sequence[Scene], experiment: Experiment, limit_s: float, end_ns: int
+    scenes: Sequence[Scene], experiment: Experiment, limit_s: float, end_ns: int, moments_ns: Sequence[int]
 ) -> Overhearing | Listener[KeepingTap]:
     if issubclass(experiment.cluster_class, SupervisedCluster):
-        return Overhearing(scenes, experiment, limit_s, end_ns)
+        return Overhearing(scenes, experiment, limit_s, end_ns, moments_ns)
     end_ns = max([end_ns, *(scene.end_ns for scene in scenes)])
-    return Listener(KeepingTap(scenes, end_ns, experiment.confidential.hide), end_ns, experiment, limit_s)
+    return Listener(KeepingTap(scenes, end_ns, experiment.confidential.hide, moments_ns), end_ns, experiment, limit_s)

@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from splitbrain.harness.running.run_directory import RunFolder
@@ -61,9 +62,16 @@ class _Exchange:
 
 def paired(traffic: Traffic) -> Iterator[Entry]:
     """Yields the exchanges in the order in which they began, with the connection attempts that failed or were slow."""
+    packets = traffic.packets
+    for start, stop in pairwise([0, *traffic.gaps, len(packets)]):
+        yield from _paired(packets[start:stop], traffic.end_ns if stop == len(packets) else packets[stop - 1].sent_ns)
+
+
+def _paired(packets: Sequence[Packet], end_ns: int) -> Iterator[Entry]:
+    """Pairs the packets of a period that ends at `end_ns`, and in which none is missing."""
     found: list[_Exchange] = []
     latest: dict[Connection, _Exchange] = {}
-    for packet in traffic.packets:
+    for packet in packets:
         current = latest.get(packet.connection)
         if packet.kind in ("open", "datagram") or (packet.data and not (current and current.take(packet))):
             is_stream = False
@@ -81,7 +89,7 @@ def paired(traffic: Traffic) -> Iterator[Entry]:
             found.append(_Exchange([packet]))
     for one in found:
         first = one.request[0]
-        outcome, is_error = _outcome(one, traffic.end_ns)
+        outcome, is_error = _outcome(one, end_ns)
         if first.kind == "open" and not is_error and _took_ns(one) < _OVERDUE_NS // 2:
             continue
         node, peer = first.connection.nodes[:: -1 if first.side and first.kind != "reset" else 1]

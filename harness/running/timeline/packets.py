@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from bisect import bisect_right
-from collections import deque
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import accumulate
@@ -13,12 +12,13 @@ from typing import Any
 
 from splitbrain.harness.clusters.supervised.nodes import HARNESS
 from splitbrain.harness.running.planning.masks import Masks
+from splitbrain.harness.running.timeline._retention import Retention
 
 CLIENT = "client"
 """The name under which the harness's clients appear."""
 
 PACKETS_MAX, BYTES_MAX = 400_000, 128 << 20
-"""The limits on the traffic that is kept. The oldest packets are dropped first."""
+"""The limits on the traffic that is kept. The oldest packets are dropped first, except near a violation."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -52,18 +52,25 @@ class Packet:
 
 @dataclass(frozen=True, slots=True)
 class Traffic:
-    """The packets that were sent until `end_ns`, except for the first `omitted`."""
+    """The packets that were sent until `end_ns`, except for `omitted` of them.
+
+    `gaps` holds the positions in `packets`, other than 0, before which some are omitted.
+    """
 
     packets: Sequence[Packet]
     omitted: int
     end_ns: int
+    gaps: Sequence[int] = ()
 
 
-def read(file: Path, epoch_ns: int, end_ns: int, masks: Masks) -> Traffic:
-    """Reads a message log in which the run starts at `epoch_ns`. Raises OSError."""
-    packets: deque[Packet] = deque()
+def read(file: Path, epoch_ns: int, end_ns: int, masks: Masks, moments_ns: Sequence[int] = ()) -> Traffic:
+    """Reads a message log in which the run starts at `epoch_ns`. Raises OSError.
+
+    The packets just before each of `moments_ns` are kept even if the log exceeds the limits.
+    """
+    kept = Retention[Packet](moments_ns, PACKETS_MAX, BYTES_MAX)
     in_flight: dict[int, Packet] = {}
-    connections, size, omitted = _Connections(), 0, 0
+    connections = _Connections()
     with file.open(encoding="utf-8", errors="replace") as lines:
         for line in lines:
             if not line.endswith("\n") or (at_ns := (entry := json.loads(line))["ns"] - epoch_ns) > end_ns:
@@ -75,18 +82,16 @@ def read(file: Path, epoch_ns: int, end_ns: int, masks: Masks) -> Traffic:
             data = entry["data"].encode("latin-1")
             packet = Packet(at_ns, *connections.of(entry), entry["kind"], entry["fate"], entry["end"], data, data)
             in_flight[entry["number"]] = packet
-            packets.append(packet)
-            size += len(data)
-            while len(packets) > PACKETS_MAX or size > BYTES_MAX:
-                size -= len(packets.popleft().data)
-                omitted += 1
+            kept.add(at_ns, packet, len(data))
+    stretches = kept.stretches()
+    packets = [packet for stretch in stretches for packet in stretch]
     if masks:
         streams: dict[tuple[Connection, int], list[Packet]] = {}
         for packet in packets:
             streams.setdefault((packet.connection, packet.side), []).append(packet)
         for stream in streams.values():
             _mask(stream, masks)
-    return Traffic(packets, omitted, end_ns)
+    return Traffic(packets, kept.omitted, end_ns, list(accumulate(map(len, stretches[:-1]))))
 
 
 class _Connections:

@@ -22,7 +22,7 @@ from splitbrain.harness.judging.witness import witness
 from splitbrain.harness.running.planning import maelstrom
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.replay.message_log import _Calls
+from splitbrain.harness.running.replay._attribution import Attribution
 from splitbrain.harness.running.run import execute
 from tests.tiers import unavailable
 
@@ -149,5 +149,5 @@ def test_every_operation_can_be_matched_to_messages(workload: str) -> None:
     """Also those of the workloads that only real databases serve."""
     generator = plugins.load("workloads", workload)(concurrency=3).generator()
     events = simulate(clients(generator), complete=lambda op: op._replace(type=Type.FAIL, time=op.time + 1), events=200)
-    calls = _Calls(History(Recorder().history()), 0, workload)
+    calls = Attribution(History(Recorder().history()), 0, lambda topic: topic)
     assert events and all(isinstance(calls._topic(op).keys, frozenset) for op in events)

@@ -168,3 +168,14 @@ def test_tshark_decodes_http_and_postgresql(wire: Wire, tmp_path: Path) -> None:
     command = ["tshark", "-n", "-r", str(file), "-T", "fields", *(word for one in fields for word in ("-e", one))]
     printed = subprocess.run(command, capture_output=True, text=True, timeout=300, check=True).stdout
     assert printed.split() == ["/orders", "201", "SELECT", "'${KEY}***************'"]
+
+
+def test_the_exchanges_before_a_violation_outlive_the_limit(wire: Wire, monkeypatch: pytest.MonkeyPatch) -> None:
+    for number in range(20):
+        wire.send(100 * number + 10, 0, b"get %d" % number)
+        wire.send(100 * number + 12, 1, b"ok")
+    wire.traffic()
+    monkeypatch.setattr(packets, "PACKETS_MAX", 8)
+    traffic = packets.read(wire.file, 0, 2000 * MS, Masks({}), [550 * MS])
+    found = [(entry.text, entry.reply) for entry in exchanges.paired(traffic)]
+    assert found == [(f"get {number}", "ok") for number in (4, 5, 18, 19)]
