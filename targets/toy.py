@@ -7,11 +7,12 @@ function that returns a `Toy` with the store's claims.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from importlib import import_module
 from typing import Any
 
+from splitbrain.harness.contracts._layout import Layout
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
@@ -90,7 +91,11 @@ class Planted(Bug):
 
 @dataclass(frozen=True, slots=True)
 class Toy:
-    """A target that runs an instance of a Python class on each node."""
+    """A target that runs an instance of a Python class on each node.
+
+    `round_trips` names the server options, in milliseconds, that follow the layout of a plan with regions. Each lasts
+    at least the given number of the longest round trip, unless the plan sets it.
+    """
 
     name: str
     service: NodeService
@@ -99,6 +104,15 @@ class Toy:
     trials: Sequence[Trial] = ()
     bugs: Sequence[Planted] = ()
     membership: Membership | None = None
+    round_trips: Mapping[str, float] = field(default_factory=dict)
+
+    def for_layout(self, layout: Layout, chosen: Collection[str]) -> Toy:
+        """See `harness.contracts._layout.FollowsLayout`."""
+        options = dict(self.service.options)
+        for name, count in self.round_trips.items():
+            if name not in chosen:
+                options[name] = max(options.get(name, 0), round(count * layout.longest_round_trip_s * 1000))
+        return replace(self, service=replace(self.service, options=options))
 
     def with_bug(self, name: str | None) -> Toy:
         """Returns a copy of this store with the named bug planted. If `name` is None, returns the store unchanged.

@@ -5,9 +5,9 @@ A client belongs to the region of the node to which it is bound. That node is th
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Protocol, runtime_checkable
+from typing import Protocol, Self, runtime_checkable
 
 Delays = Mapping[str, Mapping[str, float]]
 """The one-way delay in milliseconds from each sender to each receiver in another region."""
@@ -59,9 +59,9 @@ class DelaysLinks(Protocol):
 
 
 @runtime_checkable
-class MeetsLayout(Protocol):
+class FollowsLayout(Protocol):
     """A target whose settings, such as timeouts, depend on the distances between its nodes."""
 
-    def meet_layout(self, layout: Layout) -> None:
-        """Called before anything starts, if the plan has regions."""
+    def for_layout(self, layout: Layout, chosen: Collection[str]) -> Self:
+        """Returns the target with settings that suit the layout. The options in `chosen` are the user's, and stay."""
         ...

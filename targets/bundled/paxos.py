@@ -27,6 +27,7 @@ def paxos(*, round_ms: float = 400, bug: str | None = None) -> Toy:
         workloads=REGISTERS,
         bugs=BUGS,
         trials=TRIALS,
+        round_trips={"round_ms": 2},  # an answer and its sync must fit in a round
     ).with_bug(bug)
 
 

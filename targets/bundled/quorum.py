@@ -44,7 +44,15 @@ def quorum(
     meets = n is None or (r or majority) + (w or majority) > n
     claims = (SAFE if meets and write_back else STALE) + (LIVE if n is None else ())
     service = NodeService("splitbrain.targets.bundled.servers.quorum:Quorum", options=options)
-    return Toy("quorum", service, claims, workloads=WORKLOADS, bugs=BUGS, trials=TRIALS).with_bug(bug)
+    return Toy(
+        "quorum",
+        service,
+        claims,
+        workloads=WORKLOADS,
+        bugs=BUGS,
+        trials=TRIALS,
+        round_trips={"round_ms": 2},  # an answer and its sync must fit in a round
+    ).with_bug(bug)
 
 
 def sizes(store: str, n: int | None, r: int | None, w: int | None) -> dict[str, int]:

@@ -47,6 +47,7 @@ def raft(
         bugs=BUGS,
         trials=TRIALS,
         membership=RaftMembership(),
+        round_trips={"election_ms": 2},  # a vote must return before the next election
     ).with_bug(bug)
 
 

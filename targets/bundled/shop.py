@@ -36,6 +36,7 @@ def shop(*, election_ms: float = 300, heartbeat_ms: float = 60, gossip_ms: float
         workloads=("shop",),
         bugs=BUGS,
         trials=TRIALS,
+        round_trips={"election_ms": 2},  # as in raft
     ).with_bug(bug)
 
 

@@ -36,6 +36,7 @@ def sloppy_quorum(
         workloads=("read-write", "dns", "catalog"),
         bugs=BUGS,
         trials=TRIALS,
+        round_trips={"round_trip_ms": 1},  # the server derives its timeout from it
     ).with_bug(bug)
 
 

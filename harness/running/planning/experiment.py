@@ -17,7 +17,7 @@ from typing import Any, cast
 
 from splitbrain.harness.clusters.two_versions import TwoVersions
 from splitbrain.harness.contracts import options, plugins
-from splitbrain.harness.contracts._layout import DelaysLinks, Layout, MeetsLayout
+from splitbrain.harness.contracts._layout import DelaysLinks, FollowsLayout, Layout
 from splitbrain.harness.contracts.checker import Budget, ReadsLogs
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, HasKinds
@@ -151,8 +151,8 @@ def resolve(plan: Plan) -> Experiment:
     with _about("target"):
         system = system_of(target, plan.node_names)
     layout = _layout(plan, system, found)
-    if layout and isinstance(target, MeetsLayout):
-        target.meet_layout(layout)
+    if layout and isinstance(target, FollowsLayout):
+        target = target.for_layout(layout, plan.target.options)
     with _about("nemeses"):
         plan = nemesis_packages.expand(plan, target, found, make)
     for field, fault in [*(("faults", id) for id in plan.faults), *(("fault_times", id) for id in plan.fault_times)]:

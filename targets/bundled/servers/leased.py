@@ -29,19 +29,32 @@ from splitbrain.targets.bundled.servers.ordered import Ordered
 ANSWER_S = 0.2
 """Time that a candidate waits for responses to its lease requests."""
 
+_ANSWER_ROUND_TRIPS = 1.25
+"""The least wait for a response, in round trips. It is short, because a candidate always waits for a dead server."""
+
+_PAUSE_ROUND_TRIPS = 16
+"""The least scale of the pauses between attempts, which then spread over four round trips.
+
+Candidates split the vote if they stand within half a round trip of each other, and the grants then block a whole lease.
+"""
+
 
 class Leased(Ordered):
     """A server that elects a leader by lease.
 
     `lease_ms` is the duration of a lease. `drift` is the fraction of that duration by which two clocks may diverge.
-    Also takes the options of `Ordered`.
+    `round_trip_ms` is the longest round trip between regions, if any. Also takes the options of `Ordered`.
     """
 
-    def __init__(self, host: Host, *, lease_ms: int = 600, drift: float = 0.1, **options: Any) -> None:
+    def __init__(
+        self, host: Host, *, lease_ms: int = 600, drift: float = 0.1, round_trip_ms: int = 0, **options: Any
+    ) -> None:
         super().__init__(host, **options)
         self.lease_ns = lease_ms * 1_000_000
         self.usable_ns = round(self.lease_ns * (1 - drift))
         self.granted_until_ns = 0
+        self._answer_s = max(ANSWER_S, _ANSWER_ROUND_TRIPS * round_trip_ms / 1000)
+        self._pause_scale_ns = max(self.lease_ns, _PAUSE_ROUND_TRIPS * round_trip_ms * 1_000_000)
         self._oriented = asyncio.Event()
         self._requested_ns: dict[int, int] = {}
 
@@ -126,7 +139,7 @@ class Leased(Ordered):
         if not self.leads and self.now_ns() >= self.granted_until_ns:
             self.leader = None
             self.spawn(self._stand(self.state.term + 1))
-        self.after((0.05 + self.random.random() / 4) * self.lease_ns / 1e9, self._watch)
+        self.after((0.05 + self.random.random() / 4) * self._pause_scale_ns / 1e9, self._watch)
 
     async def _stand(self, term: int) -> None:
         if not await self._majority_agrees({"type": "canvass", "term": term, "last": self.state.last}):
@@ -147,7 +160,7 @@ class Leased(Ordered):
 
     async def _agrees(self, peer: str, question: Body) -> bool:
         try:
-            answer = await self.rpc(peer, question, ANSWER_S)
+            answer = await self.rpc(peer, question, self._answer_s)
         except (TimeoutError, RpcError):
             return False
         if answer["term"] > self.state.term:

@@ -37,12 +37,15 @@ HANDED_MAX = 100
 class SloppyQuorum(Quorum):
     """A server of the sloppy quorum store.
 
-    `handoff_ms` is the interval between handoff attempts, and `gossip_ms` is the interval between gossip messages. The
-    other options are those of `Quorum`.
+    `handoff_ms` is the interval between handoff attempts, and `gossip_ms` is the interval between gossip messages.
+    `round_trip_ms` is the longest round trip between regions, if any. The other options are those of `Quorum`.
     """
 
-    def __init__(self, host: Host, *, handoff_ms: float = 300, gossip_ms: float = 200, **options: Any) -> None:
+    def __init__(
+        self, host: Host, *, handoff_ms: float = 300, gossip_ms: float = 200, round_trip_ms: int = 0, **options: Any
+    ) -> None:
         super().__init__(host, **options)
+        self._moment_s = max(MOMENT_S, 2 * round_trip_ms / 1000)
         self._handoff_s = handoff_ms / 1000
         self._gossip = Gossip(self, self._own, gossip_ms, self._journal)
         self._hints: dict[str, dict[Key, Version]] = {}
@@ -60,12 +63,12 @@ class SloppyQuorum(Quorum):
         """
         order = replicas_of(key, self.nodes)
         replicas, others = order[: self._n], order[self._n :]
-        answers = await self.poll(replicas, question, lambda found: len(found) >= needed, MOMENT_S)
+        answers = await self.poll(replicas, question, lambda found: len(found) >= needed, self._moment_s)
         if len(answers) < needed:
             silent = [replica for replica in replicas if replica not in answers]
             lacking = max(1, needed - len(answers))
             body = {**question, "for": silent}
-            answers |= await self.poll(others, body, lambda found: len(found) >= lacking, MOMENT_S)
+            answers |= await self.poll(others, body, lambda found: len(found) >= lacking, self._moment_s)
         return answers
 
     async def _next_timestamp(self, key: Key) -> list[Any]:
