@@ -329,7 +329,7 @@ class Described:
     async def _get(self, cluster: Cluster, node: str, path: str) -> str | None:
         if (answer := await self.ask(cluster, node, path)) is None:
             return ""
-        return None if answer.status == 200 else f"{answer.status} {str(answer.body)[:100]}"
+        return None if answer.status == 200 else f"{answer.status} {answer.text[:100]}".rstrip()
 
     async def _leader(self, cluster: Cluster, node: str, question: Leader) -> str | None:
         """Asks `node` for the leader. Returns the leader's name or address, or None if the request fails."""

@@ -45,7 +45,7 @@ async def _send(target: Described, request: str, cluster: Cluster, node: str) ->
     finally:
         connection.drop()
     if answer.status >= 300:
-        raise Refusal(answer.status, plain(f"status {answer.status} {answer.body}"))
+        raise Refusal(answer.status, plain(f"status {answer.status} {answer.text}".rstrip()))
 
 
 async def _execute(
