@@ -14,6 +14,7 @@ from math import ceil
 from random import Random
 from typing import Any
 
+from splitbrain.harness.batch.campaign._region_schedules import of_regions
 from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign.schedules import RATES, SWARM, WRITING, Episode, Schedule, fault
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
@@ -49,6 +50,7 @@ def tracks(menu: SearchSpace, profile: Profile, depth: int, random: Random) -> l
     """Returns the tracks that suit the target."""
     groups = groups_of(menu, profile)
     return [
+        of_regions(list(menu.bounds.regions)),
         _application(menu, profile, depth, random),
         *([replace(one, roles=tuple(filter(None, group))) for one in menu.schedules] for group in groups),
         _single_servers(menu, profile, groups),

@@ -24,11 +24,12 @@ from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import Target, Trial, optional
-from splitbrain.harness.running.planning import large_values
+from splitbrain.harness.running.planning import _regions, large_values
+from splitbrain.harness.running.planning._region_names import with_nodes
 from splitbrain.harness.running.planning.aiming import aimed
 from splitbrain.harness.running.planning.experiment import cluster_class, make
 from splitbrain.harness.running.planning.nemesis_packages import ALL, PACKAGES
-from splitbrain.harness.running.planning.plan import PluginSpec
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +38,7 @@ class Bounds:
 
     A setting that is None is chosen at random. The workload is chosen at random if `workloads` is empty. `families`
     lists fault families or nemesis packages; an empty tuple disables faults. `time_s` is the load duration.
-    `interval_s` is the mean time between nemesis events.
+    `interval_s` is the mean time between nemesis events. `regions` is the field of that name of every plan.
     """
 
     cluster: str = "sim"
@@ -46,6 +47,7 @@ class Bounds:
     nodes: int | None = None
     time_s: float | None = None
     interval_s: float | None = None
+    regions: _regions.Regions = field(default_factory=dict, hash=False)
 
     def to_json(self) -> dict[str, Any]:
         """Returns the bounds as JSON for the campaign record. Omits settings that the campaign chooses at random."""
@@ -53,6 +55,7 @@ class Bounds:
         fields |= {"interval_s": self.interval_s}
         fields |= {"workloads": list(self.workloads) or None}
         fields |= {"nemeses": None if self.families is None else list(self.families)}
+        fields |= {"regions": {name: region.model_dump() for name, region in self.regions.items()} or None}
         return {name: value for name, value in fields.items() if value is not None}
 
 
@@ -128,6 +131,9 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     target: Target = make("targets", asked)
     if needed := optional(target, "nodes_needed"):
         bounds = replace(bounds, nodes=bounds.nodes or needed)
+    elif bounds.regions:
+        usual = Plan.model_fields["nodes"].default
+        bounds = replace(bounds, nodes=bounds.nodes or _regions.node_count(bounds.regions) or usual)
     named = None if bounds.families is None else _expanded(bounds.families)
     if strange := [name for name in bounds.workloads if name not in target.workloads]:
         raise Unsupported(
@@ -139,6 +145,8 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         raise Unsupported(f"cluster {bounds.cluster} cannot inject {impossible[0]}: {missing[impossible[0]]}")
     names = optional(target, "node_names") or numbered(bounds.nodes or 0)
     system = system_of(target, names) if names else None
+    if system:
+        _regions.layout_of(bounds.regions, system)  # reports a wrong layout
     if named is None and system:
         missing |= _too_few_nodes(target, system)
     claims = {name: _claims(target, name) for name in bounds.workloads or target.workloads}
@@ -173,14 +181,15 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         is_standalone=bool(optional(target, "standalone")) and not bounds.nodes,
         reuses_disks=OfTarget(target).reuse_disks and issubclass(cluster, SupervisedCluster),
         large_values=[name for name in large_values.workloads_of(target) if name in regimes],
-        can_inject=_Injectable(target, cluster.probe()),
+        can_inject=_Injectable(target, cluster.probe(), bounds.regions),
     )
 
 
 class _Injectable:
     """A function that tells whether the cluster supports a fault, and the target has the nodes that the fault needs."""
 
-    def __init__(self, target: Target, capabilities: Mapping[str, str | None]) -> None:
+    def __init__(self, target: Target, capabilities: Mapping[str, str | None], regions: _regions.Regions) -> None:
+        self._regions = regions
         self._target = target
         self._capabilities = capabilities
         self._systems: dict[int, System] = {}
@@ -195,12 +204,14 @@ class _Injectable:
     def _is_possible(self, fault: PluginSpec, nodes: int) -> bool:
         if nodes not in self._systems:
             self._systems[nodes] = system_of(self._target, optional(self._target, "node_names") or numbered(nodes))
+        system = self._systems[nodes]
         try:
-            nemesis = aimed(make("nemeses", fault), self._systems[nodes], fault.options)
+            fault = with_nodes(fault, _regions.layout_of(self._regions, system), system)
+            nemesis = aimed(make("nemeses", fault), system, fault.options)
             if isinstance(nemesis, MeetsTarget):
                 nemesis.meet(self._target)
             if isinstance(nemesis, ChecksNodes):
-                nemesis.check_nodes(self._systems[nodes].names)
+                nemesis.check_nodes(system.names)
         except UsageError:
             return False
         return not any(self._capabilities.get(need, "unknown") for need in nemesis.needs)

@@ -14,9 +14,10 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import combinations
+from pathlib import Path
 from typing import Annotated, Any
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, PlainSerializer, PrivateAttr
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, PlainSerializer, PrivateAttr, ValidationError
 
 from splitbrain.harness.contracts._layout import Layout
 from splitbrain.harness.contracts.dependencies import CLIENTS
@@ -24,6 +25,7 @@ from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.units import duration_s, format_duration
+from splitbrain.harness.running.planning import documents
 from splitbrain.harness.running.planning.documents import Document, Location
 
 ROUND_TRIP_S_MAX = 10.0
@@ -76,6 +78,25 @@ def remember_lines(regions: Regions, document: Document | None, location: Locati
         lines_only = Document(document.file, None, document.lines)
         for region in regions.values():
             region._origin = _Origin(lines_only, location)
+
+
+class _PlanWithRegions(BaseModel):
+    """A plan of which only the regions are read."""
+
+    regions: Regions = Field(min_length=1)
+
+
+def read(file: Path) -> Regions:
+    """Returns the regions of a plan file, and ignores its other fields. Raises `PlanError`."""
+    document = documents.read(file, _PlanWithRegions)
+    if not isinstance(document.value, dict):
+        raise document.error("expected a plan with the field `regions`")
+    try:
+        regions = _PlanWithRegions.model_validate(document.value).regions
+    except ValidationError as problem:
+        raise documents.explain(problem, document, _PlanWithRegions) from None
+    remember_lines(regions, document)
+    return regions
 
 
 def node_count(raw: Any) -> int | None:
