@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 LOOP_EXITS, LOOP_GAP_NS = 3, LIFE_NS_MAX
-"""A crash loop has at least `LOOP_EXITS` exits. It is over once the node has run for twice `LOOP_GAP_NS`, or sooner."""
+"""A crash loop has at least `LOOP_EXITS` exits. A first life counts as at most `LOOP_GAP_NS`."""
 
 
 def _is_pattern(value: Any) -> bool:

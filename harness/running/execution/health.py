@@ -85,6 +85,10 @@ class HealthObserver:
                 return False
         return True
 
+    async def _time_to_steady_s(self, node: str) -> float:
+        crashes = await self._crashes_ns(node)
+        return (steady_at_ns(crashes, self._began_ns) - self._cluster.now()) / 1e9 if crashes else 0.0
+
     async def _crashes_ns(self, node: str) -> list[int]:
         return [ended.at_ns for ended in await self._exits(node) if ended.status != 0 and ended.at_ns > self._began_ns]
 
@@ -92,6 +96,7 @@ class HealthObserver:
         node = as_running(self._cluster, node)
         now = asyncio.get_running_loop().time
         began_s, pause_s = now(), _PAUSE_S
+        limit_s = max(_limit_s(node), await self._time_to_steady_s(node.name))  # a restart may be pending
         while True:
             exits = await self._exits(node.name)
             if not await self._is_alive(node.name) and exits and node.finishes(exits[-1].status):
@@ -100,7 +105,7 @@ class HealthObserver:
             if not problem and not await self._outlives_crashes(node.name):
                 problem, output = "it keeps exiting", (await self._exits(node.name))[-1].log
             is_stopped = bool(problem) and await self._stays_stopped(node)
-            if not problem or is_stopped or now() - began_s >= _limit_s(node):
+            if not problem or is_stopped or now() - began_s >= limit_s:
                 break
             await asyncio.sleep(pause_s)
             pause_s = min(2 * pause_s, _PAUSE_S_MAX)
