@@ -244,7 +244,8 @@ def comparison(rows: Sequence[ComparisonRow]) -> str:
 def _choice(rows: Sequence[ComparisonRow]) -> dict[str, Any]:
     """Returns the variables of the sections that help to choose."""
     measured = {row.target: row.measured for row in rows if row.measured.get("models") is not None}
-    consistent = [row.target for row in rows if row.strongest_model in CONSISTENT and not row.undecided]
+    unharmed = [row for row in rows if not any(row.figures.values())]  # a model may cover only one flow of a workload
+    consistent = [row.target for row in unharmed if row.strongest_model in CONSISTENT and not row.undecided]
     available = [row.target for row in rows if row.serves_both_sides]
     layout = next((figures["regions"] for figures in measured.values() if figures["regions"]), {})
     return {

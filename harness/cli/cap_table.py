@@ -193,13 +193,18 @@ def _cell(text: str) -> str:
 
 def _model(column: Column) -> str:
     if column["strongest_model"] is None:
-        return "none"
+        return _none(column)
     unsure = "?" if column["undecided"] else ""
     return f"{column['strongest_model']}{unsure} ({column['workload']})"
 
 
 def _violation(column: Column) -> str:
-    return column["violation"]["type"] if column["violation"] else "none"
+    return column["violation"]["type"] if column["violation"] else _none(column)
+
+
+def _none(column: Column) -> str:
+    """Distinguishes a search that found nothing from a target whose runs recorded nothing."""
+    return cells.NOT_MEASURED if column.get("models", {}) is None else "none"
 
 
 def _stalest(column: Column) -> str:

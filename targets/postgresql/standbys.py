@@ -14,7 +14,7 @@ from typing import ClassVar
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.client import Client
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.operation import Operation
+from splitbrain.targets._local_reads import LocalReads as LocalReads
 from splitbrain.targets.postgresql.replication import LOCAL, NONE, Replication
 from splitbrain.targets.request_errors import NotSent, Unanswered
 from splitbrain.targets.sql.session import Session
@@ -128,22 +128,3 @@ class Replicated(Database):
             session.close()
         if found.rows != [[str(len(cluster.nodes) - 1)]]:
             raise NotSent("the standbys have not caught up with the primary")
-
-
-class LocalReads:
-    """A client that writes to the primary and reads from its assigned node."""
-
-    def __init__(self, writer: Client, reader: Client) -> None:
-        self._writer = writer
-        self._reader = reader
-
-    async def open(self) -> None:
-        """Does nothing, because the client connects on demand. It uses two nodes, and either of them may be down."""
-
-    async def invoke(self, op: Operation) -> Operation:
-        reads = op.f == "read" or (op.f == "txn" and all(f == "r" for f, _, _ in op.value))
-        return await (self._reader if reads else self._writer).invoke(op)
-
-    async def close(self) -> None:
-        await self._writer.close()
-        await self._reader.close()

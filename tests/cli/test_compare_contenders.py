@@ -1,0 +1,104 @@
+"""`compare` with several settings of one target, with a plan's contenders, and with several seeds."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from cli.conftest import ROOT, Splitbrain
+
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.operation import Type
+from tests.supervised import needs_supervisor
+from tests.targets.installed import NEEDS
+
+EXAMPLES = ROOT / "examples" / "compare"
+
+BRIEF = """
+regions:
+  east: {nodes: [n1], round_trip: {west: 100ms}}
+  west: {nodes: [n2, n3]}
+workload: {name: read-write, rate: 20, keys: 2}
+script: [{at: 2s, lasts: 2s, partition: {targets: [east]}}]
+time: 4s
+settle: 1s
+timeout: 500ms
+"""
+
+
+def requests(run: Path) -> list[tuple[object, ...]]:
+    """Returns the requests of a run's load, with their times counted from the first."""
+    history = History.read(run / "history.arrow")
+    sent = [op for op in history if op.type is Type.INVOKE and op.f in ("read", "write")][:60]
+    return [(round((op.time - sent[0].time) / 1e6), op.node, op.f, op.key, op.value) for op in sent]
+
+
+def test_a_plan_compares_two_settings_of_its_target_with_several_seeds(splitbrain: Splitbrain, tmp_path: Path) -> None:
+    listed = "target: quorum:n=3\ncontenders: ['quorum:r=2,w=2', {name: quorum, r: 1, w: 1, label: local}]"
+    (tmp_path / "plan.yaml").write_text(listed + BRIEF)
+    compared = splitbrain.json("compare", "--plan", "plan.yaml", "--csv", "table.csv")
+    strong, weak = compared["targets"]["quorum:r=2,w=2"], compared["targets"]["local"]
+    assert compared["seeds"] == [compared["seed"] + number for number in range(3)]
+    assert weak["options"] == {"n": 3, "r": 1, "w": 1}
+    assert (strong["strongest_model"], strong["stale_reads"]["stale"]) == ("linearizable", 0)
+    assert weak["strongest_model"] != "linearizable" and weak["stale_reads"]["stale"] > 0
+    assert strong["regions"]["east"]["latency_ms"]["write"]["p50"] == pytest.approx(200, rel=0.05)
+    assert [target["regions"]["east"]["cut_off"]["share"] for target in (strong, weak)] == [0, 1]
+    assert requests(tmp_path / strong["runs"][1]["run"]) == requests(tmp_path / weak["runs"][1]["run"])
+    assert "local,east,cut_off.share,1.0,1.0,1.0" in (tmp_path / "table.csv").read_text()
+
+
+@pytest.mark.parametrize(
+    ("words", "text", "message"),
+    [
+        (["compare"], "contenders:\n- raft\n- quorum:m=1", "plan.yaml:3: quorum has no option 'm'"),
+        (["compare"], "contenders:\n- raft\n- rafft", "plan.yaml:3: no target is called"),
+        (["run"], "contenders: [raft]", "plan.yaml:1: this plan lists contenders"),
+    ],
+)
+def test_a_wrong_contender_is_refused_with_its_line(
+    splitbrain: Splitbrain, refused: Callable[..., str], words: list[str], text: str, message: str
+) -> None:
+    (splitbrain.folder / "plan.yaml").write_text(text)
+    assert message in refused(splitbrain(*words, "--plan", "plan.yaml"), 2)
+
+
+def test_writes_that_a_wrong_clock_discards_are_lost(splitbrain: Splitbrain) -> None:
+    words = ("--nemesis", "clock", "--interval", "3s", "--time", "8s", "--rate", "80", "--keys", "5", "--seed", "1")
+    targets = splitbrain.json("compare", "quorum:bug=timestamps-by-clock", "quorum", *words)["targets"]
+    assert targets["quorum:bug=timestamps-by-clock"]["lost_writes"] > 0
+    assert targets["quorum"]["lost_writes"] == 0
+
+
+@pytest.mark.system
+@needs_supervisor
+def test_target_files_with_one_name_are_told_apart(splitbrain: Splitbrain, tmp_path: Path) -> None:
+    assert splitbrain("new", "target", "kv").returncode == 0
+    (tmp_path / "kv" / "plan.yaml").write_text(
+        "contenders: [kv.yaml, 'kv.yaml:count=2']\nworkload: {read-write: {rate: 10, keys: 1}}"
+    )
+    words = ("--plan", "kv/plan.yaml", "--time", "1s", "--settle", "0s", "--seed", "1")
+    targets = splitbrain.json("compare", *words)["targets"]
+    assert list(targets) == ["kv", "kv:count=2"]
+    assert all(target["latency_ms_by_f"]["read"]["p50"] > 0 for target in targets.values())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("strong", "weak"),
+    [
+        pytest.param("etcd linearizable", "etcd serializable", marks=NEEDS["etcd"]),
+        pytest.param("Redis WAIT", "Redis local", marks=NEEDS["redis"]),
+        pytest.param("MongoDB majority", "MongoDB nearest", marks=NEEDS["mongodb"]),
+        pytest.param("PostgreSQL synchronous", "PostgreSQL local", marks=NEEDS["postgresql"]),
+        pytest.param("Galera sync wait", "Galera no wait", marks=NEEDS["galera"]),
+    ],
+)
+def test_a_weak_setting_reads_nearby_and_a_strong_one_pays_for_the_distance(
+    splitbrain: Splitbrain, strong: str, weak: str
+) -> None:
+    targets = splitbrain.json("compare", strong, weak, "--plan", str(EXAMPLES / "databases.yaml"))["targets"]
+    reads_ms = {label: of["regions"]["hyderabad"]["latency_ms"]["read"]["p50"] for label, of in targets.items()}
+    assert reads_ms[weak] < 60 and reads_ms[strong] >= 120
+    assert targets[weak]["stale_reads"]["stale"] > 0

@@ -1,0 +1,208 @@
+"""The contenders of a comparison, the figures of its regions, and the pooling of its runs."""
+
+from __future__ import annotations
+
+import csv
+import io
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.batch import tradeoff
+from splitbrain.harness.batch._comparing import cells, conditions, contenders
+from splitbrain.harness.batch._comparing.pooling import pooled
+from splitbrain.harness.batch.comparison import columns
+from splitbrain.harness.cli import _comparison_csv, cap_table
+from splitbrain.harness.contracts._arrivals import SPARE_PROCESS, UNSERVED
+from splitbrain.harness.contracts.errors import PlanError, UsageError
+from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from splitbrain.harness.running.run import Outcome
+from splitbrain.harness.running.run_directory import RunFolder
+from splitbrain.reports.compare import ComparisonRow, comparison
+from splitbrain.workloads.checkout import Checkout
+from tests.histories import FAIL, INFO, Script
+from tests.reports.markup import parse
+from tests.supervised import needs_supervisor
+
+REGIONS = {"east": {"nodes": ["n1"], "round_trip": {"west": "100ms"}}, "west": {"nodes": ["n2", "n3"]}}
+THREE_REGIONS = {
+    "east": {"nodes": ["n1"], "round_trip": {"west": "100ms", "north": "50ms"}},
+    "west": {"nodes": ["n2"], "round_trip": {"north": "70ms"}},
+    "north": {"nodes": ["n3"]},
+}
+
+
+def figures(script: Script | None, seed: int = 1, regions: Any = THREE_REGIONS) -> dict[str, Any]:
+    fields = {"target": "raft", "seed": seed, "regions": regions, "expect": [{"availability": {"min": 0}}]}
+    history, problem = (script.history(), None) if script else (None, "no node came up")
+    return columns(Outcome(resolve(Plan.build(fields)), RunFolder(Path(f"run-{seed}")), [], [], {}, history, problem))
+
+
+def cut_off(*, read_s: float = 0.1, served: int = 1) -> Script:
+    """East is cut off from 10 s to 20 s, and then has `served` of its four requests answered."""
+    script = Script().phase("load", 0).cut("partition-1", 10, 20, [["n1"], ["n2", "n3"]])
+    script.phase("heal", 30).phase("final", 35)
+    script.op(1, "n1", f="write", value=1, took=0.2).op(2, "n1", value=1, took=read_s).op(3, "n2", value=1, took=0.002)
+    for number in range(4):
+        script.op(11 + number, "n1", value=1) if number < served else script.op(11 + number, "n1", FAIL)
+    return script.op(12, "n2", value=1).op(36, "n1", value=1, took=5)
+
+
+def test_each_region_has_its_latencies_and_its_share_while_cut_off() -> None:
+    regions = figures(cut_off())["regions"]
+    assert regions["east"]["latency_ms"] == {"read": {"p50": 100, "p99": 100}, "write": {"p50": 200, "p99": 200}}
+    assert regions["west"]["latency_ms"] == {"read": {"p50": 2, "p99": 2}}
+    assert regions["east"]["round_trip_ms"] == {"west": 100, "north": 50}
+    assert (regions["east"]["cut_off"]["asked"], regions["east"]["cut_off"]["share"]) == (4, 0.25)
+    assert (regions["west"]["cut_off"]["share"], regions["west"]["during_faults"]["share"]) == (None, 1)
+
+
+def test_of_two_regions_both_are_cut_off() -> None:
+    regions = figures(cut_off(), regions=REGIONS)["regions"]
+    assert [region["cut_off"]["share"] for region in regions.values()] == [0.25, 1]
+
+
+def test_a_request_that_waited_for_the_heal_was_not_served_but_one_at_the_usual_pace_is_left_out() -> None:
+    script = cut_off(served=4).op(18, "n1", value=1, took=2.1).op(19.95, "n1", value=1, took=0.1)
+    counts = figures(script)["regions"]["east"]["cut_off"]
+    assert (counts["served"], counts["asked"]) == (4, 5)
+
+
+def test_the_share_of_stale_reads_leaves_out_the_final_reads() -> None:
+    script = Script().phase("load", 0).op(1, f="write", value=1).op(2, f="write", value=2)
+    script.op(3, "n2", value=1).op(4, "n2", value=2).phase("heal", 30).phase("final", 35).steady(36, 37, ["n1"], FAIL)
+    assert figures(script.op(38, value=2))["stale_reads"] == {"reads": 2, "stale": 1, "share": 0.5}
+
+
+def test_a_partition_without_evidence_is_pointed_out() -> None:
+    script = cut_off().cut("partition-2", 22, 25, [["n1"], ["n2", "n3"]], dropped=0)
+    assert "a: the effect of 1 of the faults is indeterminate" in " ".join(cells.notes({"a": figures(script)}))
+
+
+def test_a_request_that_found_no_client_was_unanswered_and_not_refused() -> None:
+    script = Script().phase("load", 0).phase("heal", 30).op(1, type=FAIL, f="order").op(2, type=INFO, f="order")
+    script.op(3, type=FAIL, f="order", error=UNSERVED, took=0, process=SPARE_PROCESS)
+    assert tradeoff.refusals(Checkout(), script.history()) == {"orders": {"asked": 3, "refused": 1, "unanswered": 2}}
+
+
+@pytest.fixture(scope="module")
+def three_runs() -> dict[str, Any]:
+    runs = [figures(cut_off(read_s=0.1 * seed**2, served=seed), seed) for seed in (1, 2, 3)]
+    return pooled("=raft", runs)
+
+
+def test_pooled_figures_have_their_spread(three_runs: dict[str, Any]) -> None:
+    east, spread = three_runs["regions"]["east"], three_runs["spread"]["regions"]["east"]
+    assert (east["latency_ms"]["read"]["p50"], spread["latency_ms"]["read"]["p50"]) == (400, {"min": 100, "max": 900})
+    assert (east["cut_off"]["share"], spread["cut_off"]["share"]) == (0.5, {"min": 0.25, "max": 0.75})
+    assert east["round_trip_ms"]["west"] == 100
+    assert three_runs["seeds"] == [run["seed"] for run in three_runs["runs"]] == [1, 2, 3]
+
+
+def test_pooling_one_run_changes_no_figure() -> None:
+    run = figures(cut_off())
+    assert {field: value for field, value in pooled("raft", [run]).items() if field in run} == run
+
+
+def test_a_run_that_recorded_nothing_is_reported_and_spoils_no_figure() -> None:
+    found = pooled("raft", [figures(None, 1), figures(cut_off(), 2)])
+    assert (found["verdict"], found["problem"]) == ("error", "seed 1: no node came up")
+    assert (found["strongest_model"], found["regions"]["east"]["cut_off"]["share"]) == ("linearizable", 0.25)
+
+
+def test_the_pooled_model_is_the_strongest_that_no_run_refuted() -> None:
+    random, run = Random(1), figures(cut_off())
+    for _ in range(100):
+        verdicts = [{model: random.choice(["pass", "fail"]) for model in run["models"]} for _ in range(3)]
+        held = [model for model in run["models"] if all(of_run[model] == "pass" for of_run in verdicts)]
+        found = pooled("raft", [run | {"models": of_run} for of_run in verdicts])
+        assert found["strongest_model"] == (held[0] if held else None)
+
+
+def test_the_page_the_markdown_and_the_csv_have_the_same_figures(three_runs: dict[str, Any], tmp_path: Path) -> None:
+    targets = {"=raft": three_runs}
+    assert "| east | =raft | 400 (100–900) | 200 | 50.0 % (25.0–75.0) |" in cap_table.markdown(targets, "caption")
+    rows = list(csv.reader(io.StringIO(_comparison_csv.text(targets))))
+    assert ["'=raft", "east", "latency_ms.read.p50", "400.0", "100.0", "900.0"] in rows
+    assert ["'=raft", "east", "cut_off.share", "0.5", "0.25", "0.75"] in rows
+    page = parse(comparison([ComparisonRow.of("=raft", three_runs, tmp_path)]))
+    east = [" ".join(cell.text.split()) for cell in page.all("div", class_="regional")[0].all("td")]
+    assert east == ["linearizable", "400 ms 100–900 · p99 400", "200 ms p99 200", *2 * ["50.0 % 25.0–75.0"]]
+    assert "In east, =raft takes: read 400 ms, write 200 ms." in page.one("section", id="choice").text
+    assert "read in east: 400 ms" in page.one("figure", id="figure-choice").text
+    assert "70 ms" in page.one("figure", id="figure-layout").one("div", class_="canvas").text
+    assert "It leaves out computation" in page.text
+
+
+def test_a_label_stays_text_on_the_page(three_runs: dict[str, Any], tmp_path: Path) -> None:
+    def elements(label: str) -> list[str]:
+        return [element.name for element in parse(comparison([ComparisonRow.of(label, three_runs, tmp_path)]))]
+
+    assert elements('</title></svg>"><script>alert(1)</script>') == elements("plain")
+
+
+@pytest.mark.parametrize(
+    ("words", "names", "labels"),
+    [
+        (["quorum:n=5,r=1", "quorum"], ["quorum"] * 2, ["quorum:n=5,r=1", "quorum"]),
+        (["quorum:n=5,label=five copies"], ["quorum"], ["five copies"]),
+        (["a/kv.yaml", "a/kv.yaml:count=3"], ["kv"] * 2, ["kv", "kv:count=3"]),
+        (["a/kv.yaml", "b/kv.yaml"], ["kv"] * 2, ["a/kv.yaml", "b/kv.yaml"]),
+        (["raft", "raft", "paxos:label=raft"], ["raft", "raft", "paxos"], ["raft #2", "raft #3", "raft"]),
+        (["my.store:make:password=correct-horse-9"], ["my.store:make"], ["my.store:make:password=***"]),
+    ],
+)
+def test_every_contender_has_a_label_of_its_own(words: list[str], names: list[str], labels: list[str]) -> None:
+    chosen = contenders.named(words, contenders.Listed())
+    assert contenders.labels(chosen, [PluginSpec(name=name) for name in names]) == labels
+
+
+def test_a_label_cannot_be_given_twice() -> None:
+    chosen = contenders.named(["raft:label=a", "paxos:label=a"], contenders.Listed())
+    with pytest.raises(UsageError, match="two contenders have the label 'a'"):
+        contenders.labels(chosen, [PluginSpec(name="raft"), PluginSpec(name="paxos")])
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("time: 1s\ncontenders: raft", ":2: contenders: expected a list of targets"),
+        ("contenders:\n- raft\n- 7", ":3: expected a name"),
+        ("contenders:\n- raft\n- quorum:r", ":3: invalid target 'quorum:r'"),
+        ("contenders:\n- {name: raft, label: [a]}", ":2: expected text as the label"),
+        ("contenders: [raft]\nseeds: 0", ":2: seeds: expected a number from 1 to 1000, read 0"),
+    ],
+)
+def test_a_mistake_in_the_contenders_has_its_line(text: str, message: str, tmp_path: Path) -> None:
+    (tmp_path / "plan.yaml").write_text(text)
+    with pytest.raises(PlanError, match=message):
+        contenders.listed_in(tmp_path / "plan.yaml")
+
+
+@pytest.mark.parametrize(
+    ("targets", "workloads"),
+    [
+        (["raft", "quorum"], ["read-write"] * 2),
+        (["raft", "cache"], ["catalog"] * 2),
+        (["dynamo", "crdt"], ["siblings", "set"]),
+    ],
+)
+def test_contenders_share_a_workload_if_they_can(targets: list[str], workloads: list[str]) -> None:
+    plans = conditions.with_one_workload([Plan.build({"target": target}) for target in targets])
+    assert [plan.workload.name for plan in plans] == workloads
+
+
+def test_a_target_with_registers_runs_read_write_as_registers() -> None:
+    plan = resolve(Plan.build({"target": "crdt", "workload": {"name": "read-write", "rate": 5}})).plan
+    assert plan.workload.plain() == {"name": "register", "rate": 5, "mix": {"read": 1, "write": 1}}
+
+
+@needs_supervisor
+@pytest.mark.parametrize(("asked", "stall_reads"), [({}, 0), ({"stall_reads": 50}, 50)])
+def test_programs_are_measured_without_stalls_unless_the_plan_asks(asked: dict[str, int], stall_reads: int) -> None:
+    plan = conditions.for_measuring(Plan.build({"target": "etcd", "cluster": {"name": "sim", **asked}}))
+    assert (plan.arrivals, plan.cluster.options["stall_reads"]) == ("fixed", stall_reads)
+    assert any("thread stalls" in limit for limit in conditions.limits(resolve(plan))) == bool(asked)
