@@ -119,7 +119,7 @@ class Availability:
         after_ns = round(self.after_s * 1e9)
         survey = partial(availability_counts.take, answers, faults, after_ns=after_ns, side=side, service=service)
         found = survey(windows)
-        stats = self._stats(found) | {"left_out": [fault.id for fault in unsure]}
+        stats = self._stats(found, unsure)
         note = _left_out(unsure)
         if found.judged.count.share is None:
             return Result(Verdict.INCONCLUSIVE, "availability", (), stats, self._nothing(found, windows) + note)
@@ -139,8 +139,9 @@ class Availability:
     def _windows(self, faults: Sequence[FaultSpan]) -> list[Window]:
         return [Window(span.id, span.family, span.start_ns, span.end_ns) for span in faults if self._concerns(span)]
 
-    def _stats(self, found: Survey) -> dict[str, Any]:
+    def _stats(self, found: Survey, unsure: Sequence[FaultSpan]) -> dict[str, Any]:
         stats = found.to_json()
+        stats["left_out"] = [fault.id for fault in unsure]
         stats["judged"] |= {"side": self.side, "during": self.during, "after_s": self.after_s, "min": self.min}
         if self.of is not None:
             stats["judged"]["of"] = self.of

@@ -19,9 +19,9 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import groupby
-from statistics import median_low
 from typing import TYPE_CHECKING
 
+from splitbrain.checkers._liveness.held_requests import Wait, waits_at_heals
 from splitbrain.checkers.requests import NEVER_NS
 from splitbrain.harness.contracts.faults import FaultSpan, load_end_ns
 from splitbrain.harness.contracts.operation import Type
@@ -33,10 +33,6 @@ if TYPE_CHECKING:
 IDLE_GAPS = 10
 """A completed request stands for at most this many mean gaps between requests. Random arrivals almost never leave a
 longer gap, so the load had paused."""
-
-HELD_TIMES_MEDIAN, HELD_TIMES_SLOWEST = 10, 2
-"""A request was held by a fault if, when the fault ended, it had waited this many times the run's median latency, and
-this many times its node's slowest answer during the fault. Shorter waits are ordinary latency."""
 
 
 @dataclass(slots=True)
@@ -110,10 +106,14 @@ class Service:
         self.last_request_ns = answers.invoked_ns[load[-1]] if load else 0
         self.served = bytearray(answers.served)
         self.counts = bytearray(of is None or answers.fs[f] == of for f in answers.f)
-        for row, was_held in _answered_after_a_fault(answers, self.lanes, faults):
-            if was_held:
+        doubtful = []
+        for row, wait in waits_at_heals(answers, [lane.rows for lane in self.lanes], faults):
+            if wait is Wait.HELD:
                 self.served[row] = False
-            elif not in_flight:
+            elif wait is Wait.UNCLEAR or not in_flight:
+                doubtful.append(row)
+        for row in doubtful:
+            if self.served[row]:  # otherwise, another fault held it
                 self.counts[row] = False
 
     def measure(
@@ -230,7 +230,7 @@ def _clients(history: History) -> list[int]:
     """Returns the client of each operation. A new process continues the client whose process crashed first."""
     client_of: dict[int, int] = {}
     crashed: deque[int] = deque()
-    clients = []
+    clients: list[int] = []
     for kind, process in zip(history.types(), history.column("process"), strict=True):
         if process < 0:
             continue
@@ -241,26 +241,3 @@ def _clients(history: History) -> list[int]:
         elif kind == Type.INFO and process in client_of:
             crashed.append(client_of.pop(process))
     return clients
-
-
-def _answered_after_a_fault(
-    answers: Answers, lanes: Sequence[Lane], faults: Sequence[FaultSpan]
-) -> Iterator[tuple[int, bool]]:
-    """Yields each request that was sent during a fault and answered after it, and whether the fault held it."""
-
-    def latency_ns(row: int) -> int:
-        return answers.completed_ns[row] - answers.invoked_ns[row]
-
-    if not faults or not any(answers.served):
-        return
-    median_ns = median_low(latency_ns(row) for row in range(len(answers)) if answers.served[row])
-    for fault in faults:
-        for lane in lanes:
-            served = [row for row in lane.between(fault.injected_at_ns, fault.end_ns) if answers.served[row]]
-            slowest_ns = max(
-                (latency_ns(row) for row in served if answers.completed_ns[row] <= fault.end_ns), default=0
-            )
-            usual_ns = max(HELD_TIMES_MEDIAN * median_ns, HELD_TIMES_SLOWEST * slowest_ns)
-            for row in served:
-                if answers.completed_ns[row] > fault.end_ns:
-                    yield row, fault.end_ns - answers.invoked_ns[row] > usual_ns

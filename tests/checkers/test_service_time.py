@@ -133,3 +133,8 @@ def test_stores_that_refuse_and_stores_that_hang_have_the_same_figure(tmp_path: 
     }
     assert max(shares.values()) - min(shares.values()) <= 0.03, shares
     assert max(shares.values()) == pytest.approx(0.6, abs=0.01)
+
+
+def test_a_slow_answer_is_not_held_by_a_fault_that_happens_to_end() -> None:
+    script = cut().steady(0, 14.8, NODES).op(14.8, "n1", took=0.3).steady(15.2, 20, NODES).phase("heal", 20)
+    assert check(script, min=1).verdict is Verdict.PASS
