@@ -17,6 +17,7 @@ from splitbrain.checkers.collection import count
 from splitbrain.checkers.findings import Findings, at
 from splitbrain.checkers.requests import Request, requests
 from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.faults import load_end_ns
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -43,11 +44,13 @@ class FreshReads:
         removals = {(one.key, one.asked): one.start for one in reversed(effective) if one.f == "remove"}
         collections: defaultdict[str | None, _Collection] = defaultdict(_Collection)
         findings, reads = Findings("missing", "removed"), 0
+        end_ns, was_read_under_load = load_end_ns(history), False
         acknowledged = [one for one in effective if one.ok]
         for one in sorted(acknowledged, key=lambda one: one.start if one.f == "read" else one.end):
             known = collections[one.key]
             if one.f == "read":
                 reads += bool(known.present or known.removed)
+                was_read_under_load |= bool(known.present or known.removed) and not one.final and one.start_ns <= end_ns
                 seen = set(one.got)
                 for item in sorted(known.present.keys() - seen, key=str):
                     if removals.get((one.key, item), one.end) >= one.end:
@@ -64,7 +67,7 @@ class FreshReads:
             elif one.asked not in known.removed:
                 known.present[one.asked] = one
         passed = f"{count(reads, 'read')} reflected every change that had been acknowledged"
-        unproven = "" if reads else "no read followed an acknowledged change"
+        unproven = "" if was_read_under_load else "no read followed an acknowledged change during the load"
         return findings.result("fresh-reads", {"reads": reads}, passed=passed, unproven=unproven)
 
 

@@ -11,6 +11,9 @@ began after A was acknowledged, and B was acknowledged too.
 Only provably stale reads are counted. A read is not counted if its value was written twice, was never written, or came
 from an indeterminate write. Probabilistically bounded staleness is a limit on this fraction of stale reads (Bailis et
 al., "Probabilistically Bounded Staleness for Practical Partial Quorums", VLDB 2012).
+
+The fraction is that of the load. Later reads find an idle store, so they count only if they are stale: otherwise more
+keys or a longer wait would dilute the fraction.
 """
 
 from __future__ import annotations
@@ -24,8 +27,9 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from splitbrain.checkers.collection import ANOMALIES_MAX
 from splitbrain.checkers.findings import at
-from splitbrain.checkers.requests import Request, requests
+from splitbrain.checkers.requests import NEVER_NS, Request, requests
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.option_signatures import SHARE, Takes, declared
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -52,11 +56,14 @@ class StaleReads:
         Raises `HistoryError` if the history is not a register history.
         """
         registers: dict[str | None, _Register] = defaultdict(_Register)
-        reads = [
+        answered = [
             request for request in requests(history, "read", "write", "cas") if registers[request.key].take(request)
         ]
         for register in registers.values():
             register.settle()
+        heal = phases(history).get("heal")
+        load_end_ns = NEVER_NS if heal is None else heal.time
+        reads = [read for read in answered if read.start_ns < load_end_ns or registers[read.key].overwritten(read)]
         anomalies: list[Anomaly] = []
         stale = 0
         for read in reads:
@@ -66,10 +73,12 @@ class StaleReads:
                     anomalies.append(_anomaly(read, *overwritten))
         stats = {"reads": len(reads), "stale": stale, "share": round(stale / len(reads), 6) if reads else None}
         if not reads:
-            return Result(Verdict.INCONCLUSIVE, "stale_reads", (), stats, "no read was answered")
+            return Result(Verdict.INCONCLUSIVE, "stale_reads", (), stats, "no read was answered during the load")
         found = f"{stale:,} of {len(reads):,} reads were stale; allowed: at most {self.max * 100:g} %"
         if stale > self.max * len(reads):
             return Result(Verdict.FAIL, "stale_reads", anomalies, stats, f"{found}; {anomalies[0].message}")
+        if not any(registers[read.key].was_written_before(read) for read in reads):
+            return Result(Verdict.INCONCLUSIVE, "stale_reads", (), stats, "no read followed an acknowledged write")
         return Result(Verdict.PASS, "stale_reads", (), stats, found)
 
 
@@ -104,6 +113,9 @@ class _Register:
         self._acknowledged.sort(key=lambda write: write.end)
         self._ends = [write.end for write in self._acknowledged]
         self._latest = [*accumulate(self._acknowledged, _later)]
+
+    def was_written_before(self, read: Request) -> bool:
+        return bool(self._ends) and self._ends[0] < read.start
 
     def overwritten(self, read: Request) -> tuple[Request | None, Request] | None:
         """Tries to prove that `read` was stale. Returns the two writes that form the proof, or None.

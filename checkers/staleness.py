@@ -17,9 +17,11 @@ from splitbrain.checkers.core_results import ANOMALIES_MAX, proven, refusal
 from splitbrain.checkers.values import json_text
 from splitbrain.harness import _core
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
+from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.option_signatures import ANY, DURATION, Kind, Takes, declared, is_whole
 from splitbrain.harness.contracts.units import duration_s, format_duration
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.answers import client_answers
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -93,6 +95,12 @@ class Staleness:
             parts.append(self._in_versions(stats, behind, _unsure(keys)))
         verdict = next(one for one in (Verdict.FAIL, Verdict.INCONCLUSIVE, Verdict.PASS) if one in dict(parts))
         why = "; ".join(why for _, why in parts)
+        if verdict is Verdict.PASS and not _could_be_stale(history, self.max_ns or 0):
+            late_enough = f" by {format_duration(self.max_ns / 1e9)}" if self.max_ns else ""
+            verdict = Verdict.INCONCLUSIVE
+            why = (
+                f"no read followed an acknowledged write of its key{late_enough}, so none was a test; lengthen the run"
+            )
         return proven(Result(verdict, "staleness", [*late, *behind][:ANOMALIES_MAX], stats, why), history)
 
     def _is_late(self, key: _core.RegisterStaleness) -> bool:
@@ -151,6 +159,20 @@ class Staleness:
         if most is None or most > self.max_versions:
             return Verdict.INCONCLUSIVE, f"cannot confirm the limit of {self.max_versions:,} versions: {found}"
         return Verdict.PASS, f"none older than the last {self.max_versions:,}: {found}"
+
+
+def _could_be_stale(history: History, limit_ns: int) -> bool:
+    """Returns whether a read began at least `limit_ns` after a write of its key had been acknowledged."""
+    answers = client_answers(history)
+    written_ns: dict[int, int] = {}
+    for row, key in enumerate(answers.key):
+        if answers.outcome[row] != Type.OK:
+            continue
+        if answers.fs[answers.f[row]] != "read":
+            written_ns[key] = min(answers.completed_ns[row], written_ns.get(key, answers.completed_ns[row]))
+        elif key in written_ns and answers.invoked_ns[row] >= written_ns[key] + limit_ns:
+            return True
+    return False
 
 
 def _unsure(keys: Sequence[_core.RegisterStaleness]) -> str:

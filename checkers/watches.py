@@ -67,7 +67,7 @@ class Watches:
         """Checks the watches. `stats` has `writes`, `watches`, `reported`, `unseen` and a count per anomaly kind.
 
         `unseen` counts acknowledged writes after the last reported revision. The result is inconclusive if there are
-        unseen writes or nothing was reported. Raises `HistoryError`.
+        unseen writes, if nothing was reported, or if a node's final watches stay behind. Raises `HistoryError`.
         """
         writes, watches = _read(history)
         findings = Findings(*KINDS)
@@ -85,8 +85,20 @@ class Watches:
         unproven = "" if reported else "no watch reported anything"
         if reported and unseen:
             unproven = f"{count(unseen, 'acknowledged write')} came after the last change that any watch reported"
+        elif reported and (behind := _nodes_behind(watches, last)):
+            unproven = f"the final watches on {', '.join(behind)} did not reach revision {last}, which others reported"
         passed = f"all {len(watches):,} watches reported every change, in order ({len(reported):,} reported in all)"
         return findings.result("watches", stats, passed=passed, unproven=unproven)
+
+
+def _nodes_behind(watches: Iterable[Watching], last: int) -> list[str]:
+    """Returns the nodes on which watches of the final phase should have reported revision `last`, but none did."""
+    reached: dict[str, bool] = {}
+    for watching in watches:
+        node = watching.opened.node
+        if watching.opened.final and node is not None and watching.begin <= last:
+            reached[node] = reached.get(node, False) or any(change.revision == last for change in watching.changes)
+    return sorted(node for node, has_reached in reached.items() if not has_reached)
 
 
 def _read(history: History) -> tuple[dict[int, Request], list[Watching]]:

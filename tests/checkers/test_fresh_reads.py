@@ -41,3 +41,8 @@ def test_the_verdict_follows_the_definition(times: list[int], added: Type, remov
     is_missing = added is Type.OK and put.end < seen.start and (removed is Type.FAIL or seen.end < taken.start)
     is_back = removed is Type.OK and taken.end < seen.start
     assert (judge(put, taken, seen).verdict is Verdict.FAIL) == (is_back if is_seen else is_missing)
+
+
+def test_final_reads_alone_do_not_show_that_reads_are_fresh() -> None:
+    history = history_with([add(0, 7), read(60, 7)], final_at=50)
+    assert FreshReads().check(history, budget=Budget()).verdict is Verdict.INCONCLUSIVE

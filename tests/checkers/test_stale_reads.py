@@ -15,6 +15,7 @@ from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
 from tests.checkers.application import OUTCOMES, Did, history_with
 from tests.checkers.lines import only
+from tests.histories import Script
 
 OK, FAIL, INFO = Type.OK, Type.FAIL, Type.INFO
 
@@ -41,7 +42,8 @@ def test_a_read_of_an_overwritten_value_is_stale() -> None:
 
 
 def test_before_the_first_write_there_is_nothing_and_after_it_nothing_is_stale() -> None:
-    assert judged(read(0, None), write(10, 1)).verdict is Verdict.PASS
+    assert judged(read(0, None), write(10, 1)).verdict is Verdict.INCONCLUSIVE
+    assert judged(read(0, None), write(10, 1), read(20, 1)).verdict is Verdict.PASS
     assert only(judged(write(0, 1), read(10, None))).ops == (0, 1, 2, 3)
 
 
@@ -115,3 +117,11 @@ def test_it_counts_what_the_definition_says(ops: list[Did]) -> None:
 
     reads = [op for op in ops if op.f == "read"]
     assert judged(*ops).stats.get("stale", 0) == sum(map(is_stale, reads))
+
+
+def test_reads_after_the_load_do_not_dilute_the_share() -> None:
+    script = Script().op(1, f="write", value=1).op(2, f="write", value=2).op(3, value=1).op(4, value=2).phase("heal", 5)
+    for second in range(6, 30):
+        script.op(second, value=2)
+    result = StaleReads(max=0.1).check(script.history(), budget=Budget())
+    assert (result.verdict, result.stats["share"]) == (Verdict.FAIL, 0.5)

@@ -59,7 +59,7 @@ def test_both_promises_count() -> None:
     stale = recorded([*WRITES, Op("read", 2, 200, 210)])
     assert Staleness(max="1s", max_versions=2).check(stale, budget=BUDGET).verdict is Verdict.FAIL
     assert Staleness(max="1ms", max_versions=3).check(stale, budget=BUDGET).verdict is Verdict.FAIL
-    assert Staleness(max="1s", max_versions=3).check(stale, budget=BUDGET).verdict is Verdict.PASS
+    assert Staleness(max="150ms", max_versions=3).check(stale, budget=BUDGET).verdict is Verdict.PASS
 
 
 def test_an_unknown_number_of_versions_is_no_pass() -> None:
@@ -68,7 +68,9 @@ def test_an_unknown_number_of_versions_is_no_pass() -> None:
     assert (result.verdict, result.anomalies) == (Verdict.INCONCLUSIVE, [])
 
 
-@pytest.mark.parametrize(("limit", "verdict"), [("500ms", Verdict.PASS), (0.4999, Verdict.FAIL), ("1m", Verdict.PASS)])
+@pytest.mark.parametrize(
+    ("limit", "verdict"), [("500ms", Verdict.PASS), (0.4999, Verdict.FAIL), ("1m", Verdict.INCONCLUSIVE)]
+)
 def test_a_promise_is_kept_or_broken(limit: float | str, verdict: Verdict) -> None:
     assert Staleness(max=limit).check(recorded(LATE), budget=BUDGET).verdict is verdict
 
@@ -123,3 +125,9 @@ def test_bad_input_is_refused() -> None:
             Staleness(max_versions=wrong)  # type: ignore[arg-type]
     with pytest.raises(HistoryError, match="event 0"):
         Staleness().check(recorded([Op("add", 1, 0, 1)]), budget=BUDGET)
+
+
+def test_writes_that_nobody_read_are_no_pass() -> None:
+    result = Staleness().check(recorded([Op("read", None, 0, 5), Op("write", 1, 10, 20)]), budget=BUDGET)
+    assert result.verdict is Verdict.INCONCLUSIVE
+    assert result.why.startswith("no read followed an acknowledged write")

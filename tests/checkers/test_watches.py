@@ -144,3 +144,11 @@ def test_a_watch_ends_with_a_poll_that_was_not_answered() -> None:
     failed = did(2, 1, "poll", None, None, Type.FAIL)
     with pytest.raises(HistoryError, match="without starting a watch"):
         judge([WRITE, WATCH, failed, did(3, 1, "poll", None, [])])
+
+
+def test_a_node_whose_final_watch_stays_silent_is_no_pass() -> None:
+    ops = [did(0, 0, "write", 7, [2, 7], key=0), did(2, 1, "watch", 1, 1), did(3, 1, "poll", None, [[2, 0, 7]])]
+    ops += [did(4, 2, "watch", 1, 1), did(5, 2, "poll", None, [])]
+    result = Watches().check(history_with(ops, final_at=15), budget=Budget())
+    assert result.verdict is Verdict.INCONCLUSIVE
+    assert result.why.startswith("the final watches on n2 did not reach revision 2")
