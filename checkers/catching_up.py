@@ -5,8 +5,11 @@ reads on each side miss the other side's updates until replication catches up. `
 update. The checker measures the time from the heal to the last read that missed an update. The result is a lower bound
 on the catch-up time, and is more precise at higher read rates. A time of 0 means that no read missed an update.
 
-Each measured interval runs from a heal to the start of the next fault (see `checkers.recovery`). The last interval
-includes the final reads. A read of a register counts only if the returned value was written before the heal.
+Each measured interval runs from a heal to the start of the next fault that is not mild (`checkers._liveness.heals`).
+The last interval includes the final reads. With `within`, a pass needs the evidence that
+`checkers._liveness.deadlines` describes: reads on every node that show it to have caught up by the deadline.
+
+A read of a register counts only if the returned value was written before the heal.
 Disagreement about newer values is not caused by the fault. If no later read shows an update, the update is lost rather
 than late. Other checkers detect lost updates.
 
@@ -17,13 +20,16 @@ over the whole run. For registers, use `staleness`.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from splitbrain.checkers.recovery import Stretch, stretches
+from splitbrain.checkers._liveness.caught_up import CaughtUp, is_backlog
+from splitbrain.checkers._liveness.deadlines import missing_evidence
+from splitbrain.checkers._liveness.heals import Stretch, measured_stretches
+from splitbrain.checkers._liveness.interference import next_active_ns
 from splitbrain.checkers.visibility import Kind, Miss, Thing, Unfit, misses, things
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
-from splitbrain.harness.contracts.faults import Status, load_end_ns, spans
+from splitbrain.harness.contracts.faults import FaultSpan, Status, load_end_ns, spans
 from splitbrain.harness.contracts.option_signatures import DURATION, OPERATION, Takes, declared
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
@@ -66,23 +72,38 @@ class CatchingUp:
         except Unfit as unfit:
             return Result(Verdict.INCONCLUSIVE, "catches_up", (), {"worst_s": None, "stalest_ms": None}, str(unfit))
         faults = [span for span in spans(history) if span.status is not Status.SKIPPED]
-        backlogs = [_Backlog(stretch) for stretch in stretches(faults, load_end_ns(history))]
+        backlogs = [_Backlog(stretch) for stretch in measured_stretches(faults, load_end_ns(history))]
         read = [each.start_ns for thing in found for each in thing.reads]
         for backlog in backlogs:
             backlog.reads = sum(backlog.spans(start_ns) for start_ns in read)
         stalest_ns = None if any(thing.kind is Kind.REGISTER for thing in found) or not read else 0
+        evidence = None if self.within_s is None else CaughtUp(history, faults, found, round(self.within_s * 1e9))
         stale_reads: dict[tuple[int, ...], int] = {}
         for miss in _every(found):
             stale_reads[miss.read.ops] = miss.read.start_ns
+            if evidence is not None:
+                evidence.take(miss)
             if stalest_ns is not None:
                 stalest_ns = max(stalest_ns, miss.read.start_ns - miss.update.known_ns)
             for backlog in backlogs:
                 backlog.take(miss)
         end_ns = load_end_ns(history)
         load = {"reads": sum(ns < end_ns for ns in read), "stale": sum(ns < end_ns for ns in stale_reads.values())}
-        return self._result(backlogs, stalest_ns, load)
+        result = self._result(backlogs, stalest_ns, load, faults)
+        if result.verdict is Verdict.PASS and evidence and (missing := missing_evidence(faults, evidence.unconfirmed)):
+            return replace(result, verdict=Verdict.INCONCLUSIVE, why=missing)
+        return result
 
-    def _result(self, backlogs: Sequence[_Backlog], stalest_ns: int | None, load: Mapping[str, int]) -> Result:
+    def _is_violated(self, backlog: _Backlog, faults: Sequence[FaultSpan]) -> bool:
+        """Returns whether a read missed an update after a whole time limit without any fault."""
+        if self.within_s is None or backlog.seconds <= self.within_s:
+            return False
+        healed_ns = backlog.stretch.healed_ns
+        return next_active_ns(faults, healed_ns) - healed_ns >= self.within_s * 1e9
+
+    def _result(
+        self, backlogs: Sequence[_Backlog], stalest_ns: int | None, load: Mapping[str, int], faults: Sequence[FaultSpan]
+    ) -> Result:
         measured = [one for one in backlogs if one.reads]
         worst = max(measured, key=lambda one: one.seconds, default=None)
         stats: dict[str, Any] = {
@@ -94,11 +115,13 @@ class CatchingUp:
         if worst is None:
             why = "nothing was read after a heal" if backlogs else "no fault was healed"
             return Result(Verdict.INCONCLUSIVE, "catches_up", (), stats, why)
+        violated = [backlog for backlog in measured if self._is_violated(backlog, faults)]
+        worst = max(violated, key=lambda backlog: backlog.seconds, default=worst)
         if worst.latest is None:
             why = f"no read after any of {len(measured):,} heals missed an earlier update"
             return Result(Verdict.PASS, "catches_up", (), stats, why)
         message = worst.summary(worst.latest)
-        if self.within_s is not None and worst.seconds > self.within_s:
+        if violated:
             proof = tuple(sorted({*worst.latest.update.ops, *worst.latest.read.ops}))
             key = worst.latest.thing.key
             anomaly = Anomaly("late-read", message, proof, None if key is None else str(key), worst.to_json())
@@ -128,12 +151,8 @@ class _Backlog:
 
     def take(self, miss: Miss) -> None:
         """Updates `latest` if `miss` is more recent. Only updates that were known by the time of the heal count."""
-        healed_ns, read = self.stretch.healed_ns, miss.read
-        if miss.update.known_ns > healed_ns or not self.spans(read.start_ns):
-            return
-        if miss.thing.kind is Kind.REGISTER and any(
-            miss.thing.updates[value].known_ns > healed_ns for value in read.values
-        ):
+        read = miss.read
+        if not self.spans(read.start_ns) or not is_backlog(miss, self.stretch.healed_ns):
             return
         if self.latest is None or read.start_ns > self.latest.read.start_ns:
             self.latest = miss

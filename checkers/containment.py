@@ -1,10 +1,10 @@
 """Containment: if some nodes are down or cut off, the data on the other nodes stays available.
 
 In a sharded store, a failed node should affect only the keys that it owns. The checker does not know which node owns a
-key, so only the number of affected keys is limited. The timeline is split wherever a fault begins or ends. In each
+key, so only the number of affected keys is limited. The timeline is split wherever a node fails or returns. In each
 interval, a node is *away* if it is not on the majority side (see `harness.judging.partition_sides`). A key is *lost* if
-too few of its operations on the majority side were answered. The checker allows a limited fraction of the keys to be
-lost for each node that is away.
+the majority side served it for too little of the time. The checker allows a limited fraction of the keys to be lost for
+each node that is away. Only the keys that were asked for in the interval count, on both sides of that comparison.
 
 Keys are assigned to nodes by a hash, so a node with a fraction p of the data owns about kp of k keys, with a standard
 deviation of sqrt(kp(1 - p)). The checker allows three standard deviations above kp. If this limit would allow every key
@@ -20,28 +20,24 @@ are lost or every key fails a quarter of its operations.
 
 from __future__ import annotations
 
-import math
-from collections.abc import Collection
-from dataclasses import dataclass, field
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Annotated, Any
 
-from splitbrain.checkers.latency_counts import Count
+from splitbrain.checkers._liveness.key_samples import DEVIATIONS as DEVIATIONS
+from splitbrain.checkers._liveness.key_samples import KeyLimit, Period, Sample, outage_periods
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
-from splitbrain.harness.contracts.faults import load_end_ns, spans
 from splitbrain.harness.contracts.option_signatures import AMOUNT, DURATION, SHARE, Takes, declared
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.answers import Answers, client_answers
-from splitbrain.harness.judging.partition_sides import Side, cluster_nodes, regimes
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
-DEVIATIONS = 3
-"""The number of standard deviations by which a node's key count may exceed the expected count.
+_STANDSTILL_KEYS_MIN = 4
+"""Clients of a correct store often hang on one or two unavailable keys in a row, but hardly ever on this many."""
 
-Keys are distributed by a hash, so a node can own more than its share by chance.
-"""
+_ASK_MORE = "shorten the timeout, raise the rate, or lengthen the faults"
 
 WITNESSES_MAX = 8
 """Maximum number of unanswered operations included in an anomaly."""
@@ -54,7 +50,7 @@ class Containment:
 
     Args:
         times: multiple of its fair share of the keys that one node may make unavailable, such as 1.5.
-        min: a key is unavailable if less than this fraction of its operations is answered, from 0 to 1.
+        min: a key is unavailable if it is served for less than this fraction of the time, from 0 to 1.
         after: grace period after a fault begins or ends, such as `1s`.
     """
 
@@ -79,101 +75,72 @@ class Containment:
         fraction of keys that became unavailable per unreachable node.
         """
         answers = client_answers(history)
-        keys = len(answers.keys)
-        seen = [piece for piece in _pieces(history, answers, round(self.after_s * 1e9)) if piece.asked]
-        pieces = [piece for piece in seen if self._allowed(piece, keys) < keys]
+        limit = KeyLimit(self.times, len(answers.keys))
+        periods = outage_periods(history, answers, round(self.after_s * 1e9))
+        decidable = [period for period in periods if limit.allowed(period, limit.keys) < limit.keys]
+        samples = [Sample.of(period, answers, self.min) for period in decidable]
+        judged = [sample for sample in samples if _allowed(sample, limit) < sample.asked]
         stats: dict[str, Any] = {
-            "keys": keys,
-            "pieces": [piece.to_json(self.min) | {"allowed": self._allowed(piece, keys)} for piece in pieces],
-            "worst_share": max((piece.share(self.min, keys) for piece in pieces), default=None),
+            "keys": limit.keys,
+            "pieces": [sample.to_json() | {"allowed": _allowed(sample, limit)} for sample in judged],
+            "worst_share": max((sample.share_per_node for sample in judged), default=None),
             "judged": {"times": self.times, "min": self.min, "after_s": self.after_s},
         }
-        if not pieces:
-            none = "no key was used on the majority side while a node was down or cut off"
-            few = f"{keys} keys are too few: all of them may belong to the nodes that were down or cut off"
-            return Result(Verdict.INCONCLUSIVE, "contained", (), stats, few if seen else none)
-        lost = [(len(piece.lost(self.min)), self._allowed(piece, keys)) for piece in pieces]
-        anomalies = [
-            self._anomaly(piece, keys) for piece, (found, allowed) in zip(pieces, lost, strict=True) if found > allowed
-        ]
-        if anomalies:
+        standstills = list(self._standstills(decidable, answers))
+        spread = _beyond_limit(samples, limit) or _beyond_limit(standstills, limit)
+        if anomalies := [_anomaly(sample, limit) for sample in spread]:
             return Result(Verdict.FAIL, "contained", anomalies, stats, anomalies[0].message)
-        most = max(found for found, _ in lost)
-        why = f"at most {most} of {keys} keys were unavailable at a time; allowed: {max(lost)[1]}"
-        return Result(Verdict.PASS, "contained", (), stats, why)
+        if not any(sample.asked for sample in samples):
+            none = "no key was used on the majority side while a node was down or cut off"
+            few = f"{limit.keys} keys are too few: all of them may belong to the nodes that were down or cut off"
+            is_few = any(period.rows for period in periods)
+            return Result(Verdict.INCONCLUSIVE, "contained", (), stats, few if is_few else none)
+        if doubt := _doubt(samples, judged, standstills, limit):
+            return Result(Verdict.INCONCLUSIVE, "contained", (), stats, f"{doubt}; {_ASK_MORE}")
+        worst = max(judged, key=lambda sample: len(sample.lost))
+        why = f"at most {len(worst.lost)} of {worst.asked} keys were unavailable at a time"
+        return Result(Verdict.PASS, "contained", (), stats, f"{why}; allowed: {_allowed(worst, limit)}")
 
-    def _allowed(self, piece: _Piece, keys: int) -> int:
-        """Returns the number of keys that may be unavailable during an interval."""
-        part = min(1.0, self.times * len(piece.away) / piece.nodes)
-        return math.floor(keys * part + DEVIATIONS * math.sqrt(keys * part * (1 - part)) + 1e-9)
-
-    def _anomaly(self, piece: _Piece, keys: int) -> Anomaly:
-        lost = piece.lost(self.min)
-        away = f"{', '.join(piece.away)} down or cut off" if piece.away else "all nodes up"
-        span = f"from {piece.start_ns / 1e9:.1f} s to {piece.end_ns / 1e9:.1f} s"
-        allowed = f"allowed: at most {self._allowed(piece, keys)}"
-        message = f"{len(lost)} of {keys} keys were unavailable {span}, with {away}; {allowed}"
-        unanswered = sorted(index for key in lost for index in piece.unanswered[key][:1])
-        details = {"away": list(piece.away), "lost": lost, "allowed": self._allowed(piece, keys)}
-        return Anomaly("spread", message, tuple(unanswered[:WITNESSES_MAX]), details=details)
-
-
-@dataclass(slots=True)
-class _Piece:
-    """An interval of the run, and the client operations that the majority side received in that interval.
-
-    The interval is `[start_ns, end_ns)`. `away` lists the unreachable nodes.
-    """
-
-    start_ns: int
-    end_ns: int
-    away: tuple[str, ...]
-    nodes: int
-    asked: dict[str, Count] = field(default_factory=dict)
-    unanswered: dict[str, list[int]] = field(default_factory=dict)
-
-    def take(self, answers: Answers, majority: Collection[str]) -> None:
-        """Counts this interval's operations by key. Only operations sent to the `majority` nodes are counted."""
-        for row in answers.between(self.start_ns, self.end_ns):
-            node = answers.node[row]
-            if answers.key[row] >= 0 and node >= 0 and answers.nodes[node] in majority:
-                key = answers.keys[answers.key[row]]
-                self.asked.setdefault(key, Count()).add(Count(1, answers.served[row]))
-                if not answers.served[row]:
-                    self.unanswered.setdefault(key, []).append(answers.index[row])
-
-    def lost(self, min: float) -> list[str]:
-        return [key for key, count in sorted(self.asked.items()) if count.ok < min * count.ops - 1e-9]
-
-    def share(self, min: float, keys: int) -> float:
-        return round(len(self.lost(min)) / keys / (len(self.away) or 1), 6)
-
-    def to_json(self, min: float) -> dict[str, Any]:
-        return {
-            "start_s": self.start_ns / 1e9,
-            "end_s": self.end_ns / 1e9,
-            "away": list(self.away),
-            "asked": len(self.asked),
-            "lost": self.lost(min),
-        }
+    def _standstills(self, periods: Sequence[Period], answers: Answers) -> Iterator[Sample]:
+        """Yields the times without any answer that took up so much of a period that no key can have reached `min`."""
+        for period in periods:
+            standstill = period.longest_standstill(answers)
+            if standstill.duration_ns > (1 - self.min) * period.duration_ns:
+                yield Sample.of(standstill, answers, self.min)
 
 
-def _pieces(history: History, answers: Answers, after_ns: int) -> list[_Piece]:
-    """Splits the run wherever a fault begins or ends. Returns the intervals in which some node was unreachable.
+def _allowed(sample: Sample, limit: KeyLimit) -> int:
+    return limit.allowed(sample.period, sample.asked)
 
-    A run without faults is returned whole. Each interval includes its operation counts.
-    """
-    faults, end_ns = spans(history), load_end_ns(history)
-    nodes = cluster_nodes(answers.nodes, faults)
-    timeline = regimes(faults, nodes)
-    starts = [regime.start_ns for regime in timeline]
-    pieces = []
-    for regime, until_ns in zip(timeline, [*starts[1:], end_ns], strict=True):
-        majority = {node for node, side in regime.sides.items() if side is Side.MAJORITY}
-        away = tuple(node for node in nodes if node not in majority)
-        if away or not faults:
-            grace_ns = after_ns if away else 0
-            piece = _Piece(regime.start_ns + grace_ns, min(until_ns, end_ns), away, len(nodes))
-            piece.take(answers, majority)
-            pieces.append(piece)
-    return pieces
+
+def _beyond_limit(samples: Sequence[Sample], limit: KeyLimit) -> list[Sample]:
+    return [sample for sample in samples if len(sample.lost) > _allowed(sample, limit)]
+
+
+def _doubt(samples: Sequence[Sample], judged: Sequence[Sample], standstills: Sequence[Sample], limit: KeyLimit) -> str:
+    """Returns why the keys that were asked for do not suffice for a pass, or ""."""
+    for family in sorted({family for sample in samples for family in sample.period.families}):
+        if 2 * _duration_ns(judged, family) < _duration_ns(samples, family):
+            return f"too few keys were asked for during most of the {family} time"
+    for sample in [*judged, *(sample for sample in standstills if sample.asked >= _STANDSTILL_KEYS_MIN)]:
+        if len(sample.lost) * limit.keys > limit.allowed(sample.period, limit.keys) * sample.asked:
+            return f"{_loss(sample)}, but only {sample.asked} of {limit.keys} keys were asked for"
+    return "" if judged else "too few keys were asked for"
+
+
+def _duration_ns(samples: Sequence[Sample], family: str) -> int:
+    return sum(max(0, sample.period.duration_ns) for sample in samples if family in sample.period.families)
+
+
+def _loss(sample: Sample) -> str:
+    period = sample.period
+    away = f"{', '.join(period.away)} down or cut off" if period.away else "all nodes up"
+    span = f"from {period.start_ns / 1e9:.1f} s to {period.end_ns / 1e9:.1f} s"
+    return f"{len(sample.lost)} of {sample.asked} keys were unavailable {span}, with {away}"
+
+
+def _anomaly(sample: Sample, limit: KeyLimit) -> Anomaly:
+    allowed = _allowed(sample, limit)
+    details = {"away": list(sample.period.away), "lost": list(sample.lost), "allowed": allowed}
+    witnesses = tuple(sorted(sample.lost.values())[:WITNESSES_MAX])
+    return Anomaly("spread", f"{_loss(sample)}; allowed: at most {allowed}", witnesses, details=details)

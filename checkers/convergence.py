@@ -10,19 +10,21 @@ converged key.
 
 Without `within`, all final reads must agree. With `within`, the deadline is that long after the heal, and all reads
 invoked after the deadline must agree. If the nodes' last reads disagree but all differing reads precede the deadline,
-the result is inconclusive.
+the result is inconclusive. So it is if a node first returned the expected value after the deadline: the harness reads
+at the deadline for that reason (`harness.running.execution._deadline_reads`).
 """
 
 from __future__ import annotations
 
 import json
 from bisect import bisect_left
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Annotated
 
+from splitbrain.checkers._liveness.deadlines import with_leeway
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
-from splitbrain.harness.contracts.faults import phases
+from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.option_signatures import DURATION, OPERATION, Takes, declared
 from splitbrain.harness.contracts.units import duration_s
@@ -75,7 +77,11 @@ class Convergence:
             key = found.setdefault(invoked.key, _Key(invoked.key))
             key.take(invoked, completed, final=invoked.index > final.index)
         limit_ns = None if self.within_s is None else heal.time + round(self.within_s * 1e9)
-        findings = [_judged(key, heal.time, limit_ns) for key in found.values()]
+        seen_by_ns: Mapping[str, int] | None = None
+        if self.within_s is not None:
+            healed_ns = max([heal.time, *(fault.healed_at_ns or 0 for fault in spans(history))])
+            seen_by_ns = _ends_of_rounds(found.values(), healed_ns, round(self.within_s * 1e9))
+        findings = [_judged(key, heal.time, limit_ns, seen_by_ns) for key in found.values()]
         return self._result(findings)
 
     def _result(self, findings: Sequence[_Finding]) -> Result:
@@ -146,7 +152,21 @@ class _Finding:
     unjudged: str = ""
 
 
-def _judged(key: _Key, heal_ns: int, limit_ns: int | None) -> _Finding:
+def _ends_of_rounds(keys: Iterable[_Key], healed_ns: int, within_ns: int) -> dict[str, int]:
+    """Returns, for each node, the time until which its reads count as made by the deadline.
+
+    Keys are read one after the other, so a round of reads that began in time counts for as long as it makes progress.
+    """
+    leeway_ns = with_leeway(within_ns) - within_ns
+    ends_ns: dict[str, int] = {}
+    for read in sorted((read for key in keys for read in key.reads), key=lambda read: read.index):
+        end_ns = ends_ns.setdefault(read.node, healed_ns + within_ns)
+        if read.invoked_ns <= end_ns + leeway_ns:
+            ends_ns[read.node] = max(end_ns, read.invoked_ns)
+    return ends_ns
+
+
+def _judged(key: _Key, heal_ns: int, limit_ns: int | None, seen_by_ns: Mapping[str, int] | None) -> _Finding:
     reads = sorted(key.reads, key=lambda read: read.index)
     last = {read.node: read for read in reads if read.final}
     if not last:
@@ -164,6 +184,13 @@ def _judged(key: _Key, heal_ns: int, limit_ns: int | None) -> _Finding:
     if disagreeing := sorted(node for node, read in last.items() if read.value != value):
         early = f"{', '.join(disagreeing)} still differed, but was last read before the time limit"
         return _Finding(late_s, unjudged=f"key {key.key}: {early}")
+    if seen_by_ns is not None:
+        in_time = {read.node: read.value for read in reads if read.invoked_ns <= seen_by_ns[read.node]}
+        if unseen := sorted(node for node in last if in_time.get(node) != value):
+            advice = "no read was answered near the deadline"
+            return _Finding(
+                late_s, unjudged=f"key {key.key}: {', '.join(unseen)} was not seen to agree in time; {advice}"
+            )
     return _Finding(late_s, _agreed_by_s(reads, value, heal_ns))
 
 

@@ -1,31 +1,34 @@
 """A loss window: a fault loses at most the writes of the last few seconds.
 
 Stores that sync or replicate in the background make this promise. The writes that were acknowledged within the window
-of a fault are treated as indeterminate, and the workload's own checker of lost writes then judges the history.
+of a fault are treated as indeterminate, and the workload's own checker of lost writes then judges the history. A
+fault does not excuse the writes that outlived it (`checkers._liveness.excused_writes`).
 
     {ok, add, 7} at 1 s   {ok, add, 8} at 4.5 s   a power loss at 5 s   {ok, read, []}    with 1 s, only 7 is lost
 """
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Sequence
 from dataclasses import replace
-from itertools import accumulate
 from typing import Annotated
 
+from splitbrain.checkers._liveness.excused_writes import excused_writes
+from splitbrain.checkers._liveness.interference import is_mild
 from splitbrain.checkers.collection import count
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Budget, Checker, Result
-from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, spans
+from splitbrain.harness.contracts.faults import FaultSpan, Status, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.option_signatures import DURATION, Takes, declared, one_of
 from splitbrain.harness.contracts.units import duration_s, format_duration
+from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.contracts.workload import FINAL_CHECKERS, LOSS_WINDOW
 
-_READS = ("read", "dequeue", "drain")
+_UNTRACEABLE = ("counter-final", "total-queue")
+"""The checkers of workloads whose reads do not show whether a given write is present."""
 
 
 class LossWindow:
@@ -48,17 +51,25 @@ class LossWindow:
         of: Annotated[str, Takes(one_of(*FINAL_CHECKERS))] = "set-final",
     ) -> None:
         self._window_s = duration_s(max)
+        self._is_traceable = of not in _UNTRACEABLE
         options = {"redelivery": True} if of == "total-queue" else {}  # a fault may also undo a dequeue
         self._checker: Checker = plugins.load("checkers", of)(**options)
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the writes outside the windows. `stats` has `inside_window`, and those of the checker `of`."""
-        windows = _Windows(spans(history), round(self._window_s * 1e9))
-        inside = {
-            history.invocation(row)
-            for row, op in enumerate(history)
-            if op.type is Type.OK and (op.process or 0) >= 0 and op.f not in _READS and op.time in windows
-        }
+        faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
+        result = self._check(history, faults, budget)
+        mild = sorted({fault.family for fault in faults if is_mild(fault)})
+        if result.verdict is not Verdict.PASS or not mild or self._is_traceable:
+            return result
+        without_mild = self._check(history, [fault for fault in faults if not is_mild(fault)], budget)
+        if without_mild.verdict is not Verdict.FAIL:
+            return result
+        why = f"only {', '.join(mild)} faults excuse a loss, and the reads do not show which fault caused it"
+        return replace(result, verdict=Verdict.INCONCLUSIVE, why=f"{why}; test the faults separately")
+
+    def _check(self, history: History, faults: Sequence[FaultSpan], budget: Budget) -> Result:
+        inside = excused_writes(history, faults, round(self._window_s * 1e9), is_traceable=self._is_traceable)
         result = self._checker.check(_with_indeterminate(history, inside), budget=budget)
         indices = history.column("index")
         anomalies = [replace(one, ops=tuple(indices[row] for row in one.ops)) for one in result.anomalies]
@@ -79,21 +90,3 @@ def _with_indeterminate(history: History, invocations: Collection[int | None]) -
         else:
             recorder.complete(invoked, op.time, Type.INFO if invoked in invocations else op.type, op.value, op.error)
     return History(recorder.history())
-
-
-class _Windows:
-    """The times at which an acknowledged write may be lost."""
-
-    def __init__(self, faults: Iterable[FaultSpan], window_ns: int) -> None:
-        # A fault takes effect at some time between its invocation and its confirmation.
-        periods = sorted(
-            (one.injected_at_ns - window_ns, one.start_ns + (0 if one.has(Effect.RESTARTS) else window_ns))
-            for one in faults
-            if one.status is not Status.SKIPPED
-        )
-        self._starts_ns = [start for start, _ in periods]
-        self._ends_ns = list(accumulate((end for _, end in periods), max))
-
-    def __contains__(self, time_ns: int) -> bool:
-        begun = bisect_right(self._starts_ns, time_ns)
-        return bool(begun) and time_ns <= self._ends_ns[begun - 1]

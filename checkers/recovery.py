@@ -3,11 +3,11 @@
 Recovery time starts when a fault's `stop` operation completes. It ends when every node with clients has answered a
 request that was sent after the heal. This time includes any delay before a client sends its next request, because a
 user would experience that delay too. Overlapping faults are treated as one fault that lasts until all of them are
-healed.
+healed, but a mild fault, such as a wrong clock, does not interrupt a measurement.
 
 With the time limit `within`, a node violates the claim if it receives a request in the first half of the limit but
-answers nothing within the limit. This rule applies only if the load continues without a new fault until the limit
-expires. If a node received no request in time, the heal is not measured.
+answers nothing within the limit. This rule applies only if requests continue without a new fault until the limit
+expires. A pass needs the evidence that `checkers._liveness.deadlines` describes.
 
 Without `within`, the claim is violated if a node received requests after the last heal and never answered. Final reads
 count as such requests. With `within`, the same holds once such a request was sent after the limit had expired.
@@ -22,16 +22,22 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
+from splitbrain.checkers._liveness.deadlines import missing_evidence
+from splitbrain.checkers._liveness.first_answers import Asked
+from splitbrain.checkers._liveness.heals import Stretch as Stretch
+from splitbrain.checkers._liveness.heals import measured_stretches
+from splitbrain.checkers._liveness.heals import stretches as stretches
+from splitbrain.checkers._liveness.interference import Interference
 from splitbrain.checkers.failures import Failure, failures, stopping_fault
 from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, load_end_ns, spans
 from splitbrain.harness.contracts.observations import NO_RECOVERY
-from splitbrain.harness.contracts.option_signatures import DURATION, Takes, declared
+from splitbrain.harness.contracts.option_signatures import DURATION, OPERATION, Takes, declared
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging.answers import NO_NODE, OPEN, Answers, client_answers
+from splitbrain.harness.judging.answers import NO_NODE, Answers, client_answers
 from splitbrain.harness.running.execution.watchdog import crashes
 
 if TYPE_CHECKING:
@@ -46,6 +52,7 @@ class Recovery:
 
     Args:
         within: time limit for answering after a heal, such as `5s`; by default, a node only has to answer eventually.
+        of: the kind of operation that every node must answer, such as `write`; any kind by default.
     """
 
     covered_by_invocations = True
@@ -56,7 +63,9 @@ class Recovery:
         self,
         *,
         within: Annotated[float | str | None, Takes(DURATION)] = None,
+        of: Annotated[str | None, Takes(OPERATION)] = None,
     ) -> None:
+        self.of = of
         self.within_s = None if within is None else duration_s(within)
         if self.within_s == 0:
             raise UsageError("recovers: within must be a duration above zero, such as 5s")
@@ -65,39 +74,57 @@ class Recovery:
         """Measures the recovery time after every heal.
 
         `stats` has `heals` (one object each), `measured`, `not_measured`, `worst_s`, `worst_node` and `worst_faults`.
+        `worst_s_by_f` has the longest time until any node served each kind of operation.
         """
-        answers = client_answers(history)
+        every = client_answers(history)
         faults = [span for span in spans(history) if span.status is not Status.SKIPPED]
         within_ns = None if self.within_s is None else round(self.within_s * 1e9)
-        recoveries = [_recovery(answers, stretch, within_ns) for stretch in stretches(faults, load_end_ns(history))]
-        measured = [one for one in recoveries if one.seconds is not None]
-        worst = max(measured, key=lambda one: one.seconds or 0.0, default=None)
+        asked = Asked(every, self.of, Interference(faults, every.nodes), load_end_ns(history))
+        recoveries = [_recovery(asked, stretch, within_ns) for stretch in measured_stretches(faults, asked.load_end_ns)]
+        measured = [recovery for recovery in recoveries if recovery.seconds is not None]
+        worst = max(measured, key=lambda recovery: recovery.seconds or 0.0, default=None)
+        by_f = _worst_by_f(every, [recovery.stretch for recovery in recoveries], asked.load_end_ns)
         stats = {
-            "heals": [one.to_json() for one in recoveries],
+            "heals": [recovery.to_json() for recovery in recoveries],
             "measured": len(measured),
-            "not_measured": sum(one.seconds is None and not one.broken for one in recoveries),
+            "not_measured": sum(recovery.seconds is None and not recovery.broken for recovery in recoveries),
             "worst_s": worst.seconds if worst else None,
             "worst_node": worst.node if worst else None,
             "worst_faults": list(worst.stretch.faults) if worst else [],
+            "worst_s_by_f": by_f,
         }
-        dead = down_at_the_end(history, faults, answers)
-        anomalies = [_dead(one) for one in dead.values()]
-        anomalies += [self._anomaly(one) for one in recoveries if one.broken and one.node not in dead]
+        dead = down_at_the_end(history, faults, every)
+        anomalies = [_dead(failure) for failure in dead.values()]
+        anomalies += [self._anomaly(heal) for heal in recoveries if heal.broken and heal.node not in dead]
         if anomalies:
             return Result(Verdict.FAIL, "recovers", anomalies, stats, anomalies[0].message)
+        if self.of is not None and self.of not in every.fs:
+            why = f"no {self.of} operation was invoked; the history has {', '.join(sorted(every.fs)) or 'none'}"
+            return Result(Verdict.INCONCLUSIVE, "recovers", (), stats, why)
         if worst is None:
             return Result(Verdict.INCONCLUSIVE, "recovers", (), stats, _nothing(recoveries))
-        if unhealed := [span.id for span in faults if span.healed_at_ns is None]:
-            return Result(Verdict.INCONCLUSIVE, "recovers", (), stats, f"{unhealed[0]} was never healed")
+        if missing := missing_evidence(faults, lambda healed_ns: asked.unconfirmed(healed_ns, within_ns)):
+            return Result(Verdict.INCONCLUSIVE, "recovers", (), stats, missing)
         slowest = f"the slowest took {worst.seconds:.3f} s (node {worst.node})"
         why = f"{len(measured)} of {len(recoveries)} heals were measured, {slowest}"
-        return Result(Verdict.PASS, "recovers", (), stats, why)
+        return Result(Verdict.PASS, "recovers", (), stats, why + self._slower_kind(by_f, worst.seconds or 0.0))
 
-    def _anomaly(self, one: _Recovery) -> Anomaly:
-        answered = "was not seen to answer again" if one.seconds is None else f"answered only after {one.seconds:.3f} s"
+    def _slower_kind(self, by_f: Mapping[str, float], worst_s: float) -> str:
+        """Names the slowest kind of operation, if the first answers give a misleading picture of it."""
+        slowest = max(by_f, key=by_f.__getitem__, default=None)
+        if self.of is not None or slowest is None or by_f[slowest] <= max(worst_s, self.within_s or 0.0):
+            return ""
+        return f"; but no {slowest} succeeded for {by_f[slowest]:.3f} s, which `of: {slowest}` would judge"
+
+    def _anomaly(self, heal: _Recovery) -> Anomaly:
+        what = "" if self.of is None else f" a {self.of}"
+        if heal.seconds is None:
+            answered = f"was not seen to answer{what} {'in time' if heal.has_answered else 'again'}"
+        else:
+            answered = f"answered{what} only after {heal.seconds:.3f} s"
         limit = "" if self.within_s is None else f"; required: within {self.within_s:g} s"
-        message = f"after {', '.join(one.stretch.faults)} was healed, node {one.node} {answered}{limit}"
-        return Anomaly(NO_RECOVERY, message, one.ops, details=one.to_json())
+        message = f"after {', '.join(heal.stretch.faults)} was healed, node {heal.node} {answered}{limit}"
+        return Anomaly(NO_RECOVERY, message, heal.ops, details=heal.to_json())
 
 
 def down_at_the_end(history: History, faults: Sequence[FaultSpan], answers: Answers) -> dict[str, Failure]:
@@ -132,43 +159,6 @@ def _dead(one: Failure) -> Anomaly:
 
 
 @dataclass(frozen=True, slots=True)
-class Stretch:
-    """The fault-free interval `[healed_ns, end_ns)` after a heal.
-
-    The interval is empty if the load had ended before the heal.
-
-    `faults` names the faults healed together, and `last` is true if no fault followed.
-    """
-
-    faults: tuple[str, ...]
-    healed_ns: int
-    end_ns: int
-    last: bool
-
-
-def stretches(faults: Sequence[FaultSpan], load_end_ns: int) -> list[Stretch]:
-    """Returns the intervals without faults that follow the heals, in order.
-
-    If a fault was never healed, the list ends before that fault.
-    """
-    found: list[Stretch] = []
-    together: list[str] = []
-    healed_ns = 0
-    ordered = sorted(faults, key=lambda span: span.injected_at_ns)
-    for place, span in enumerate(ordered):
-        if span.healed_at_ns is None:
-            return found
-        together.append(span.id)
-        healed_ns = max(healed_ns, span.healed_at_ns)
-        following = ordered[place + 1].injected_at_ns if place + 1 < len(ordered) else None
-        if following is None or following > healed_ns:
-            end_ns = load_end_ns if following is None else following
-            found.append(Stretch(tuple(together), healed_ns, max(end_ns, healed_ns), following is None))
-            together = []
-    return found
-
-
-@dataclass(frozen=True, slots=True)
 class _Recovery:
     """The recovery time after one heal.
 
@@ -181,6 +171,7 @@ class _Recovery:
     broken: bool = False
     why: str = ""
     ops: tuple[int, ...] = ()
+    has_answered: bool = False
 
     def to_json(self) -> dict[str, Any]:
         healed = self.stretch.healed_ns / 1e9
@@ -188,41 +179,56 @@ class _Recovery:
         return fields | ({"why": self.why} if self.why else {})
 
 
-def _recovery(answers: Answers, stretch: Stretch, within_ns: int | None) -> _Recovery:
+def _recovery(asked: Asked, stretch: Stretch, within_ns: int | None) -> _Recovery:
     """Measures how each node recovered after one heal, and returns the worst result.
 
     A node that violates the claim ranks worst. Next come nodes whose recovery could not be measured, and then the
     slowest node.
     """
-    rows: list[list[int]] = [[] for _ in answers.nodes]
-    node_of = answers.node
-    for row in answers.between(stretch.healed_ns, None if stretch.last else stretch.end_ns):
-        if node_of[row] != NO_NODE:
-            rows[node_of[row]].append(row)
-    recoveries = [
-        _node(answers, node, asked, stretch, within_ns) for node, asked in zip(answers.nodes, rows, strict=True)
-    ]
+    recoveries = [_node(asked, node, stretch, within_ns) for node in asked.answers.nodes]
     if not recoveries:
         return _Recovery(stretch, None, None, why="no client is bound to a node")
-    return max(recoveries, key=lambda one: (one.broken, one.seconds is None, one.seconds or 0.0))
+    return max(recoveries, key=lambda recovery: (recovery.broken, recovery.seconds is None, recovery.seconds or 0.0))
 
 
-def _node(answers: Answers, node: str, rows: Sequence[int], stretch: Stretch, within_ns: int | None) -> _Recovery:
-    asked = [row for row in rows if answers.invoked_ns[row] < stretch.end_ns]
-    replies = [answers.completed_ns[row] for row in asked if answers.served[row]]
-    first = min((time for time in replies if stretch.last or time <= stretch.end_ns), default=None)
-    seconds = None if first is None else round((first - stretch.healed_ns) / 1e9, 6)
-    if first is not None and (within_ns is None or first - stretch.healed_ns <= within_ns):
+def _node(asked: Asked, node: str, stretch: Stretch, within_ns: int | None) -> _Recovery:
+    answers, healed_ns = asked.answers, stretch.healed_ns
+    rows, answered_ns = asked.until_answered(node, healed_ns)
+    # The final reads follow a pause, so they show that a node recovered, but not when.
+    end_ns = max(stretch.end_ns, healed_ns + (within_ns or 0)) if stretch.last else stretch.end_ns
+    is_timed = answered_ns is not None and (answers.invoked_ns[rows[-1]] if stretch.last else answered_ns) <= end_ns
+    seconds = round((answered_ns - healed_ns) / 1e9, 6) if answered_ns is not None and is_timed else None
+    if answered_ns is not None and is_timed and (within_ns is None or answered_ns - healed_ns <= within_ns):
         return _Recovery(stretch, seconds, node)
-    unanswered = [row for row in rows if not answers.served[row]]
-    overdue = (row for row in rows if answers.invoked_ns[row] >= stretch.healed_ns + (within_ns or 0))
-    broken = stretch.last and unanswered == rows and any(answers.completed_ns[row] != OPEN for row in overdue)
-    if within_ns is not None and stretch.end_ns - stretch.healed_ns >= within_ns:
-        broken |= any(answers.invoked_ns[row] <= stretch.healed_ns + within_ns // 2 for row in asked)
-    if broken:
-        ops = tuple(answers.index[row] for row in (unanswered or asked)[:WITNESSES_MAX])
-        return _Recovery(stretch, seconds, node, broken=True, ops=ops)
-    return _Recovery(stretch, None, node, why=f"{node} {_unmeasured(stretch, bool(asked), first is not None)}")
+    if asked.is_violated(rows, answered_ns, healed_ns, within_ns):
+        witnesses = [row for row in rows if not answers.served[row]] or rows
+        ops = tuple(answers.index[row] for row in witnesses[:WITNESSES_MAX])
+        return _Recovery(stretch, seconds, node, broken=True, ops=ops, has_answered=answered_ns is not None)
+    was_asked = bool(rows) and answers.invoked_ns[rows[0]] < stretch.end_ns
+    if was_asked and is_timed and asked.interference.during(healed_ns, answered_ns or healed_ns):
+        return _Recovery(stretch, seconds, node)
+    return _Recovery(stretch, None, node, why=f"{node} {_unmeasured(stretch, was_asked, is_timed)}")
+
+
+def _worst_by_f(answers: Answers, after_heals: Sequence[Stretch], load_end_ns: int) -> dict[str, float]:
+    """Returns, for each kind of operation that failed after a heal, the longest time until it was served.
+
+    If it was not served before the next fault or the end of the load, the time until then counts.
+    """
+    worst: dict[str, float] = {}
+    for stretch in after_heals:
+        end_ns = min(stretch.end_ns, load_end_ns)
+        served_ns: dict[int, int] = {}
+        failed: set[int] = set()
+        for row in answers.between(stretch.healed_ns, end_ns):
+            if answers.served[row]:
+                served_ns.setdefault(answers.f[row], answers.completed_ns[row])
+            elif answers.f[row] not in served_ns:
+                failed.add(answers.f[row])
+        for f in sorted(failed):
+            seconds = round((served_ns.get(f, end_ns) - stretch.healed_ns) / 1e9, 6)
+            worst[answers.fs[f]] = max(worst.get(answers.fs[f], 0.0), seconds)
+    return worst
 
 
 def _unmeasured(stretch: Stretch, asked: bool, answered: bool) -> str:

@@ -128,7 +128,8 @@ def test_a_promise_is_broken_by_a_read_that_comes_too_late_to_miss_anything() ->
     script = (
         cut().op(12, "n2", f="add", value=1, key="k").op(21, "n1", value=[], key="k").op(22, "n1", value=[1], key="k")
     )
-    assert check(script, within="1s").verdict is Verdict.PASS
+    assert check(script, within="1s").verdict is Verdict.INCONCLUSIVE, "no node was seen to have caught up by then"
+    assert check(script.op(20.5, "n2", value=[1], key="k"), within="2s").verdict is Verdict.PASS
     result = check(script, within="900ms")
     assert result.verdict is Verdict.FAIL
     [anomaly] = result.anomalies
@@ -198,3 +199,19 @@ def test_how_stale_a_set_got_is_what_the_core_says(ops: Sequence[tuple[str, int,
     ours = CatchingUp().check(history, budget=Budget()).stats["stalest_ms"]
     if stats.get("stable_latency_ms") and not stats["unexpected"] and not stats["lost"]:  # it leaves the lost ones out
         assert ours == pytest.approx(stats["stable_latency_ms"]["1"])
+
+
+def test_a_deadline_without_a_read_is_no_pass() -> None:
+    script = Script().cut("partition-1", 1, 5, SIDES).phase("heal", 5).op(2, "n2", f="add", value=1)
+    result = check(script.op(14, "n1", value=[1]).op(14, "n2", value=[1]), within=5)
+    assert (result.verdict, result.why[:33]) == (Verdict.INCONCLUSIVE, "no heal of partition was measured")
+    assert check(script.op(10.1, "n1", value=[1]).op(10.1, "n2", value=[1]), within=5).verdict is Verdict.PASS
+
+
+@pytest.mark.parametrize(("at", "verdict"), [(15, "inconclusive"), (20.1, "inconclusive"), (20.6, "fail")])
+def test_a_harmless_fault_does_not_cut_the_measurement_short(at: float, verdict: str) -> None:
+    script = cut().fault("clock-1", at, 25, ["n3"], worker=1).op(12, "n2", f="add", value=1)
+    for step in range(90):
+        script.op(20.06 + step / 10, "n1", value=[] if step < 9 else [1]).op(20.06 + step / 10, "n2", value=[1])
+    result = check(script, within="500ms")
+    assert (result.verdict.value, result.stats["worst_s"]) == (verdict, pytest.approx(0.85))

@@ -124,3 +124,16 @@ def test_where_nothing_could_be_lost_nothing_is_proved(script: Script) -> None:
 def test_options_are_checked(options: dict[str, Any]) -> None:
     with pytest.raises(UsageError):
         check(Script().phase("heal", 1), **options)
+
+
+def test_keys_that_nobody_asked_for_are_not_available() -> None:
+    def asked(keys: list[str]) -> Script:
+        script = asking(Script().fault("kill-1", 10, 12, ["n5"]).phase("heal", 14), 9, 9.2, [])
+        for key in keys:
+            script.op(11, "n1", FAIL, key=key)
+        return script
+
+    assert check(asked(KEYS[:15])).why.startswith("15 of 15 keys were unavailable")
+    few = check(asked(KEYS[:2]))
+    assert few.verdict is Verdict.INCONCLUSIVE
+    assert few.why.startswith("too few keys were asked for during most of the kill time; shorten the timeout")

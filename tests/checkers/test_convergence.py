@@ -65,7 +65,8 @@ def test_a_node_that_differs_is_named_with_its_value_and_the_reads() -> None:
 def test_a_worker_that_still_read_something_else_in_the_end_breaks_the_plain_promise() -> None:
     script = finally_(finally_(healed(), {"n1": 7, "n2": 6}), {"n1": 7, "n2": 7}, at=68)
     assert check(script).verdict is Verdict.FAIL
-    result = check(script, within=6)
+    assert check(script, within=6).verdict is Verdict.INCONCLUSIVE, "n2 was not read again by the deadline"
+    result = check(script, within=8)
     assert (result.verdict, result.stats["last_disagreement_s"]) == (Verdict.PASS, 6)
     assert result.why.endswith("the last read that differed came 6.000 s after it")
     assert result.stats["agreed_by_s"] == 8.01
@@ -77,7 +78,8 @@ def test_reads_before_the_final_phase_tell_when_but_break_no_plain_promise() -> 
     result = check(script)
     assert (result.verdict, result.stats["last_disagreement_s"]) == (Verdict.PASS, 2)
     assert check(script, within=1).verdict is Verdict.FAIL
-    assert check(script, within=2).verdict is Verdict.PASS
+    assert check(script, within=2).verdict is Verdict.INCONCLUSIVE
+    assert check(script, within=6).verdict is Verdict.PASS
 
 
 def test_values_are_compared_as_json() -> None:
@@ -160,3 +162,18 @@ def test_the_plain_promise_is_that_all_final_reads_of_a_key_are_equal(final: lis
     else:
         expected = Verdict.INCONCLUSIVE
     assert check(script).verdict is expected
+
+
+def test_agreement_that_was_first_seen_after_the_deadline_is_no_pass() -> None:
+    script = finally_(healed(), {"n1": 7, "n2": 7}, at=69)
+    result = check(script, within=5)
+    assert (result.verdict, result.why[:43]) == (Verdict.INCONCLUSIVE, "key x: n1, n2 was not seen to agree in time")
+    assert check(finally_(script, {"n1": 7, "n2": 7}, at=65.1), within=5).verdict is Verdict.PASS
+
+
+@pytest.mark.parametrize(("pause", "verdict"), [(0.2, Verdict.PASS), (2, Verdict.INCONCLUSIVE)])
+def test_a_round_of_reads_that_began_in_time_counts_while_it_makes_progress(pause: float, verdict: Verdict) -> None:
+    script = healed()
+    for place, key in enumerate("xabcdefg"):
+        finally_(script, {"n1": 7, "n2": 7}, at=65.1 + place * pause, key=key)
+    assert check(script, within=5).verdict is verdict

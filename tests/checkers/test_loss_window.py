@@ -58,3 +58,22 @@ def test_each_workload_chooses_its_checker(workload: str, f: str, read: str, old
 
 def test_the_window_can_be_written_alone() -> None:
     assert Expectation.parse({"loss-window": "2s"}).options == {"max": "2s"}
+
+
+@pytest.mark.parametrize("harmless", ["clock", "kill", "partition"])
+def test_a_fault_that_lost_nothing_excuses_nothing(harmless: str) -> None:
+    script = Script().op(0, f="add", value=0).op(4, f="add", value=1).fault(f"{harmless}-1", 4.5, 5, ["n1"])
+    script.op(6, value=[0, 1]).fault("power-1", 8, 9, ["n1"]).phase("final", 10).op(11, value=[0])
+    assert check(script).verdict is Verdict.FAIL
+
+
+def test_a_write_that_one_node_still_returned_may_have_been_lost_by_the_fault() -> None:
+    script = Script().op(0, f="add", value=0).op(4, f="add", value=1).fault("kill-1", 4.5, 5, ["n1"])
+    script.op(6, "n1", value=[0, 1]).op(6, "n2", value=[0]).fault("kill-2", 8, 9, ["n1"])
+    assert check(script.phase("final", 10).op(11, value=[0])).verdict is Verdict.PASS
+
+
+def test_a_loss_that_cannot_be_traced_is_not_excused_by_a_mild_fault() -> None:
+    script = Script().op(0, f="add", value=1).op(4, f="add", value=2).fault("clock-1", 4.5, 5, ["n1"])
+    script.fault("power-1", 8, 9, ["n1"]).phase("final", 10).op(11, value=1)
+    assert check(script, of="counter-final").verdict is Verdict.INCONCLUSIVE

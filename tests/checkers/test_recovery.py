@@ -59,10 +59,10 @@ def test_a_refused_compare_and_set_is_an_answer() -> None:
 
 
 def test_faults_that_overlap_are_measured_from_the_last_heal() -> None:
-    script = Script().fault("kill-1", 10, 20, ["n1"], worker=0).fault("clock-1", 15, 25, ["n2"], worker=1)
+    script = Script().fault("kill-1", 10, 20, ["n1"], worker=0).fault("pause-1", 15, 25, ["n2"], worker=1)
     script.phase("heal", 40).steady(0, 26, NODES, FAIL).steady(26, 40, NODES)
     [heal] = check(script).stats["heals"]
-    assert (heal["faults"], heal["healed_s"], heal["seconds"]) == (["kill-1", "clock-1"], 25.01, 1.0)
+    assert (heal["faults"], heal["healed_s"], heal["seconds"]) == (["kill-1", "pause-1"], 25.01, 1.0)
 
 
 def test_every_heal_is_measured_and_the_worst_told() -> None:
@@ -178,10 +178,50 @@ def test_earlier_heals_do_not_excuse_a_node_that_is_silent_after_the_last() -> N
     script = Script().fault("kill-1", 10, 12, ["n1"]).fault("kill-2", 30, 41, ["n1"]).phase("heal", 40)
     script.steady(0, 30, NODES).steady(50, 51, ["n2", "n3"]).steady(50, 51, ["n1"], FAIL)
     assert check(script, within="5s").verdict is Verdict.FAIL
-    assert check(script, within="15s").verdict is Verdict.PASS, "the node was not asked after the limit"
+    assert check(script, within="15s").verdict is Verdict.INCONCLUSIVE, "the node was not asked after the limit"
 
 
 def test_a_fault_that_was_never_healed_prevents_a_pass() -> None:
     script = Script().fault("kill-1", 10, 12, ["n1"]).fault("kill-2", 30, None, ["n1"]).phase("heal", 40)
     result = check(script.steady(0, 30, NODES))
     assert (result.verdict, result.why) == (Verdict.INCONCLUSIVE, "kill-2 was never healed")
+
+
+@pytest.mark.parametrize("at", [15, 20.2])
+def test_a_harmless_fault_neither_hides_nor_shortens_a_slow_recovery(at: float) -> None:
+    result = check(slow_recovery().fault("clock-1", at, 30, ["n2"], worker=1), within=1)
+    assert (result.verdict, result.stats["worst_s"]) == (Verdict.INCONCLUSIVE, 3.0)
+    assert result.why.startswith("after kill-1 was healed, n1 did not answer in time during clock-1")
+
+
+def test_a_heal_of_one_family_does_not_stand_in_for_another() -> None:
+    script = Script().fault("pause-1", 5, 6, ["n1"]).fault("kill-1", 15, 20, ["n1"]).phase("heal", 20)
+    result = check(script.steady(0, 15, NODES).steady(25, 26, NODES), within=1)
+    assert (result.verdict, result.why[:28]) == (Verdict.INCONCLUSIVE, "no heal of kill was measured")
+    assert check(script.steady(20.1, 20.2, NODES), within=1).verdict is Verdict.PASS
+
+
+def test_a_heal_after_which_the_clients_hang_is_not_left_out() -> None:
+    script = Script().fault("kill-1", 5, 6, ["n1"]).fault("kill-2", 15, 16, ["n1"]).phase("heal", 30)
+    script.steady(0, 15, NODES).steady(15.9, 16, NODES, INFO, took=2).steady(18, 30, NODES)
+    result = check(script, within=1)
+    assert result.verdict is Verdict.INCONCLUSIVE
+    assert "received no request in time; shorten the timeout" in result.why
+
+
+def test_a_node_that_the_next_fault_stops_is_excused() -> None:
+    script = Script().fault("kill-1", 5, 6, ["n1"]).fault("kill-2", 6.1, 10, ["n1"]).phase("heal", 20)
+    script.steady(0, 20, ["n2", "n3"]).steady(5, 10.5, ["n1"], FAIL).steady(10.5, 20, ["n1"])
+    assert check(script, within=1).verdict is Verdict.PASS
+
+
+def test_writes_that_recover_later_than_reads_are_reported_and_can_be_judged() -> None:
+    script = Script().fault("kill-1", 5, 6, ["n1"]).phase("heal", 20).steady(0, 20, ["n1"])
+    for step in range(40):
+        script.op(step / 2 + 0.25, type=Type.OK if step >= 28 else FAIL, f="write", value=step)
+    result = check(script, within=1)
+    assert (result.verdict, result.stats["worst_s_by_f"]) == (Verdict.PASS, {"write": 8.25})
+    assert result.why.endswith("but no write succeeded for 8.250 s, which `of: write` would judge")
+    assert check(script, within=1, of="write").why.startswith("after kill-1 was healed, node n1 answered a write only")
+    assert check(script, within=1, of="read").verdict is Verdict.PASS
+    assert check(script, of="wirte").why == "no wirte operation was invoked; the history has read, write"
