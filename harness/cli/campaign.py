@@ -28,7 +28,7 @@ from splitbrain.harness.contracts.errors import HarnessError, UsageError
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution.installing import download
-from splitbrain.harness.running.planning import large_values, target_files
+from splitbrain.harness.running.planning import _regions, large_values, target_files
 from splitbrain.harness.running.planning.experiment import admit, make, resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
@@ -142,6 +142,7 @@ def _menus(targets: Sequence[str], given: dict[str, Any]) -> list[SearchSpace]:
         given["nodes"],
         time_s,
         interval_s=None if given["interval"] is None else duration_s(given["interval"]),
+        regions={} if given.get("regions") is None else _regions.read(given["regions"]),
     )
     options = {} if given["bug"] is None else {"bug": given["bug"]}
     named = [target_files.expanded({"name": target, **options}, Path.cwd()) for target in dict.fromkeys(targets)]

@@ -65,6 +65,12 @@ from splitbrain.harness.cli.repeated_options import CommaList
 )
 @click.option("--nodes", type=click.IntRange(1, 100), help="Number of nodes.  [default: 1 to 5, as suits each plan]")
 @click.option(
+    "--regions",
+    metavar="PLAN",
+    type=click.Path(path_type=Path),
+    help="Place the nodes in the regions of this plan file, and add faults of whole regions.",
+)
+@click.option(
     "--time",
     "time_text",
     metavar="DURATION",

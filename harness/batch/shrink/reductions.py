@@ -195,7 +195,8 @@ def _without_extension(plan: Plan) -> Iterator[Plan]:
 
 
 def _with_fewer_nodes(plan: Plan) -> Iterator[Plan]:
-    return (plan.model_copy(update={"nodes": nodes}) for nodes in NODES if nodes < plan.nodes)
+    sizes = () if plan.regions else NODES  # a layout names every node
+    return (plan.model_copy(update={"nodes": nodes}) for nodes in sizes if nodes < plan.nodes)
 
 
 def _with_fewer_clients(plan: Plan) -> Iterator[Plan]:

@@ -18,6 +18,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Generic, TypeVar
 
 from splitbrain.harness.clusters.supervised.configuration import EPOCH_S
+from splitbrain.harness.contracts._arrivals import SPARE_PROCESS
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import ClusterError
 from splitbrain.harness.contracts.history import History
@@ -133,7 +134,7 @@ class Listener(_Until, Generic[Recorder]):
             self.tap.epoch_ns = self._now() - op.time
         super()._event(op)
         self._events += 1
-        if op.type is Type.INVOKE and op.process is not None and op.process >= 0:
+        if op.type is Type.INVOKE and op.process is not None and 0 <= op.process < SPARE_PROCESS:
             self._processes[op.process % self._experiment.plan.concurrency] = op.process
 
     def _caller(self) -> int | None:
