@@ -15,8 +15,8 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageError
 from splitbrain.harness.contracts.options import choices, duration, integer
 from splitbrain.harness.contracts.target import Bug, CommandService, Daemon, Membership, OperatorCommand, Trial
+from splitbrain.targets._local_reads import LocalReads
 from splitbrain.targets.operator_commands import operator_command
-from splitbrain.targets.postgresql.standbys import LocalReads
 from splitbrain.targets.redis import _background
 from splitbrain.targets.redis.clients import CLIENTS
 from splitbrain.targets.redis.daemons import GROUP, SENTINEL_PORT, sentinel, server, server_port
