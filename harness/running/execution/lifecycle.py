@@ -19,7 +19,7 @@ from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
-from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, phases, sleep
+from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, phases
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
 from splitbrain.harness.contracts.optional_attributes import OfTarget
@@ -27,6 +27,7 @@ from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.service import has_system
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
 from splitbrain.harness.running.execution import _distant_clients, interventions
+from splitbrain.harness.running.execution._deadline_reads import settle_time
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.after_load import AfterLoad, IfConnected
 from splitbrain.harness.running.execution.background import Spawn, background
@@ -221,7 +222,7 @@ class _Life:
             healed,
             *probes.after_heal(),
             _mark_of("settle"),
-            sleep(plan.settle),
+            settle_time(self.experiment, injectors),
             *([IfConnected(injectors, settling(self.experiment, self.recorder))] if plan.recovery else []),
             _mark_of("final"),
             IfConnected(injectors, phases(clients(workload.final()), *last_checks)),
