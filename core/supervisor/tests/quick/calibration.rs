@@ -1,5 +1,5 @@
 //! Tests of the cost of repeated clock reads.
-use crate::support::{compile, is_possible, Folder, Simulation};
+use crate::support::{chance, compile, is_possible, Folder, Simulation};
 use serde_json::json;
 
 const CALIBRATIONS: &str = "monotonic: ends\nwall: ends\ncpu: ends\ncounter: ends\n";
@@ -13,7 +13,7 @@ fn calibration_loops_end_and_other_loops_stay_fast() {
     let program = compile("calibration", &folder);
     let (report, text) = Simulation::of(&folder, 1, &[&program]).run_twice();
     let (calibrations, long_loop) = text.split_once("30 reads: 775 ns\n100000 reads: ").expect(&text);
-    assert_eq!((calibrations, report["chance"].to_string()), (CALIBRATIONS, "{}".into()));
+    assert_eq!((calibrations, chance(&report)), (CALIBRATIONS, "{}".into()));
     assert!(long_loop.trim_end_matches(" ms\n").parse::<u32>().is_ok_and(|ms| ms < 225), "{text}");
 
     // A stall does not restart a streak, although other programs read the clock meanwhile.

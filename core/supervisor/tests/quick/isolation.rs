@@ -1,17 +1,9 @@
 //! Tests of the separation of nodes from the host, from each other and from the harness.
-use crate::support::{compile, is_possible, needed, python, skip, Folder, Simulation};
+use crate::support::{chance, compile, is_isolated, is_possible, needed, python, skip, Folder, Simulation};
 use serde_json::{json, Value};
 use std::fs::Permissions;
 use std::os::unix::fs::{symlink, MetadataExt, PermissionsExt};
 use std::process::Command;
-
-fn is_isolated() -> bool {
-    let is_isolated = splitbrain_supervisor::support().is_ok_and(|support| support.is_isolated);
-    if !is_isolated {
-        skip("namespaces are unavailable");
-    }
-    is_isolated
-}
 
 /// Returns the configuration of `n1`, with the additional `fields`, and of the harness.
 fn nodes(mut fields: Value) -> Value {
@@ -80,7 +72,7 @@ fn a_harness_that_spins_on_the_clock_makes_progress() {
     let mut simulation = Simulation::of(&folder, 1, &[&python, "-B", "-c", script]).with("nodes", nodes(json!({})));
     simulation.programs[0].1 = "harness";
     let (report, text) = simulation.run();
-    assert_eq!((text.as_str(), &report["chance"]), ("done\n", &json!({})));
+    assert_eq!((text.as_str(), chance(&report)), ("done\n", "{}".into()));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //!
 //! `tests/programs/NAME.expected` holds the output of `NAME.c` on a real kernel. The output is stored because native
 //! runs depend on timing. To regenerate it, run the compiled program in an empty directory on an idle machine.
-use crate::support::{compile, is_possible, Folder, Simulation};
+use crate::support::{chance, compile, is_possible, Folder, Simulation};
 
 fn compare(name: &str, expected: &str) {
     if !is_possible() {
@@ -12,9 +12,8 @@ fn compare(name: &str, expected: &str) {
     let (report, text) = Simulation::of(&folder, 1, &[&compile(name, &folder)]).run_twice();
     assert_eq!(text, expected, "{report}");
     assert_eq!(report["status"].as_f64(), Some(0.0), "{report}");
-    for field in ["unsupported", "chance"] {
-        assert_eq!(report[field].to_string(), "{}");
-    }
+    assert_eq!(report["unsupported"].to_string(), "{}");
+    assert_eq!(chance(&report), "{}");
 }
 
 macro_rules! families {

@@ -1,5 +1,5 @@
 //! Tests of the kernel features that AddressSanitizer needs when a program exits.
-use crate::support::{compile, is_possible, skip, Folder, Simulation};
+use crate::support::{chance, compile, is_possible, skip, Folder, Simulation};
 use std::process::Command;
 
 #[test]
@@ -7,7 +7,7 @@ fn an_untraced_task_runs() {
     if is_possible() {
         let folder = Folder::new("untraced");
         let (report, text) = Simulation::of(&folder, 1, &[&compile("untraced", &folder)]).run_twice();
-        assert_eq!((text.as_str(), report["chance"].to_string()), ("child\n1 6\nchild\n1 6\n", "{}".into()));
+        assert_eq!((text.as_str(), chance(&report)), ("child\n1 6\nchild\n1 6\n", "{}".into()));
     }
 }
 
@@ -24,7 +24,7 @@ fn a_sanitized_program_exits_and_fails_only_if_it_leaks() {
     }
     let (report, text) = Simulation::of(&folder, 1, &[&program]).run_twice();
     assert_eq!((text.as_str(), report["status"].as_i64()), ("", Some(0)), "{report}");
-    assert_eq!(report["chance"].to_string(), "{}");
+    assert_eq!(chance(&report), "{}");
     let leaking = ["/usr/bin/env", "ASAN_OPTIONS=symbolize=0", &program, "leak"];
     let (report, text) = Simulation::of(&folder, 1, &leaking).run();
     assert!(text.contains("77 byte(s) leaked in 1 allocation(s)") && report["status"] == 1, "{report}\n{text}");
