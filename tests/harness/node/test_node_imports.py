@@ -12,10 +12,12 @@ SOURCES = Path(__file__).parents[3] / "src"
 
 SCRIPT = """
 import sys
+import traceback  # from Python 3.15, this loads a module that `sys.stdlib_module_names` does not list
+known = {{*sys.stdlib_module_names, *sys.modules, "splitbrain"}}
 sys.path.insert(0, {sources!r})
 from splitbrain.harness.node import __main__, connection, maelstrom, relay
 ours = {{name for name in sys.modules if name.split(".")[0] == "splitbrain"}}
-strange = {{name.split(".")[0] for name in sys.modules}} - set(sys.stdlib_module_names) - {{"splitbrain", "__main__"}}
+strange = {{name.split(".")[0] for name in sys.modules}} - known
 above = {{"splitbrain", "splitbrain.old_names", "splitbrain.harness"}}
 print(sorted(strange), sorted(name for name in ours - above if not name.startswith("splitbrain.harness.node")))
 """
