@@ -53,7 +53,7 @@ def _losses(node: str, measured: Mapping[str, Any]) -> Iterator[str]:
     for file in files:
         if changes := list(_changes(file)):
             noun = "directory" if file.get("directory") else "file"
-            yield f"the {noun} `{file['file']}` on {node} {' and '.join(changes)}{_syncing(file)}"
+            yield f"the {noun} `{file['file']}` on {node} {' and '.join(changes)}{_syncing(file)}{_remedy(file)}"
     if more := _number(measured, "more_files"):
         yield f"{_counted(more, 'more file')} on {node} lost unsynced changes"
     if not any("undone" in file for file in files):
@@ -99,6 +99,13 @@ def _syncing(file: Mapping[str, Any]) -> str:
         )
     # Earlier releases recorded only an upper bound of the synced size.
     return "; it had no synced data" if file.get("synced_size") == 0 else ""
+
+
+def _remedy(file: Mapping[str, Any]) -> str:
+    """Names the setting for a loss that a widely used program does not tolerate by default."""
+    if str(file["file"]).endswith(".aof") and _number(file, "zeroed_bytes"):
+        return "; Redis refuses an append-only file that ends in zeros, unless `aof-load-corrupt-tail-max-size` is set"
+    return ""
 
 
 def _items(evidence: Mapping[str, Any], name: str) -> list[Any]:

@@ -44,6 +44,11 @@ def stale_read(script: Script) -> History:
             "the file `db` on n1 got its old name `db.new` back; it was never synced",
         ),
         ({"files": [{"file": "wal", "undone": ["creation"], "directory": True}]}, "the directory `wal` on n1 vanished"),
+        (
+            {"files": [LOG | {"file": "1.incr.aof", "zeroed_bytes": 607}]},
+            "the file `1.incr.aof` on n1 lost 607 of its 1,923 bytes (607 now zeros); Redis refuses an append-only "
+            "file that ends in zeros, unless `aof-load-corrupt-tail-max-size` is set",
+        ),
         # The evidence of earlier releases.
         (
             {"files": [LOG | {"synced_size": 0}]},
