@@ -12,14 +12,15 @@ from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.target import Trial
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
-_FIELDS = ("workload", "nemeses", "fault_times", "nodes", "concurrency", "time", "timeout", "settle", "value_size")
+_FAULTS = ("nemeses", "script", "fault_times")
+_FIELDS = ("workload", *_FAULTS, "nodes", "concurrency", "time", "timeout", "settle", "value_size")
 
 
 def _checked(fields: dict[str, Any]) -> dict[str, Any]:
     if unknown := [name for name in fields if name not in _FIELDS]:
         raise ValueError(f"a trial has no field {unknown[0]!r}; expected one of {listed(_FIELDS)}")
     try:
-        Plan.model_validate({**fields, "target": "none", "seed": 0})
+        _plan(fields)
     except ValidationError as problem:
         first = problem.errors()[0]
         raise ValueError(": ".join([*map(str, first["loc"]), first["msg"].removeprefix("Value error, ")])) from None
@@ -34,4 +35,8 @@ def trial_of(fields: Mapping[str, Any], workloads: Sequence[str]) -> Trial:
     workload = PluginSpec.of(fields.get("workload", workloads[0])).name
     if workload not in workloads:
         raise UsageError(f"trials: there is no client for workload {workload!r}; expected one of {listed(workloads)}")
-    return Trial(workload, tuple(PluginSpec.of(one).name for one in fields.get("nemeses", ())), fields)
+    return Trial(workload, tuple(_plan(fields).families), fields)
+
+
+def _plan(fields: Mapping[str, Any]) -> Plan:
+    return Plan.model_validate({**fields, "target": "none", "seed": 0})

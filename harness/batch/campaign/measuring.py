@@ -73,7 +73,7 @@ def _probing(menu: SearchSpace, profile: Profile) -> Plan | None:
     workloads = sorted(menu.regimes, key=lambda one: LOST_WRITES not in menu.detects.get(one, ()))
     draft = next(filter(None, (draft_of(menu, schedule, one, random) for one in workloads)), None)
     plan = draft and plan_of(menu, profile, draft, profile.first_seed, 0)
-    return _under_usual_conditions(menu, plan) if plan and plan.fault_times else None
+    return _under_usual_conditions(menu, plan) if plan and plan.script else None
 
 
 def _under_usual_conditions(menu: SearchSpace, plan: Plan) -> Plan:

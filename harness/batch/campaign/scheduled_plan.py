@@ -16,8 +16,10 @@ from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.randomness import Streams, dealt
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning import swarm
+from splitbrain.harness.running.planning._script.entries import Entry
+from splitbrain.harness.running.planning._script.trimming import within_load
 from splitbrain.harness.running.planning.aiming import TURNS
-from splitbrain.harness.running.planning.plan import FaultTime, Plan, PluginSpec
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 CLIENTS = (5, 10, 15)
 CROWDS = (24, 48)
@@ -88,7 +90,7 @@ def plan_of(menu: SearchSpace, profile: Profile, draft: Draft, seed: int, depth:
     """Returns the plan of a draft. `depth` is the number of the round, from 0."""
     random, schedule = Streams(seed).stream("schedule"), draft.schedule
     if schedule.trial:
-        return Plan.build(_of_trial(menu, draft, depth, random) | {"seed": seed})
+        return within_load(Plan.build(_of_trial(menu, draft, depth, random) | {"seed": seed}))
     is_harsh = not any(map(is_timed, draft.checked)) and schedule.is_harsh is not False
     is_crowded = is_harsh and random.random() < schedule.crowds
     rate = random.choice(rates := schedule.crowded_rates if is_crowded else schedule.rates)
@@ -138,12 +140,13 @@ def _script_s(draft: Draft, profile: Profile, scale_s: float) -> float:
 
 
 def _faults(menu: SearchSpace, draft: Draft, scale_s: float, time_s: float, random: Random) -> dict[str, Any]:
-    """Returns the fields `nemeses` and `fault_times`.
+    """Returns the field `script` or `nemeses`.
 
     If the user has set the interval, or too short a time for a script, its faults follow the seed instead.
     """
-    schedule, nemeses = draft.schedule, []
+    schedule = draft.schedule
     is_synced = menu.runs_programs and random.random() < SYNCED_SETUPS
+    nemeses = []
     for family in draft.families:
         turns = [one.options for one in draft.faults if one.name == family]
         options = {name: value for name, value in turns[0].items() if all(one.get(name) == value for one in turns)}
@@ -154,19 +157,22 @@ def _faults(menu: SearchSpace, draft: Draft, scale_s: float, time_s: float, rand
         options["interval"] = f"{interval_s * 1000:g}ms"
         options |= {"sync_setup": True} if family == "power" and is_synced else {}
         nemeses.append(PluginSpec(name=family, options=options))
-    times = _times(schedule.script)
-    is_scripted = not menu.bounds.interval_s and all(one.at + one.lasts <= time_s for one in times.values())
-    return {"nemeses": nemeses} | ({"fault_times": times, "await_recovery": 0} if times and is_scripted else {})
+    script = _script(schedule.script, nemeses)
+    if script and not menu.bounds.interval_s and all(entry.at + entry.lasts <= time_s for entry in script):
+        return {"script": script, "await_recovery": 0}
+    return {"nemeses": nemeses}
 
 
-def _times(script: Sequence[Episode]) -> dict[str, FaultTime]:
-    times, end_s = {}, 0.0
-    for place, one in enumerate(script):
-        number = sum(other.fault.name == one.fault.name for other in script[: place + 1])
-        at_s = max(end_s + one.after_s, 0)
-        times[f"{one.fault.name}-{number}"] = FaultTime(at=round(at_s, 3), lasts=round(one.lasts_s, 3))
-        end_s = at_s + one.lasts_s
-    return times
+def _script(episodes: Sequence[Episode], nemeses: Sequence[PluginSpec]) -> list[Entry]:
+    """Returns an entry for each episode. `nemeses` has the options that all faults of a family share."""
+    shared = {part.name: {name: value for name, value in part.options.items() if name != TURNS} for part in nemeses}
+    script, end_s = [], 0.0
+    for episode in episodes:
+        family, at_s = episode.fault.name, max(end_s + episode.after_s, 0)
+        options = episode.fault.options | shared[family]
+        script.append(Entry.of(family, options, at_s=round(at_s, 3), lasts_s=round(episode.lasts_s, 3)))
+        end_s = at_s + episode.lasts_s
+    return script
 
 
 def _waits(menu: SearchSpace, profile: Profile, draft: Draft, time_s: float) -> dict[str, Any]:

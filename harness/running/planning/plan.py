@@ -12,7 +12,6 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Annotated, Any
 
-import yaml
 from pydantic import (
     AfterValidator,
     BaseModel,
@@ -35,7 +34,7 @@ from splitbrain.harness.downloads.package import Package
 from splitbrain.harness.running.planning import _overriding as overriding
 from splitbrain.harness.running.planning import _regions, documents, secret_references, target_files, target_paths
 from splitbrain.harness.running.planning._durations import Duration as Duration
-from splitbrain.harness.running.planning._script import entries
+from splitbrain.harness.running.planning._script import entries, layout
 from splitbrain.harness.running.planning._spellings import name_and_options as name_and_options
 from splitbrain.harness.running.planning.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
 
@@ -188,6 +187,15 @@ class Plan(_Strict):
             return {**target_files.plan_defaults(fields.get("target")), **fields}
         return fields
 
+    @model_validator(mode="before")
+    @classmethod
+    def _default_nodes(cls, fields: Any) -> Any:
+        """Takes the default number of nodes from the hosts or the regions. Runs before the validator above."""
+        if not isinstance(fields, Mapping):
+            return fields
+        nodes = len(_machines(fields.get("cluster"))) or _regions.node_count(fields.get("regions"))
+        return {"nodes": nodes, **fields} if nodes else fields
+
     @field_validator("nemeses")
     @classmethod
     def _each_family_once(cls, nemeses: list[PluginSpec]) -> list[PluginSpec]:
@@ -255,10 +263,6 @@ class Plan(_Strict):
         if recorded and recorded.secrets:
             fields |= _with_recorded_secrets(fields, recorded.secrets)
         fields.setdefault("seed", secrets.randbits(31))
-        if machines := _machines(fields.get("cluster")):
-            fields.setdefault("nodes", len(machines))
-        if placed := _regions.node_count(fields.get("regions")):
-            fields.setdefault("nodes", placed)
         try:
             plan = cls.model_validate(fields)
         except ValidationError as problem:
@@ -273,7 +277,7 @@ class Plan(_Strict):
 
     def to_yaml(self) -> str:
         """Returns the complete plan as YAML, without the pins of its secrets. `build` parses the YAML."""
-        return yaml.safe_dump(secret_references.pinned(self.model_dump(), {}), sort_keys=False, allow_unicode=True)
+        return layout.plan_text(self.model_dump())
 
 
 def _check_overridden_script(plan: Plan) -> None:

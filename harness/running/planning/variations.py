@@ -9,9 +9,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from splitbrain.harness.contracts._draws import COMMAND, ELECTION, ROTATION
 from splitbrain.harness.contracts.faults import Status, family_of
+from splitbrain.harness.contracts.nemesis import ROLES
 from splitbrain.harness.contracts.randomness import Streams
-from splitbrain.harness.running.planning.plan import FaultTime, Plan
+from splitbrain.harness.contracts.system import System
+from splitbrain.harness.running.planning._script import entries, recording, trimming
+from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning.plan import FaultTime, Plan, PluginSpec
 
 _STRETCH_MAX = 1.25
 """Schedules are only stretched, because a fault often has to outlast a timeout."""
@@ -19,40 +24,78 @@ _STRETCH_MAX = 1.25
 _DELAY_S_MAX = 1.0
 """Schedules are delayed by up to this time, so that they meet the system's periodic work in another phase."""
 
+_SCRIPTABLE = (None, ELECTION, COMMAND)
+"""The values of `when` that only delay a fault. The others select a schedule that reacts to the system."""
+
 
 def with_faults(plan: Plan, ids: Sequence[str]) -> Plan:
-    """Returns a copy of a plan that injects only the given faults."""
+    """Returns a copy of a plan that injects only the given faults.
+
+    The other entries of a scripted family remain, because the random parameters of a fault may depend on them.
+    """
     families = {family_of(id) for id in ids}
     nemeses = [part for part in plan.nemeses if part.name in families]
+    script = [entry for entry in plan.script if entry.family in families]
     times = {id: time for id, time in plan.fault_times.items() if id in ids}
-    return plan.model_copy(update={"nemeses": nemeses, "faults": list(ids), "fault_times": times})
+    return plan.model_copy(update={"nemeses": nemeses, "script": script, "faults": list(ids), "fault_times": times})
 
 
 def timed(plan: Plan, spans: Sequence[Mapping[str, Any]]) -> Plan:
-    """Returns a plan that lists the times at which a run of it injected its faults. `spans` is that run's faults.jsonl.
+    """Returns a plan whose script repeats the faults of a run of `plan`. `spans` is that run's faults.jsonl.
 
-    Faults that wait for an event of the system, such as an election, keep their schedule.
+    Faults whose schedule reacts to the system, such as a series of failovers, keep that schedule.
     """
+    experiment = resolve(plan)
+    plan, system = experiment.plan, experiment.system
     injected = [span for span in spans if span["status"] != Status.SKIPPED]
-    waiting = {span["family"] for span in spans if "when" in (span.get("draw") or {})}
+    planned = plan.timed_faults
+    reacting = {span["family"] for span in spans if _when(span) not in _SCRIPTABLE and span["id"] not in planned}
     end_s = max([plan.time, *((span["end_ns"] or span["start_ns"]) / 1e9 for span in injected if plan.extend)])
-    times = {
-        span["id"]: _time(span["start_ns"] / 1e9, (span["end_ns"] or end_s * 1e9) / 1e9 - span["start_ns"] / 1e9)
-        for span in injected
-        if span["family"] not in waiting
+    times = {span["id"]: planned.get(span["id"]) or _time_of(span, end_s) for span in injected}
+    script = {
+        span["id"]: recording.entry_of(span, plan, system, times[span["id"]].at, times[span["id"]].lasts)
+        for span in sorted(injected, key=lambda span: times[span["id"]].at)
+        if span["family"] not in reacting
     }
-    listed = with_faults(plan, [span["id"] for span in injected])
-    return listed.model_copy(update={"fault_times": times | listed.fault_times, "time": round(end_s, 3)})
+    families = reacting.intersection(span["family"] for span in injected)
+    nemeses = [_within_roles(part, injected, system) for part in plan.nemeses if part.name in families]
+    fields = {"nemeses": nemeses, "faults": list(times) if nemeses else [], "fault_times": {}, "time": round(end_s, 3)}
+    return trimming.within_load(plan.model_copy(update=fields | {"script": entries.with_ids(script)}))
 
 
 def variation(plan: Plan, number: int) -> Plan:
     """Returns the variation of a plan with the given number, which is also its load seed."""
     random = Streams(number).stream("variation")
     stretch, delay_s = random.uniform(1, _STRETCH_MAX), random.uniform(0, _DELAY_S_MAX)
-    times = {id: _time(one.at * stretch + delay_s, one.lasts * stretch) for id, one in plan.fault_times.items()}
-    time_s = round(plan.time * stretch + delay_s, 3)
-    return plan.model_copy(update={"load_seed": number, "fault_times": times, "time": time_s, "branch": None})
+
+    def moved(fault: FaultTime | entries.Entry) -> dict[str, float]:
+        return {"at": round(fault.at * stretch + delay_s, 3), "lasts": round(fault.lasts * stretch, 3)}
+
+    varied = {
+        "load_seed": number,
+        "script": [entry.model_copy(update=moved(entry)) for entry in plan.script],
+        "fault_times": {id: time.model_copy(update=moved(time)) for id, time in plan.fault_times.items()},
+        "time": round(plan.time * stretch + delay_s, 3),
+        "branch": None,
+    }
+    return trimming.within_load(plan.model_copy(update=varied))
 
 
-def _time(at_s: float, lasts_s: float) -> FaultTime:
-    return FaultTime.model_construct(at=round(at_s, 3), lasts=round(max(lasts_s, 0), 3))
+def _when(span: Mapping[str, Any]) -> Any:
+    return (span.get("draw") or {}).get("when")
+
+
+def _time_of(span: Mapping[str, Any], end_s: float) -> FaultTime:
+    """Returns when a fault was due, which may be before it found its moment, and how long it then lasted."""
+    due_s = span.get("injected_at_ns", span["start_ns"]) / 1e9
+    lasts_s = (span["end_ns"] or end_s * 1e9) / 1e9 - span["start_ns"] / 1e9
+    return FaultTime(at=round(due_s, 3), lasts=round(max(lasts_s, 0), 3))
+
+
+def _within_roles(nemesis: PluginSpec, spans: Sequence[Mapping[str, Any]], system: System) -> PluginSpec:
+    """Keeps a rotation on the role that it visited. It would otherwise move to whichever role is the largest."""
+    if nemesis.options.get("when") != ROTATION or len(system.roles) == 1:
+        return nemesis
+    hit = (node for span in spans if span["family"] == nemesis.name for node in span["nodes"])
+    roles = list(dict.fromkeys(system.node(node).role for node in hit))
+    return nemesis.model_copy(update={"options": nemesis.options | {ROLES: roles}})

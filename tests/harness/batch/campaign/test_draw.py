@@ -92,7 +92,7 @@ def test_what_is_said_is_kept_to() -> None:
     assert {plan.workload.name for plan in plans} == {"register", "set"}
     assert {family for plan in plans for family in plan.families} == {"kill", "pause"}
     assert {(plan.nodes, plan.time) for plan in plans} == {(7, 3.0)}
-    assert not any(plan.fault_times for plan in plans), "no script fits in so short a run"
+    assert not any(plan.timed_faults for plan in plans), "no script fits in so short a run"
 
 
 def test_a_trial_of_the_target_keeps_to_what_is_said_and_its_own_options() -> None:
@@ -161,5 +161,5 @@ def test_loads_of_real_systems_vary_and_faults_leave_them_time_to_recover(target
     assert len({plan.time for plan in plans}) > 1
     for experiment in map(resolve, plans):
         assert experiment.claims and experiment.nemeses
-        assert experiment.plan.fault_times or experiment.plan.await_recovery >= 3 * offered.recovery_s
+        assert experiment.plan.timed_faults or experiment.plan.await_recovery >= 3 * offered.recovery_s
         assert all(one.interval_s <= experiment.plan.time / 4 for one in experiment.nemeses)

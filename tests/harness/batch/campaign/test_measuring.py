@@ -10,8 +10,10 @@ from typing import Any
 
 import pytest
 
+from splitbrain.harness.batch.campaign import stored_profiles
 from splitbrain.harness.batch.campaign.measuring import measure
 from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
+from splitbrain.harness.batch.campaign.record import Record
 from splitbrain.harness.batch.campaign.search import Search
 from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
@@ -67,7 +69,8 @@ def first_plans(offered: SearchSpace, profile: Profile, count: int = 12) -> list
 def faults(plans: list[Plan], family: str) -> list[dict[str, Any]]:
     """The options of each fault of a family."""
     parts = [part.options for plan in plans for part in plan.nemeses if part.name == family]
-    return [{**options, **turn} for options in parts for turn in options.get("turns", [{}])]
+    scripted = [entry.options for plan in plans for entry in plan.script if entry.family == family]
+    return scripted + [{**options, **turn} for options in parts for turn in options.get("turns", [{}])]
 
 
 @needs_supervisor
@@ -114,7 +117,7 @@ def test_replicas_of_different_roles_lag_in_turn_while_nodes_crash(tmp_path: Pat
     for plan in first_runs_of_an_application(tmp_path, "linearizable"):
         lags = faults([plan], "dependency")
         assert sorted((one["callers"][:-1], one["delay"]) for one in lags) == [("api", "450ms"), ("job", "450ms")]
-        first, second, last_kill = (plan.fault_times[name] for name in ("dependency-1", "dependency-2", "kill-3"))
+        first, second, last_kill = (plan.timed_faults[name] for name in ("dependency-1", "dependency-2", "kill-3"))
         assert first.at == 0 and second.at == pytest.approx(first.lasts, abs=0.01)
         assert second.at + second.lasts == pytest.approx(last_kill.at + last_kill.lasts, abs=0.01)
 
@@ -123,7 +126,7 @@ def test_replicas_of_different_roles_lag_in_turn_while_nodes_crash(tmp_path: Pat
 @pytest.mark.parametrize(("family", "count"), [("kill", 3), ("dependency", 2)])
 def test_a_script_keeps_its_times_if_a_claim_covers_only_some_faults(tmp_path: Path, family: str, count: int) -> None:
     for plan in first_runs_of_an_application(tmp_path, {"expect": "linearizable", "nemeses": [family]}):
-        times = [plan.fault_times[f"{family}-{number + 1}"] for number in range(count)]
+        times = [plan.timed_faults[f"{family}-{number + 1}"] for number in range(count)]
         assert all(one.at + one.lasts < later.at for one, later in pairwise(times))
 
 
@@ -203,5 +206,24 @@ def test_large_values_are_used_if_a_server_accepts_them(tmp_path: Path, more: li
 def test_no_restart_follows_the_last_clock_step_of_a_server_with_test_commands(tmp_path: Path) -> None:
     roles = {"server": {"command": "sleep 600"}, "tests": {"idle": True}}
     offered = described(tmp_path, roles=roles, test=[{"command": "true", "node": "tests"}])
-    times = next(plan.fault_times for plan in first_plans(offered, Profile()) if "clock-1" in plan.fault_times)
+    times = next(plan.timed_faults for plan in first_plans(offered, Profile()) if "clock-1" in plan.timed_faults)
     assert max(times, key=lambda id: times[id].at) == "clock-2"
+
+
+@needs_supervisor
+def test_a_profile_is_measured_again_when_the_services_have_changed(tmp_path: Path) -> None:
+    def application(database: str, command: str = "sleep 1") -> SearchSpace:
+        roles = {"web": {"command": command}, database: {"command": "sleep 1"}}
+        return described(tmp_path, roles=roles)
+
+    before = application("db")
+    profile = Profile(dependencies=(RoleDependency(caller="web", callee="db"),))
+    old = {"target": before.target.name, "bounds": before.bounds.to_json(), "measured": profile.to_json()}
+    new = old | {"settings": stored_profiles._settings(before)}
+
+    def is_reused(line: dict[str, Any], offered: SearchSpace) -> bool:
+        return bool(stored_profiles.stored([offered], Record((), (), 0, {}, (line,))))
+
+    assert is_reused(new, application("db")) and is_reused(old, application("db"))
+    assert not is_reused(new, application("store")) and not is_reused(old, application("store"))
+    assert not is_reused(new, application("db", command="sleep 2"))

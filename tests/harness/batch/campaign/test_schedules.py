@@ -44,10 +44,12 @@ def plans(offered: SearchSpace) -> list[Plan]:
 
 
 def has(plan: Plan, family: str, **options: str) -> bool:
-    return any(
-        part.name == family and all(value in part.options.get(name, ()) for name, value in options.items())
-        for part in plan.nemeses
-    )
+    return any(all(value in own.get(name, ()) for name, value in options.items()) for own in options_of(plan, family))
+
+
+def options_of(plan: Plan, family: str) -> list[dict[str, Any]]:
+    listed = [part.options for part in plan.nemeses if part.name == family]
+    return listed + [entry.options for entry in plan.script if entry.family == family]
 
 
 STRONG: dict[str, Callable[[Plan], bool]] = {
@@ -81,9 +83,9 @@ def test_a_target_file_gets_them_too(tmp_path: Path) -> None:
     assert [name for name, matches in STRONG.items() if not any(map(matches, drawn))] == []
     assert any(has(plan, "power", targets="all", aim="unsynced-send") for plan in drawn)
     assert any("during-sync" in part.options.get("aim", ()) for plan in drawn for part in plan.nemeses)
-    assert all(plan.infer_leader and (plan.await_recovery or plan.fault_times) and plan.extend for plan in drawn)
-    cuts = [part for plan in drawn for part in plan.nemeses if part.name == "power"]
-    assert len(cuts) / 2 < sum("sync_setup" in part.options for part in cuts) < len(cuts)
+    assert all(plan.infer_leader and (plan.await_recovery or plan.script) and plan.extend for plan in drawn)
+    cuts = [options_of(plan, "power")[0] for plan in drawn if "power" in plan.families]
+    assert len(cuts) / 2 < sum("sync_setup" in options for options in cuts) < len(cuts)
     assert len({plan.cluster.options.get("stall_reads") for plan in drawn}) > 2
 
 
