@@ -14,6 +14,11 @@ from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 _SIMPLE = ("nodes", "concurrency")
 _DURATIONS = ("time", "timeout", "settle", "recovery")
+_SWITCHES = ("keep_quorum", "watchdog", "stop_on_violation")
+_PLUGINS = ("target", "cluster", "workload", "nemeses")
+
+_WITH_FLAGS = {*_PLUGINS, *_SIMPLE, *_DURATIONS, *_SWITCHES, "value_size", "quotas", "seed", "expect", "names"}
+"""The fields that the command line can express, or that follow from the target. Any other setting needs the file."""
 
 
 def command(plan: Plan) -> str:
@@ -47,12 +52,7 @@ def _words(plan: Plan) -> Iterator[str]:
         yield from ("--value-size", format_size(plan.value_size))
     for name, value in plan.quotas.unusual().items():
         yield from ("--quota", f"{name}={value}")
-    if plan.keep_quorum:
-        yield "--keep-quorum"
-    if plan.watchdog:
-        yield "--watchdog"
-    if plan.stop_on_violation:
-        yield "--stop-on-violation"
+    yield from (f"--{name.replace('_', '-')}" for name in _SWITCHES if getattr(plan, name))
     yield from ("--seed", str(plan.seed))
     for raw in plan.expect:
         yield from ("--expect", raw if isinstance(raw, str) else json.dumps(raw))
@@ -73,6 +73,6 @@ def _fits_in_flags(plan: Plan) -> bool:
     intervals = {json.dumps(part.options.get("interval")) for part in plan.nemeses}
     without_flag = [only(plan.target, "bug"), only(plan.cluster), only(plan.workload, "rate", "keys")]
     without_flag += [only(part, "interval") for part in plan.nemeses]
-    picked = plan.skip or plan.faults or plan.fault_times or plan.packages or plan.branch or plan.load_seed is not None
-    adapts = plan.await_recovery or plan.extend or plan.infer_leader
-    return not any(without_flag) and not picked and not adapts and len(intervals) <= 1
+    others = (name for name in Plan.model_fields if name not in _WITH_FLAGS)
+    is_usual = all(getattr(plan, name) == Plan.model_fields[name].default for name in others)
+    return is_usual and not any(without_flag) and len(intervals) <= 1
