@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import logging
 import tempfile
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import count
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.batch import _objections as objections
 from splitbrain.harness.batch import log_patterns
+from splitbrain.harness.batch._spending import process_cpu_s
 from splitbrain.harness.batch.known_failure import KnownFailure
 from splitbrain.harness.batch.parallel import processors
 from splitbrain.harness.batch.worker_processes import Done, WorkerPool
@@ -21,6 +24,8 @@ from splitbrain.harness.running.planning.experiment import check_nodes, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
+
+_log = logging.getLogger("splitbrain")
 
 _AHEAD = 4
 """How many results per worker may wait for that of an earlier plan."""
@@ -44,6 +49,12 @@ class Attempt:
     """False if the plan was refused before it ran."""
     is_covered: bool = True
     """False if the run tested too little to have passed, had it not failed."""
+    violated: Any = None
+    """The expectation of a claim that the run violated, if the run did not fail in the known way."""
+    is_outage: bool = False
+    """True if the run is inconclusive because the system did not work again, or the test command hung."""
+    cpu_s: float = 0.0
+    """The CPU time of the worker and its child processes, which include the nodes only in a simulation."""
 
     @property
     def passed(self) -> bool:
@@ -54,8 +65,15 @@ class Attempt:
         return [span["id"] for span in self.faults if span["status"] != Status.SKIPPED]
 
 
-def try_plan(plan: Plan, failure: KnownFailure | None = None, with_patterns: bool = False) -> Attempt:
-    """Runs a plan in a temporary directory. Without `failure`, any violation counts as the failure."""
+def try_plan(
+    plan: Plan, failure: KnownFailure | None = None, with_patterns: bool = False, others: Sequence[Any] | None = None
+) -> Attempt:
+    """Runs a plan in a temporary directory. Without `failure`, any violation counts as the failure.
+
+    If `others` is given, the run passes only if it is evidence of a fix (`_objections`). `others` are the expectations
+    that must hold besides the claims of the target.
+    """
+    began_cpu_s = process_cpu_s()
     with tempfile.TemporaryDirectory(prefix="splitbrain-shrink-") as place:
         try:
             experiment = resolve(plan)
@@ -64,9 +82,28 @@ def try_plan(plan: Plan, failure: KnownFailure | None = None, with_patterns: boo
         except UsageError as problem:  # the plan became too small: more replicas than nodes, or no node to isolate
             return Attempt(plan, Verdict.ERROR, why=str(problem), is_valid=False)
         patterns = frozenset(log_patterns.of_run(outcome.folder, outcome.history) if with_patterns else ())
-    failed = failure.occurs_in(outcome.claims) if failure else outcome.verdict is Verdict.FAIL and not outcome.problem
-    is_covered = all(claim.coverage.get("complete", True) for claim in outcome.claims)
-    return Attempt(plan, outcome.verdict, failed, _why(outcome), outcome.faults, patterns, is_covered=is_covered)
+        is_covered = all(claim.coverage.get("complete", True) for claim in outcome.claims)
+        failed = _failed(outcome, failure)
+        if failure and others is not None and not failed:
+            outcome = _with_objections(outcome, failure, others)
+        cpu_s = outcome.folder.simulated_cpu_s() + process_cpu_s() - began_cpu_s
+    violated = None if failed else next((one.expect for one in outcome.claims if one.verdict is Verdict.FAIL), None)
+    is_outage = any(one.verdict is Verdict.INCONCLUSIVE and one.coverage.get("outage") for one in outcome.claims)
+    result = Attempt(plan, outcome.verdict, failed, _why(outcome), outcome.faults, patterns)
+    return replace(result, is_covered=is_covered, violated=violated, is_outage=is_outage, cpu_s=cpu_s)
+
+
+def _failed(outcome: Outcome, failure: KnownFailure | None) -> bool:
+    return failure.occurs_in(outcome.claims) if failure else outcome.verdict is Verdict.FAIL and not outcome.problem
+
+
+def _with_objections(outcome: Outcome, failure: KnownFailure, others: Sequence[Any]) -> Outcome:
+    if outcome.history is None or not outcome.claims:
+        return outcome
+    own, *errors = outcome.claims
+    objecting = objections.of_other_claims(outcome, others)
+    own = objections.amended(own, outcome.experiment.claims[0], failure.subject, outcome.history, objecting)
+    return replace(outcome, claims=[own, *errors, *objecting])
 
 
 def _why(outcome: Outcome) -> str:
@@ -74,19 +111,36 @@ def _why(outcome: Outcome) -> str:
     return "" if outcome.verdict is Verdict.PASS else outcome.problem or next(unmet, "no claim was checked")
 
 
-def jobs_for(plan: Plan) -> int:
-    """Returns how many runs of a plan may execute at once. Parallel runs on a real cluster would disturb each other."""
-    return processors() if plan.cluster.name == "sim" else 1
+def jobs_for(plan: Plan, jobs: int | None = None) -> int:
+    """Returns how many runs of a plan may execute at once. Parallel runs on a real cluster would disturb each other.
+
+    `jobs` is the number that the user has asked for, if any.
+    """
+    if plan.cluster.name == "sim":
+        return jobs or processors()
+    if jobs and jobs > 1:
+        _log.warning("note: --jobs applies only to simulated runs; runs on %s execute one at a time", plan.cluster.name)
+    return 1
 
 
 class Attempts:
-    """A pool of workers that try plans. `begun` receives each plan before it runs."""
+    """A pool of workers that try plans. `begun` receives each plan before it runs.
+
+    `cpu_s` is the CPU time of the runs that have ended, and `last_failure` is the latest failing result of `of`.
+    """
 
     def __init__(
-        self, workers: WorkerPool, failure: KnownFailure | None, begun: Callable[[Plan], object], with_patterns: bool
+        self,
+        workers: WorkerPool,
+        failure: KnownFailure | None,
+        begun: Callable[[Plan], object],
+        with_patterns: bool,
+        others: Sequence[Any] | None = None,
     ) -> None:
+        self.cpu_s = 0.0
+        self.last_failure: Attempt | None = None
         self._workers = workers
-        self._arguments = (failure, with_patterns)
+        self._arguments = (failure, with_patterns, others)
         self._begun = begun
         self._tags = count()
 
@@ -111,9 +165,13 @@ class Attempts:
                 del started[first]
                 if done.failure is not None:
                     raise done.failure
+                if done.result.failed:
+                    self.last_failure = done.result
                 yield done.result
             elif started or has_more:  # the workers may still be busy with plans that an earlier caller abandoned
-                started |= {done.tag: done for done in workers.done() if done.tag in started}
+                ended = list(workers.done())
+                self.cpu_s += sum(done.result.cpu_s for done in ended if done.result)
+                started |= {done.tag: done for done in ended if done.tag in started}
 
     def first_failure(self, plans: Iterable[Plan]) -> Attempt | None:
         return next((one for one in self.of(plans) if one.failed), None)
@@ -121,8 +179,13 @@ class Attempts:
 
 @contextmanager
 def attempts(
-    jobs: int, failure: KnownFailure | None, begun: Callable[[Plan], object], *, with_patterns: bool = False
+    jobs: int,
+    failure: KnownFailure | None,
+    begun: Callable[[Plan], object],
+    *,
+    with_patterns: bool = False,
+    others: Sequence[Any] | None = None,
 ) -> Iterator[Attempts]:
-    """Yields a pool of `jobs` workers. A worker always cleans up after a run."""
+    """Yields a pool of `jobs` workers. A worker always cleans up after a run. For `others`, see `try_plan`."""
     with WorkerPool(jobs) as workers:
-        yield Attempts(workers, failure, begun, with_patterns)
+        yield Attempts(workers, failure, begun, with_patterns, others)

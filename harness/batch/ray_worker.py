@@ -48,6 +48,7 @@ def run(
     keeping: Keep,
     observe: Observe | None = None,
     study: Study | None = None,
+    subjects: Sequence[str] | None = None,
 ) -> Done:
     """Executes a run, and returns the run's result and an archive of the run directory.
 
@@ -59,7 +60,7 @@ def run(
     # Each run has its own directory. Ray kills idle workers without notice, which would leak a longer-lived one.
     with tempfile.TemporaryDirectory(prefix="splitbrain-ray-", ignore_cleanup_errors=True) as home:
         try:
-            workers.begin(None, _run_in, home, plan, expects, keeping, observe, study)
+            workers.begin(None, _run_in, home, plan, expects, keeping, observe, study, subjects)
             [done] = workers.done()
         except BaseException:
             workers.__exit__(None, None, None)
@@ -90,11 +91,12 @@ def run_and_pack(
     keeping: Keep,
     observe: Observe | None = None,
     study: Study | None = None,
+    subjects: Sequence[str] | None = None,
 ) -> tuple[JudgedRun, bytes]:
     """Calls `run_and_judge`, and returns its result with an archive of the run directory.
 
     The archive is empty if the run was not saved.
     """
     with tempfile.TemporaryDirectory(prefix="splitbrain-runs-", ignore_cleanup_errors=True) as runs:
-        found = run_and_judge(plan, expects, Path(runs), keeping, observe, study)
+        found = run_and_judge(plan, expects, Path(runs), keeping, observe, study, subjects)
         return found, run_archive.pack(Path(found.folder)) if found.folder else b""

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from splitbrain.harness.cli._batch_options import batch_options, limit_s
 from splitbrain.harness.cli.completion import runs
 from splitbrain.harness.cli.options import json_option, runs_option
 from splitbrain.harness.cli.output import echo
@@ -27,9 +28,7 @@ REPEATS, REPEATS_MAX = 3, 100
 @click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
 @click.option("--claim", metavar="ID", help="Claim that the smaller run must violate.  [default: the first violated]")
 @click.option("--tries", type=click.IntRange(1), default=200, show_default=True, help="Maximum number of runs.")
-@click.option(
-    "--budget", metavar="DURATION", default="5m", show_default=True, help="Start no more runs after this time."
-)
+@batch_options("5m")
 @click.option(
     "--repeat",
     type=click.IntRange(1, REPEATS_MAX),
@@ -52,6 +51,8 @@ def command(
     runs_root: Path,
     as_json: bool,
     clients: int | None,
+    jobs: int | None = None,
+    cpu_budget: str | None = None,
 ) -> int:
     """Find a smaller run that violates the same claim as the failed RUN, with fewer faults, nodes, clients and keys.
 
@@ -64,14 +65,14 @@ def command(
       splitbrain shrink runs/raft/20261126T120000-7 --claim raft-register-linearizable --budget 10m
     """
     from splitbrain.harness.batch import shrink as shrinking
-    from splitbrain.harness.batch.attempts import jobs_for
+    from splitbrain.harness.batch.attempts import attempts, jobs_for
     from splitbrain.harness.batch.known_failure import KnownFailure
-    from splitbrain.harness.batch.shrink.tries import SHRUNK, keep_shrunk
+    from splitbrain.harness.batch.shrink._scripting import scripted
+    from splitbrain.harness.batch.shrink.tries import SHRUNK, first_failing, keep_shrunk
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli.live import replay_for_messages
     from splitbrain.harness.cli.shrink_progress import ShrinkProgress
     from splitbrain.harness.contracts.errors import HarnessError, UsageError
-    from splitbrain.harness.contracts.units import duration_s
     from splitbrain.harness.running.run_directory import RunFolder
 
     folder = RunFolder.find(run)
@@ -80,14 +81,18 @@ def command(
     if repeat is not None and not is_real:
         raise UsageError(f"--repeat applies only to real clusters, but {run} is a simulated run")
     repeats = (repeat or REPEATS) if is_real else 1
-    limits = shrinking.Limits(tries, duration_s(budget), repeats)
+    limits = shrinking.Limits(tries, limit_s(budget), repeats, cpu_seconds=limit_s(cpu_budget))
     errors: list[str] = []
     try:
         with (
             ShrinkProgress(limits) as progress,
-            shrinking.tries(progress.tell, jobs_for(plan), errors, failure) as tried,
+            attempts(jobs_for(plan, jobs), failure, progress.tell) as pool,
         ):
-            smallest = shrinking.shrink(plan, tried, limits, clients, partial(keep_shrunk, folder))
+            limits.used_cpu_s = lambda: pool.cpu_s
+            failing = partial(first_failing, pool, errors=errors)
+            smallest = scripted(pool, shrinking.shrink(plan, failing, limits, clients, partial(keep_shrunk, folder)))
+        if pool.last_failure:
+            keep_shrunk(folder, smallest)
         outcome, failed = _confirmed(smallest, repeats, runs_root)
     except KeyboardInterrupt:
         if (folder.path / SHRUNK).exists():
@@ -152,8 +157,10 @@ def _document(plan: Plan, smallest: Plan, limits: Limits, failed: int) -> dict[s
 
 
 def _sizes(plan: Plan) -> dict[str, Any]:
+    from splitbrain.harness.batch.shrink._scripting import listed_faults
+
     return {
-        "faults": list(plan.faults) if plan.faults or not plan.nemeses else "all",
+        "faults": "all" if (ids := listed_faults(plan)) is None else ids,
         "time_s": plan.time,
         "nodes": plan.nodes,
         "concurrency": plan.concurrency,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from splitbrain.harness.batch.shrink import Limits
+from splitbrain.harness.batch.shrink._scripting import listed_faults
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.running.planning.plan import Plan
 
@@ -22,7 +23,7 @@ class ShrinkProgress(Ticker):
         if self._plan is None:
             return "shrinking: starting"
         plan = self._plan
-        faults = len(plan.faults) if plan.faults or not plan.nemeses else "all"
+        faults = "all" if (ids := listed_faults(plan)) is None else len(ids)
         return (
             f"shrinking: try {self._limits.made} of at most {self._limits.tries}: faults {faults}, {plan.time:g} s, "
             f"nodes {plan.nodes}, clients {plan.concurrency}"

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from splitbrain.harness.cli._batch_options import batch_options, limit_s
 from splitbrain.harness.cli.completion import names, runs
 from splitbrain.harness.cli.options import json_option, runs_option
 from splitbrain.harness.cli.output import echo
 
 if TYPE_CHECKING:
     from splitbrain.harness.batch.verify.verification import Verification
-    from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 
 @click.command("verify")
@@ -28,9 +28,7 @@ if TYPE_CHECKING:
     show_default=True,
     help="Confidence that is required to call the failure fixed.",
 )
-@click.option(
-    "--budget", metavar="DURATION", default="15m", show_default=True, help="Start no more runs after this time."
-)
+@batch_options("15m")
 @click.option(
     "--add-to",
     "claims",
@@ -49,6 +47,8 @@ def command(
     claims: Path | None,
     runs_root: Path,
     as_json: bool,
+    jobs: int | None = None,
+    cpu_budget: str | None = None,
 ) -> int:
     """Tell whether TARGET has fixed the failure of RUN.
 
@@ -56,7 +56,8 @@ def command(
     the new build often enough to conclude. TARGET defaults to the run's target as it is now. If a change replaces the
     old build, run this command or `explain` once before the change.
 
-    The exit code is 0 for "fixed", 1 for "still failing", and 3 for "not enough evidence".
+    The exit code is 0 for "fixed", 1 for "still failing" or "failing in another way", and 3 for "not enough
+    evidence".
 
     \b
     Examples:
@@ -66,83 +67,59 @@ def command(
     """
     from splitbrain.harness.batch.attempts import attempts, jobs_for
     from splitbrain.harness.batch.known_failure import KnownFailure
+    from splitbrain.harness.batch.verify import _new_build as new_build
     from splitbrain.harness.batch.verify.verification import Verification
     from splitbrain.harness.cli.attempts_progress import AttemptsProgress
-    from splitbrain.harness.contracts.foreign_text import printable
-    from splitbrain.harness.contracts.units import duration_s
-    from splitbrain.harness.running.planning import plan_file, target_files
-    from splitbrain.harness.running.planning.experiment import admit, resolve
-    from splitbrain.harness.running.planning.plan import PluginSpec
+    from splitbrain.harness.running.planning import plan_file
+    from splitbrain.harness.running.planning.experiment import admit, resolve, secrets_of
     from splitbrain.harness.running.run import execute
     from splitbrain.harness.running.run_directory import RunFolder
 
     folder = RunFolder.find(run)
-    failure, plan, budget_s = KnownFailure.of(folder, claim, "verify"), plan_file.to_repeat(folder), duration_s(budget)
-    named = _new_target(plan, target, is_portable=claims is not None)
-    new = PluginSpec.of(target_files.expanded(named, Path.cwd()))
-    packages = plan.packages if _release(new) == _release(plan.target) else []
-    build = plan.model_copy(update={"target": new, "packages": packages})
-    admit(resolve(failure.checked_by(build)))
-    verification = Verification(folder, failure, build, confidence)
-    with (
-        AttemptsProgress("verifying", lambda: verification.stage, budget_s) as progress,
-        attempts(jobs_for(plan), failure, progress.tell) as pool,
-    ):
-        verification.run(pool, budget_s)
-    more = {"regression": _add(claims, verification, named)} if claims and verification.needed else {}
-    if verification.failing and verification.tried:
-        more["report"] = str(execute(resolve(verification.failing), runs_root).folder.report)
+    failure, plan = KnownFailure.of(folder, claim, "verify"), plan_file.to_repeat(folder)
+    budget_s, cpu_budget_s = limit_s(budget), limit_s(cpu_budget)
+    others = [expect for expect in plan.expect if expect != failure.expect]
+    named = new_build.target_to_test(plan, target, is_portable=claims is not None)
+    with new_build.recorded_variables(plan) as unset:
+        build = new_build.build_of(failure.checked_by(plan), named)
+        admit(resolve(build))
+        verification = Verification(folder, failure, build, confidence)
+        if not target and (note := new_build.unrecorded_options(folder, plan, build)):
+            verification.notes.append(note)
+        if used := [name for name in unset if name in secrets_of(build).names]:
+            verification.notes.append(f"variables that are not set kept their values from the run: {', '.join(used)}")
+        with (
+            AttemptsProgress("verifying", lambda: verification.stage, budget_s) as progress,
+            attempts(jobs_for(plan, jobs), failure, progress.tell, others=others) as pool,
+        ):
+            verification.run(pool, budget_s, cpu_budget_s)
+        more = {}
+        if claims:
+            more["regression"] = _add(claims, verification, new_build.requiring_variables(named, build), others)
+        if verification.failing and verification.tried:
+            more["report"] = str(execute(resolve(verification.failing), runs_root).folder.report)
+    _show(verification, {name: value for name, value in more.items() if value}, as_json)
+    return verification.verdict.exit_code
+
+
+def _show(verification: Verification, more: dict[str, str], as_json: bool) -> None:
+    from splitbrain.harness.contracts.foreign_text import printable
+
     if as_json:
         echo(json.dumps(verification.to_json() | more))
     else:
         lines = (*verification.lines(), *(f"{name}: {value}" for name, value in more.items()))
-        echo("\n  ".join(map(printable, (f"{verification.conclusion}: {failure.claim}", *lines))))
-    return verification.verdict.exit_code
+        echo("\n  ".join(map(printable, (f"{verification.conclusion}: {verification.failure.claim}", *lines))))
 
 
-def _new_target(plan: Plan, given: str | None, *, is_portable: bool) -> Any:
-    """Returns the target to test, as written in a plan.
-
-    A compose file is read again, because a plan pins its images. Another version or setting of the run's target keeps
-    the run's other options, because the failure may depend on them.
-    """
-    from splitbrain.harness.contracts.errors import UsageError
-    from splitbrain.harness.running.planning import documents
-    from splitbrain.harness.running.planning._spellings import target_and_options
-    from splitbrain.harness.running.planning.plan import PluginSpec
-    from splitbrain.harness.running.planning.target_files import COMPOSE, definition
-
-    options = plan.target.options
-    if not given:
-        if COMPOSE in options:
-            return options[COMPOSE]["files"][-1]
-        if is_portable and definition(options):
-            raise UsageError("--add-to needs the target file: splitbrain verify RUN TARGET --add-to CLAIMS.yaml")
-        return plan.target.plain()
-    try:
-        name, named = target_and_options(documents.parse(given, "TARGET").value if given.startswith("{") else given)
-    except ValueError as problem:
-        raise UsageError(f"invalid TARGET {given!r}: {problem}") from None
-    new = PluginSpec(name=name, options=named)
-    if definition(options) or _release(new)[0] != _release(plan.target)[0]:
-        return new.plain()
-    name, version = _release(new if _release(new)[1] else plan.target)
-    kept = {key: value for key, value in options.items() if key != "bug"} | new.options
-    return PluginSpec(name=name, options=kept | ({"version": version} if version else {})).plain()
-
-
-def _release(target: PluginSpec) -> tuple[str, Any]:
-    """Returns the name of a target, and the version that it asks for, if any."""
-    name, _, version = target.name.partition("@")
-    return name, version or target.options.get("version")
-
-
-def _add(claims: Path, verification: Verification, target: Any) -> str:
+def _add(claims: Path, verification: Verification, target: Any, others: list[Any]) -> str:
+    """Adds the regression test, and returns where it is. Without a plan that is known to fail, adds only a note."""
     from splitbrain.harness.batch.verify import regression
 
-    assert verification.old is not None, "the old rate is known"
-    plan = verification.old.plan_of(verification.build)
-    id = regression.add(
-        claims, verification.failure, plan, target, verification.old.runs_to_recur(verification.confidence)
-    )
+    rate = verification.old
+    if rate is None or not rate.failed or (verification.obstacle and not verification.tried):
+        verification.notes.append(f"no regression test was added to {claims}")
+        return ""
+    plan = rate.plan_of(verification.build).model_copy(update={"expect": others})
+    id = regression.add(claims, verification.failure, plan, target, rate.runs_to_recur(verification.confidence))
     return f"{id} in {claims}"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 
 from splitbrain.harness.batch import fingerprint
@@ -28,13 +29,20 @@ def saved_run(finding: Finding, runs_root: Path) -> RunFolder:
     raise UsageError(f"none of its runs is saved in {runs_root}")
 
 
-def shrunk(finding: Finding, folder: RunFolder, runs_root: Path, failing: Failing, limits: Limits) -> RunFolder:
+def shrunk(
+    finding: Finding,
+    folder: RunFolder,
+    runs_root: Path,
+    failing: Failing,
+    limits: Limits,
+    finish: Callable[[Plan], Plan] = lambda plan: plan,
+) -> RunFolder:
     """Shrinks the run in `folder`, and returns the smaller run's directory.
 
-    Returns `folder` itself if no smaller run shows the same kind of anomaly.
+    Returns `folder` itself if no smaller run shows the same kind of anomaly. `finish` rewrites the smallest plan.
     """
     plan = aim(folder, finding.failure.claim)
-    smallest = shrink(plan, failing, limits)
+    smallest = finish(shrink(plan, failing, limits))
     if smallest == plan:
         return folder
     outcome = execute(resolve(smallest), runs_root)

@@ -10,6 +10,8 @@ reports an upper bound on the fraction of violating runs.
 
 A case that expects `assertions` is inconclusive if a required assertion is never hit in any run. A case that expects
 `exit-codes` is inconclusive if a test command never exits with 0 in any run.
+
+A regression test also fails if a run violates another claim (`harness.batch._objections`).
 """
 
 from __future__ import annotations
@@ -138,7 +140,7 @@ class CaseStatus:
             return Verdict.FAIL
         if self.errors:
             return Verdict.ERROR
-        if self.outages:
+        if self.outages or self.case.obstacle:
             return Verdict.INCONCLUSIVE
         return Verdict.PASS if self.clean >= self.case.wanted and not self.missed else Verdict.INCONCLUSIVE
 
@@ -153,6 +155,8 @@ class CaseStatus:
             return f"the harness failed in {_runs(len(self.errors))}: {_first(self.errors)}"
         if self.outages:
             return f"the system did not work again in {_runs(len(self.outages))}: {_first(self.outages)}"
+        if self.case.obstacle:
+            return self.case.obstacle
         sure = sentence(self.clean, self.case.confidence)
         if self.known:
             known = ", ".join(sorted({entry.anomaly for entry in self.known}))

@@ -10,6 +10,7 @@ A claim has an `id`, an `expect` (see `harness.contracts.claims`) and the fields
 `defaults`, then from the plan's defaults. Several targets or several lists of nemeses produce one case per combination.
 `seeds` is the number of clean runs needed to pass. Alternatively, that number is computed from `confidence` and `rate`
 (`harness.batch.gate.confidence`). A claim with a `plan` is a regression test, which runs the variations of that file.
+Its `subject` names the test command or the assertion that failed.
 
 All errors are reported with their line numbers before any run starts.
 """
@@ -20,20 +21,21 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError, field_validator
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError, create_model, field_validator
 
+from splitbrain.harness.batch.gate import _older_regressions as older_regressions
 from splitbrain.harness.batch.gate.confidence import CONFIDENCE, RATE, runs_for
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
-from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.scalars import json_text
-from splitbrain.harness.running.planning import documents, target_files
+from splitbrain.harness.running.planning import _regions, documents, target_files
+from splitbrain.harness.running.planning._script import entries as script
 from splitbrain.harness.running.planning.documents import Document, Location
-from splitbrain.harness.running.planning.experiment import resolve
-from splitbrain.harness.running.planning.plan import CheckBudget, Duration, NamedPart, Plan, PluginSpec, Size
-from splitbrain.harness.running.planning.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
+from splitbrain.harness.running.planning.experiment import check_nodes, needed_nodes, resolve
+from splitbrain.harness.running.planning.plan import NamedPart, Plan, PluginSpec
+from splitbrain.harness.running.planning.plugin_types import EXPECTATION, NEMESIS, TARGET
 from splitbrain.harness.running.planning.variations import variation
 
 CASES_MAX = 10_000
@@ -42,6 +44,8 @@ SEEDS = 5
 _ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 _OWN = ("id", "expect", "target", "nemeses", "seeds", "confidence", "rate", "seed")
 """The claim fields that need special handling. Every other field is copied unchanged into the claim's plans."""
+
+_OF_A_REGRESSION = {"id", "expect", "target", "plan", "subject", "seeds", "confidence", "rate"}
 
 
 def _listed(raw: object) -> object:
@@ -58,23 +62,21 @@ class _Strict(BaseModel):
     model_config = ConfigDict(frozen=True, extra="forbid")
 
 
-class Settings(_Strict):
-    """The fields of a claim that can be inherited from `defaults`."""
+if TYPE_CHECKING:
+    _PlanFields = _Strict
+else:
+    _PlanFields = create_model(
+        "_PlanFields",
+        __base__=_Strict,
+        **{name: (field.annotation, field) for name, field in Plan.model_fields.items() if name != "expect"},
+    )
+
+
+class Settings(_PlanFields):
+    """The fields of a claim that can be inherited from `defaults`: those of a plan, and the number of runs."""
 
     target: Annotated[list[Annotated[NamedPart, TARGET]], BeforeValidator(_listed)] = Field([], min_length=1)
     nemeses: Annotated[list[list[Annotated[NamedPart, NEMESIS]]], BeforeValidator(_regimes)] = Field([[]], min_length=1)
-    workload: Annotated[NamedPart, WORKLOAD] = PluginSpec(name="register")
-    cluster: Annotated[NamedPart, CLUSTER] = PluginSpec(name="sim")
-    nodes: int = 5
-    value_size: Size = 0
-    concurrency: int = 10
-    time: Duration = 60.0
-    timeout: Duration = 2.0
-    settle: Duration = 5.0
-    budget: CheckBudget = CheckBudget()
-    quotas: Quotas = Quotas()
-    keep_quorum: bool = False
-    watchdog: bool = False
     seed: int = Field(0, ge=0, lt=1 << 62)
     seeds: int = Field(SEEDS, ge=1, le=100_000)
     confidence: float = Field(CONFIDENCE, ge=0.5, le=0.9999)
@@ -87,6 +89,7 @@ class Entry(Settings):
     id: str
     expect: EXPECTATION
     plan: str | None = None
+    subject: str = ""
 
     @field_validator("id")
     @classmethod
@@ -114,9 +117,10 @@ class _File(_Strict):
 class Case:
     """A gate case: one claim, tested on one target under one list of nemeses.
 
-    `name` is unique in the file, and `line` is the claim's 1-based line. `plan` has the first seed and no expectations.
-    `wanted` is the number of clean runs needed to pass. `confidence` is the confidence level of the reported bound on
-    the violation rate.
+    `name` is unique in the file, and `line` is the claim's 1-based line. `plan` has the first seed. It has expectations
+    only in a regression test, whose runs must not violate them either. `wanted` is the number of clean runs needed to
+    pass. `confidence` is the confidence level of the reported bound on the violation rate. `obstacle` is the reason why
+    clean runs would prove nothing, if there is one.
     """
 
     name: str
@@ -128,6 +132,8 @@ class Case:
     wanted: int
     confidence: float
     is_regression: bool = False
+    subject: str = ""
+    obstacle: str = ""
 
     def plan_of(self, seed: int) -> Plan:
         """Returns the plan of one run. The seed of a regression test selects a variation, and keeps the faults."""
@@ -198,19 +204,19 @@ class _Claim:
         The error points to the first of these fields that the claim sets. If the claim inherits the fields, the error
         points to `defaults`.
         """
-        own = [field for field in fields if self._location(field)[0] == "claims"]
+        own = [field for field in fields if self.location(field)[0] == "claims"]
         written = [field for field in own if field in self.entry.model_fields_set]
-        location = self._location((written or [field for field in fields if field not in own] or own)[0])
+        location = self.location((written or [field for field in fields if field not in own] or own)[0])
         owner = self.entry.id if location[0] == "claims" else "defaults"
         return self.document.error(f"{owner}: {message}", location)
 
-    def _location(self, field: str) -> Location:
+    def location(self, field: str) -> Location:
         if field not in self.entry.model_fields_set and self.defaults and field in self.defaults.model_fields_set:
             return ("defaults", field)
         return ("claims", self.place, field)
 
     def value(self, field: str) -> Any:
-        source = self.entry if self._location(field)[0] == "claims" else self.defaults
+        source = self.entry if self.location(field)[0] == "claims" else self.defaults
         return getattr(source, field)
 
     def is_set(self, field: str) -> bool:
@@ -226,6 +232,10 @@ def _cases(claim: _Claim) -> Iterator[Case]:
         for target, label in zip(targets, _labels(targets), strict=True):
             yield _regression(claim, "/".join([claim.entry.id, *([label] if len(targets) > 1 else [])]), target)
         return
+    if claim.entry.subject:
+        raise claim.error("subject applies only to a regression test, which has a `plan`", "subject")
+    script.remember_lines(claim.value("script"), claim.document, claim.location("script"))
+    _regions.remember_lines(claim.value("regions"), claim.document, claim.location("regions"))
     passed_on = {name: claim.value(name) for name in Settings.model_fields if name not in _OWN and claim.is_set(name)}
     for target, target_label in zip(targets, _labels(targets), strict=True):
         for regime, regime_label in zip(regimes, _regime_labels(regimes), strict=True):
@@ -238,15 +248,16 @@ def _cases(claim: _Claim) -> Iterator[Case]:
 
 def _regression(claim: _Claim, name: str, target: PluginSpec) -> Case:
     """Returns the case of a claim whose runs are the variations of a plan file. Only the target is inherited."""
-    if others := sorted(
-        claim.entry.model_fields_set - {"id", "expect", "target", "plan", "seeds", "confidence", "rate"}
-    ):
+    if others := sorted(claim.entry.model_fields_set - _OF_A_REGRESSION):
         raise claim.error(f"{others[0]} cannot be combined with plan; set it in {claim.entry.plan}", others[0])
     file = Path(claim.document.file).parent / str(claim.entry.plan)
     if not file.is_file():
         raise claim.error(f"plan: there is no file {file}", "plan")
     plan = Plan.build({"target": target}, file)
-    return replace(_case(claim, name, dict(plan)), is_regression=True)
+    case = _case(claim, name, dict(plan) | {"nodes": needed_nodes(plan.target) or plan.nodes})
+    checked = case.plan.model_copy(update={"expect": plan.expect})
+    obstacle = older_regressions.obstacle(checked, plan.nodes, file)
+    return replace(case, plan=checked, is_regression=True, subject=claim.entry.subject, obstacle=obstacle)
 
 
 def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
@@ -258,8 +269,12 @@ def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
         raise claim.error(f"{field}: {error['msg'].removeprefix('Value error, ')}", field) from None
     expect = Expectation.parse(claim.entry.expect)
     try:
-        resolved = resolve(plan.model_copy(update={"expect": [claim.entry.expect]})).plan
+        experiment = resolve(plan.model_copy(update={"expect": [claim.entry.expect, *plan.expect]}))
+        if plan.script:
+            check_nodes(experiment)
     except UsageError as problem:
+        if isinstance(problem, PlanError) and problem.file == claim.document.file:
+            raise
         raise claim.error(str(problem), *(problem.fields or ("expect",))) from None
     exact = not claim.is_set("confidence") or "seeds" in claim.entry.model_fields_set
     wanted = claim.value("seeds") if exact else runs_for(claim.value("confidence"), claim.value("rate"))
@@ -268,7 +283,7 @@ def _case(claim: _Claim, name: str, fields: Mapping[str, Any]) -> Case:
         claim.entry.id,
         claim.document.file,
         claim.document.line(("claims", claim.place)),
-        resolved.model_copy(update={"expect": []}),
+        experiment.plan.model_copy(update={"expect": []}),
         expect,
         wanted,
         claim.value("confidence"),

@@ -164,7 +164,9 @@ def _begin(place: int, regime: _Regime, workers: Pool, settings: Settings) -> No
     tag = _Tag(place, seed, plan, tuple(at for at, standing in enumerate(regime.standings) if standing.wants > 0))
     expects = [regime.standings[at].case.expect.to_json() for at in tag.judged]
     keep = Keep.ALL if settings.keeps_all else Keep.TELLING
-    workers.begin(tag, judged_run.run_and_judge, plan, expects, settings.runs_root, keep)
+    cases = [regime.standings[at].case for at in tag.judged]
+    subjects = [case.subject for case in cases] if regime.standings[0].case.is_regression else None
+    workers.begin(tag, judged_run.run_and_judge, plan, expects, settings.runs_root, keep, None, None, subjects)
     regime.started += 1
     regime.in_progress += 1
 

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from pathlib import Path
 from typing import Any, Protocol
 
+from splitbrain.harness.batch import _objections as objections
+from splitbrain.harness.batch._spending import process_cpu_s
 from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.batch.known_failure import subject_of
 from splitbrain.harness.contracts.checker import EXCUSED, Anomaly
@@ -21,6 +22,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import messages
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.witness import witness
+from splitbrain.harness.running.execution.streaming import ending
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -142,13 +144,16 @@ def run_and_judge(
     keeping: Keep,
     observe: Observe | None = None,
     study: Study | None = None,
+    subjects: Sequence[str] | None = None,
 ) -> JudgedRun:
     """Runs a plan and checks it against `expects`. Each expectation is written as in a claims file.
 
     If `expects` is empty, checks the target's own claims. Raises `UsageError` if the plan cannot run on this machine.
     The target's behaviour never causes an exception. With a `study`, the caller decides which failed runs to replay.
+
+    `subjects` makes the run one of regression tests, and has the subject of each (`harness.batch._objections`).
     """
-    began, began_cpu_s = time.monotonic(), _cpu_s()
+    began, began_cpu_s = time.monotonic(), process_cpu_s()
     experiment = resolve(plan.model_copy(update={"expect": list(expects)}))
     admit(experiment)
     negated = {claim.id: claim.expect.negated for claim in experiment.claims}
@@ -157,9 +162,13 @@ def run_and_judge(
     try:
         plan_file.write(folder, experiment.plan)
         observer = observe(experiment) if observe else None
-        outcome = attempt(observer.experiment if observer else experiment, folder)
+        watched = ending(experiment) if plan.stop_on_violation else None
+        outcome = attempt(observer.experiment if observer else experiment, folder, watched=watched)
         seen, nodes_cpu_s = observer.seen(outcome) if observer else None, folder.simulated_cpu_s()
+        outcome, violated = (outcome, None) if subjects is None else _as_regression(outcome, subjects, plan.expect)
         judged = tuple(_judged(claim, negated.get(claim.id, False), outcome) for claim in outcome.claims)
+        if violated:
+            judged = tuple(_violating(violated, test, outcome) for test in judged)
         kept = keeping.wants(outcome, judged)
         logged = study(outcome) if study else {}
         if kept:
@@ -182,14 +191,29 @@ def run_and_judge(
         seen=seen,
         properties=tuple(properties(outcome.history)) if outcome.history else (),
         has_exceeded_quota="quota" in outcome.stats,
-        cpu_s=_cpu_s() - began_cpu_s + nodes_cpu_s,
+        cpu_s=process_cpu_s() - began_cpu_s + nodes_cpu_s,
         logged=logged,
     )
 
 
-def _cpu_s() -> float:
-    times = os.times()
-    return times.user + times.system + times.children_user + times.children_system
+def _as_regression(
+    outcome: Outcome, subjects: Sequence[str], others: Sequence[Any]
+) -> tuple[Outcome, ClaimVerdict | None]:
+    """Adds the objections to the verdicts of a run. Also returns another claim that the run violated, if any."""
+    objecting = objections.of_other_claims(outcome, others)
+    tests = zip(outcome.claims, outcome.experiment.claims, subjects, strict=False)
+    amended = [objections.amended(*test, outcome.history, objecting) for test in tests]
+    violated = next((claim for claim in objecting if claim.verdict is Verdict.FAIL), None)
+    return replace(outcome, claims=[*amended, *outcome.claims[len(amended) :], *objecting]), violated
+
+
+def _violating(violated: ClaimVerdict, test: Judged, outcome: Outcome) -> Judged:
+    """Returns the result of a regression test for a run that violated another claim."""
+    if test.negated or test.verdict is Verdict.FAIL:
+        return test
+    result = _judged(violated, False, outcome)
+    sightings = (replace(one, message=f"{violated.id} was violated: {one.message}") for one in result.sightings)
+    return replace(result, claim=test.claim, why=f"{violated.id}: {result.why}", sightings=tuple(sightings))
 
 
 def _saved(outcome: Outcome, *, replays: bool) -> Outcome:

@@ -16,6 +16,7 @@ nondeterministic, so each plan runs several times in sequence.
 
     ddmin.py        finds the necessary faults
     reductions.py   makes a plan smaller
+    _scripting.py   writes the remaining faults as a script
     tries.py        executes one attempt
 """
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -9,6 +10,7 @@ from itertools import islice, takewhile, tee
 from typing import Protocol
 
 from splitbrain.harness.batch.shrink.ddmin import fewest_of
+from splitbrain.harness.running.planning._script.trimming import within_load
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import with_faults
 
@@ -45,20 +47,23 @@ class Failing(Protocol):
 
 @dataclass(slots=True)
 class Limits:
-    """The limits on shrinking: the number of attempts and the wall time.
+    """The limits on shrinking: the number of attempts, the wall time and the CPU time.
 
-    On a nondeterministic cluster, each plan runs up to `repeats` times.
+    On a nondeterministic cluster, each plan runs up to `repeats` times. `used_cpu_s` returns the CPU time so far.
     """
 
     tries: int
     seconds: float
     repeats: int = 1
     made: int = 0
+    cpu_seconds: float = math.inf
+    used_cpu_s: Callable[[], float] = lambda: 0.0
     _began: float = field(default_factory=time.monotonic)
 
     @property
     def reached(self) -> bool:
-        return self.made >= self.tries or time.monotonic() - self._began >= self.seconds
+        is_late = time.monotonic() - self._began >= self.seconds
+        return self.made >= self.tries or is_late or self.used_cpu_s() >= self.cpu_seconds
 
 
 def shrink(
@@ -128,7 +133,7 @@ class _Shrinking:
         Skips the plans that were already tried, and stops when a limit is reached.
         """
         for other in (plan.load_seed, *range(loads - 1)):
-            tried = plan.model_copy(update={"load_seed": other})
+            tried = within_load(plan.model_copy(update={"load_seed": other}))
             text = tried.to_yaml()
             if text in self._tried:
                 continue
@@ -169,7 +174,7 @@ class _Shrinking:
         """
         if len(self._injected) < len(self._plan.faults):
             self._try(with_faults(self._plan, self._injected))
-        if self._plan.nemeses:
+        if self._plan.families:
             fewest_of(self._injected, self._first_subset)
 
     def _first_subset(self, subsets: Sequence[Sequence[str]]) -> Sequence[str] | None:

@@ -13,6 +13,8 @@ from splitbrain.harness.batch.gate.confidence import runs_for
 from splitbrain.harness.batch.known_failure import KnownFailure
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning.experiment import needed_nodes
+from splitbrain.harness.running.planning.inputs import REVISION
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import variation
 from splitbrain.harness.running.run_directory import RunFolder
@@ -29,24 +31,32 @@ _TRIED_MAX = 1000
 
 _BUILD = {"target", "packages"}
 
+_UNRECORDED_REVISION = 3
+"""The revision of the simulators in the only release that stored rates without one."""
+
 
 class FailureRate(BaseModel):
     """The results of the first `tried` variations of `plan`. Undecided runs count neither as failed nor as passed.
 
-    `plan` lacks the fields that select the build.
+    `plan` lacks the fields that select the build. `revision` is that of the simulators that measured the rate.
     """
 
     format: Literal[1] = 1
     claim: str
     subject: str = ""
     plan: dict[str, Any]
+    revision: int = _UNRECORDED_REVISION
     tried: int = Field(default=0, ge=0, le=_TRIED_MAX)
     failed: int = Field(default=0, ge=0, le=_TRIED_MAX)
     passed: int = Field(default=0, ge=0, le=_TRIED_MAX)
 
     @classmethod
     def of(cls, failure: KnownFailure, plan: Plan) -> FailureRate:
-        return cls(claim=failure.claim, subject=failure.subject, plan=plan.model_dump(mode="json", exclude=_BUILD))
+        return cls(claim=failure.claim, subject=failure.subject, plan={}, revision=REVISION).for_plan(plan)
+
+    def for_plan(self, plan: Plan) -> FailureRate:
+        """Returns the same counts for a plan that injects the same faults."""
+        return self.model_copy(update={"plan": plan.model_dump(mode="json", exclude=_BUILD)})
 
     @classmethod
     def read(cls, folder: RunFolder, failure: KnownFailure) -> FailureRate | None:
@@ -71,8 +81,9 @@ class FailureRate(BaseModel):
         return runs_for(confidence, (self.failed + 1) / (self.runs + 2))
 
     def plan_of(self, build: Plan) -> Plan:
-        """Returns the plan with the target of `build`."""
-        return Plan.model_validate(self.plan | build.model_dump(include=_BUILD))
+        """Returns the plan with the target of `build`, and with its number of nodes if the target sets that."""
+        nodes = needed_nodes(build.target)
+        return Plan.model_validate(self.plan | build.model_dump(include=_BUILD) | ({"nodes": nodes} if nodes else {}))
 
     def variations(self, build: Plan) -> Iterator[Plan]:
         """Yields the variations that were not tried yet, with the target of `build`."""

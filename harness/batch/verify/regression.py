@@ -15,19 +15,21 @@ from splitbrain.harness.batch.known_failure import KnownFailure
 from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts.errors import SplitbrainError, UsageError
 from splitbrain.harness.running.planning import documents, secret_references, target_files
+from splitbrain.harness.running.planning._script.layout import plan_text
 from splitbrain.harness.running.planning._spellings import name_and_options, written
+from splitbrain.harness.running.planning.experiment import needed_nodes
 from splitbrain.harness.running.planning.plan import Plan
 
 _FOLDER = "regressions"
-_OF_THE_CLAIM = {"target", "expect", "names", "load_seed", "branch"}
+_OF_THE_CLAIM = {"target", "names", "load_seed", "branch"}
 """The fields that the stored plan omits, because the claim or the variation sets them."""
 
 
 def add(file: Path, failure: KnownFailure, plan: Plan, target: Any, seeds: int) -> str:
     """Appends a claim to a claims file, which may be new, and stores its plan beside it. Returns the claim's id.
 
-    `target` is written as in a plan; a file name is relative to the working directory. The rest of the file is kept as
-    it is. Raises `UsageError`, and then changes nothing.
+    `target` is written as in a plan; a file name is relative to the working directory. The other expectations of `plan`
+    must hold too. The rest of the file is kept as it is. Raises `UsageError`, and then changes nothing.
     """
     known = {case.claim for case in claims_file.load(file)} if file.exists() else set()
     stem = "regression-" + re.sub(r"[^a-z0-9]+", "-", (failure.subject or failure.claim).lower())[:48].strip("-")
@@ -38,14 +40,13 @@ def add(file: Path, failure: KnownFailure, plan: Plan, target: Any, seeds: int) 
         word = os.path.join(os.curdir, os.path.relpath(word, file.parent))  # noqa: PTH118 - Path drops the "./"
         target = written(word, options)
     stored = Path(_FOLDER, f"{id}.yaml")
-    claim = {"id": id, "target": target, "plan": str(stored), "expect": failure.expect, "seeds": seeds}
-    fields = plan.model_dump(include={"workload", "nodes"}) | plan.model_dump(exclude_defaults=True)
-    fields = secret_references.pinned(fields, {})
+    claim = {"id": id, "target": secret_references.pinned(target, {}), "plan": str(stored), "expect": failure.expect}
+    claim |= {"subject": failure.subject} if failure.subject else {}
+    claim["seeds"] = seeds
     (file.parent / _FOLDER).mkdir(parents=True, exist_ok=True)
     draft = file.with_name(f".{file.name}.part")
     try:
-        text = yaml.safe_dump({name: one for name, one in fields.items() if name not in _OF_THE_CLAIM}, sort_keys=False)
-        files.write(file.parent / stored, text)
+        files.write(file.parent / stored, _text(failure, plan))
         files.write(draft, _with_claim(documents.read_text(file) if file.exists() else None, claim))
         claims_file.load(draft)
         files.write(file, draft.read_text(encoding="utf-8"))
@@ -55,6 +56,15 @@ def add(file: Path, failure: KnownFailure, plan: Plan, target: Any, seeds: int) 
     finally:
         draft.unlink(missing_ok=True)
     return id
+
+
+def _text(failure: KnownFailure, plan: Plan) -> str:
+    """Returns the contents of the stored plan."""
+    others = [expect for expect in plan.expect if expect != failure.expect]
+    plan = plan.model_copy(update={"expect": others})
+    fields = plan.model_dump(include={"workload", "nodes", "concurrency"}) | plan.model_dump(exclude_defaults=True)
+    omitted = _OF_THE_CLAIM | ({"nodes"} if needed_nodes(plan.target) else set())  # a service may be added
+    return plan_text({name: value for name, value in fields.items() if name not in omitted})
 
 
 def _with_claim(text: str | None, claim: dict[str, Any]) -> str:

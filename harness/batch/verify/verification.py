@@ -3,24 +3,28 @@
 from __future__ import annotations
 
 import math
-import time
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from collections.abc import Callable, Generator, Iterator
+from dataclasses import dataclass, field
 from functools import partial
-from itertools import takewhile
+from itertools import islice, takewhile
 from typing import Any
 
 from splitbrain.harness.batch import shrink
+from splitbrain.harness.batch._spending import Spending
 from splitbrain.harness.batch.attempts import Attempt, Attempts
 from splitbrain.harness.batch.known_failure import KnownFailure
 from splitbrain.harness.batch.shrink.tries import first_failing, keep_shrunk, kept_shrunk
+from splitbrain.harness.batch.verify import _older_rates as older_rates
+from splitbrain.harness.batch.verify._new_build import identity
 from splitbrain.harness.batch.verify.evidence import RARER, runs_needed
 from splitbrain.harness.batch.verify.failure_rate import FAILURES_ENOUGH, FailureRate, is_futile
+from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.experiment import secrets_of
+from splitbrain.harness.running.planning.experiment import check_nodes, resolve
+from splitbrain.harness.running.planning.inputs import REVISION
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import timed, variation
 from splitbrain.harness.running.run_directory import RunFolder
@@ -30,12 +34,19 @@ _SHRINKING_SHARE, _OLD_BUILD_SHARE = 0.25, 0.5
 
 _TRIES, _PILOT = 100, 6
 
+_RECURRENCE = 0.99
+"""The probability with which an old build should show its failure when its rate is measured again."""
+
 _CONCLUSIONS = {Verdict.PASS: "fixed", Verdict.FAIL: "still failing", Verdict.INCONCLUSIVE: "not enough evidence"}
 
 
 @dataclass(slots=True)
 class Verification:
-    """The state of a verification. `build` has the new target. `failing` is a plan with which it fails."""
+    """The state of a verification. `build` has the new target.
+
+    `failing` is a plan with which the new build fails. If it violates another claim, `violation` describes how.
+    `obstacle` is the reason why no number of passes would show a fix, and `notes` qualify the conclusion.
+    """
 
     folder: RunFolder
     failure: KnownFailure
@@ -47,71 +58,125 @@ class Verification:
     passed: int = 0
     failing: Plan | None = None
     why_undecided: str = ""
+    undecided: int = 0
+    violation: str = ""
+    obstacle: str = ""
+    notes: list[str] = field(default_factory=list)
 
-    def run(self, pool: Attempts, budget_s: float) -> None:
-        """Measures until there is a conclusion or the budget is spent. The state stays valid after an interrupt."""
-        began = time.monotonic()
-
-        def within(share: float) -> bool:
-            return time.monotonic() - began < share * budget_s
-
-        is_unchanged = _identity(self.build) == _identity(plan_file.to_repeat(self.folder))
-        for one in self._old_runs(pool, budget_s, partial(within, _OLD_BUILD_SHARE)):
-            if one.failed and is_unchanged:
-                self.failing = self.failing or one.plan
-        if self.failing or self.old is None or self.needed is None:
+    def run(self, pool: Attempts, budget_s: float, cpu_budget_s: float = math.inf) -> None:
+        """Measures until there is a conclusion or a budget is spent. The state stays valid after an interrupt."""
+        spending = Spending(budget_s, cpu_budget_s, lambda: pool.cpu_s)
+        is_unchanged = identity(self.build) == identity(plan_file.to_repeat(self.folder))
+        for attempt in self._old_runs(pool, spending):
+            if not attempt.failed and not attempt.passed:
+                self.why_undecided = attempt.why
+            if attempt.failed and is_unchanged:
+                self.failing = self.failing or attempt.plan
+        if self.failing or self.obstacle or self.old is None or not self.old.failed:
+            return
+        try:
+            check_nodes(resolve(self.old.plan_of(self.build)))
+        except UsageError as problem:
+            self.obstacle = f"the faults of the failure do not fit the new build: {problem}"
             return
         self.stage = "new build"
-        self.why_undecided = ""
-        for one in pool.of(takewhile(lambda _: within(1), self.old.variations(self.build))):
-            self._note_undecided(one)
-            self.tried += 1
-            self.passed += one.passed
-            self.failing = one.plan if one.failed else None
-            if self.verdict is not Verdict.INCONCLUSIVE or is_futile(self.passed, self.tried):
+        for attempt in pool.of(takewhile(lambda _: spending.within(), self.old.variations(self.build))):
+            self._note_new(attempt)
+            is_hopeless = is_futile(self.passed, self.tried) or self._doubtful >= FAILURES_ENOUGH
+            if self.verdict is not Verdict.INCONCLUSIVE or self.obstacle or is_hopeless:
                 return
 
-    def _old_runs(self, pool: Attempts, budget_s: float, goes_on: Callable[[], bool]) -> Iterator[Attempt]:
-        """Measures the old build, unless the stored rate suffices or the run's plan no longer names that build."""
-        self.old = FailureRate.read(self.folder, self.failure)
-        if self.old is None:
-            self.old = FailureRate.of(self.failure, self._plan_to_vary(pool, budget_s * _SHRINKING_SHARE))
-        elif self.old.failed >= FAILURES_ENOUGH or not pool.first_failure([plan_file.to_repeat(self.folder)]):
-            return
-        self.stage = "old build"
-        for one in self.old.measure(self.folder, pool, goes_on):
-            self._note_undecided(one)
-            yield one
+    def _note_new(self, attempt: Attempt) -> None:
+        self.tried += 1
+        if attempt.failed:
+            self.failing = attempt.plan
+        elif attempt.violated is not None:
+            self.failing = attempt.plan.model_copy(update={"expect": [attempt.violated]})
+            self.violation = attempt.why
+        elif attempt.passed:
+            self.passed += 1
+        else:
+            self.undecided += 1
+            self.why_undecided = attempt.why
+            if attempt.is_outage:
+                self.obstacle = "the failure may only have changed its form, so further passes would prove nothing"
 
-    def _plan_to_vary(self, pool: Attempts, budget_s: float) -> Plan:
+    def _old_runs(self, pool: Attempts, spending: Spending) -> Iterator[Attempt]:
+        """Measures the old build, unless the stored rate suffices or the run's plan no longer names that build."""
+        recorded = plan_file.to_repeat(self.folder)
+        goes_on = partial(spending.within, _OLD_BUILD_SHARE)
+        self.stage = "old build"
+        stored = FailureRate.read(self.folder, self.failure)
+        if stored is None:
+            self.old = FailureRate.of(self.failure, self._plan_to_vary(pool, spending))
+            self.stage = "old build"
+        else:
+            self.old, self.obstacle = older_rates.with_named_nodes(stored, self.folder, self.build, pool)
+            if self.old.revision != REVISION and recorded.cluster.name == "sim":
+                if not (yield from self._measured_again(self.old, pool, goes_on)):
+                    return
+            elif self.old.failed >= FAILURES_ENOUGH or not pool.first_failure([recorded]):
+                return
+        yield from self.old.measure(self.folder, pool, goes_on)
+
+    def _measured_again(
+        self, stored: FailureRate, pool: Attempts, goes_on: Callable[[], bool]
+    ) -> Generator[Attempt, None, bool]:
+        """Replaces a rate that an earlier simulator measured, and returns whether the old build still fails."""
+        rate = FailureRate.of(self.failure, stored.plan_of(plan_file.to_repeat(self.folder)))
+        for attempt in islice(rate.measure(self.folder, pool, goes_on), stored.runs_to_recur(_RECURRENCE)):
+            if attempt.failed:
+                self.old = rate
+                yield attempt
+                return True
+        earlier = "the stored rate was measured with an earlier version of the simulator"
+        if older_rates.is_old_build_intact(self.folder):
+            self.obstacle = (
+                f"{earlier}, and must be measured again, but none of {rate.runs} variations of the old build failed: "
+                "give it a larger --budget, or find the failure again"
+            )
+        else:
+            self.notes.append(f"{earlier}; to measure it again, restore the old build and verify that")
+        return False
+
+    def _plan_to_vary(self, pool: Attempts, spending: Spending) -> Plan:
         """Returns the shrunk plan if its variations can tell two builds apart, and otherwise the recorded plan.
 
         Shrinking may leave a plan that fails only by luck, or that is too short to pass.
         """
         self.stage = "shrinking"
-        [smallest] = pool.of([self._shrunk(pool, budget_s)])
-        plan = timed(smallest.plan, smallest.faults)
-        pilot = list(pool.of(variation(plan, number) for number in range(_PILOT))) if smallest.failed else []
-        failed, passed = sum(one.failed and one.is_covered for one in pilot), sum(one.passed for one in pilot)
-        if failed >= 2 and failed + passed >= _PILOT - 1:
-            return plan
+        [smallest] = pool.of([self._shrunk(pool, spending)])
+        if smallest.failed:
+            plan = timed(smallest.plan, smallest.faults)
+            pilot = list(pool.of(variation(plan, number) for number in range(_PILOT)))
+            failed, passed = sum(one.failed and one.is_covered for one in pilot), sum(one.passed for one in pilot)
+            if failed >= 2 and failed + passed >= _PILOT - 1:
+                return plan
         recorded = [span.to_json() for span in spans(History.read(self.folder.history))]
         return timed(self.failure.checked_by(plan_file.to_repeat(self.folder)), recorded)
 
-    def _shrunk(self, pool: Attempts, budget_s: float) -> Plan:
+    def _shrunk(self, pool: Attempts, spending: Spending) -> Plan:
         if plan := kept_shrunk(self.folder, self.failure):
             return plan.model_copy(update={"target": plan_file.to_repeat(self.folder).target})
-        plan, limits = shrink.aim(self.folder, self.failure.claim), shrink.Limits(_TRIES, budget_s)
+        limits = shrink.Limits(
+            _TRIES,
+            spending.budget_s * _SHRINKING_SHARE,
+            cpu_seconds=spending.cpu_budget_s * _SHRINKING_SHARE,
+            used_cpu_s=spending.used_cpu_s,
+        )
+        plan = shrink.aim(self.folder, self.failure.claim)
         return shrink.shrink(plan, partial(first_failing, pool), limits, keep=partial(keep_shrunk, self.folder))
 
-    def _note_undecided(self, one: Attempt) -> None:
-        if not one.failed and not one.passed:
-            self.why_undecided = one.why
+    @property
+    def _doubtful(self) -> int:
+        """The undecided runs of the new build beyond the old build's share. Each may hide the failure."""
+        usual = self.tried * (1 - self.old.runs / self.old.tried) if self.old and self.old.tried else 0
+        return max(self.undecided - round(usual), 0)
 
     @property
     def needed(self) -> int | None:
         """The number of runs that the new build must pass, or None if the old build was not seen to fail."""
-        return runs_needed(self.old.failed, self.old.runs, self.confidence) if self.old else None
+        return runs_needed(self.old.failed, self.old.runs, self.confidence, self._doubtful) if self.old else None
 
     @property
     def verdict(self) -> Verdict:
@@ -121,32 +186,48 @@ class Verification:
 
     @property
     def conclusion(self) -> str:
-        return _CONCLUSIONS[self.verdict]
+        return "failing in another way" if self.violation else _CONCLUSIONS[self.verdict]
 
     def lines(self) -> Iterator[str]:
         """Yields the measurements, and what follows from them."""
-        failed, runs = (self.old.failed, self.old.runs) if self.old else (0, 0)
-        if not failed:
-            yield f"none of {runs} variations of the recorded plan failed, so the rate of the old build is unknown"
-            yield "run `splitbrain verify` before you change the system, or give it a larger --budget"
-        else:
-            yield f"{'old' if self.tried or not self.failing else 'this'} build: {failed} of {runs} variations failed"
-        if self.tried:
-            yield f"new build: {int(bool(self.failing))} of {self.passed + bool(self.failing)} variations failed"
-        if undecided := self.tried - self.passed - bool(self.failing) + (0 if failed else self._old_undecided):
-            yield f"{undecided} more neither passed nor failed in this way; the last: {self.why_undecided}"
-        if self.verdict is Verdict.PASS:
-            yield f"at {self.confidence * 100:g} % confidence, the failure is gone, or at least {RARER} times rarer"
-        elif self.failing and not self.tried:
-            yield "the rate is stored; change the system, and run this command again"
-        elif failed and not self.failing:
-            yield f"{self.needed} variations must pass for {self.confidence * 100:g} % confidence"
-            if failed < FAILURES_ENOUGH:
-                yield "fewer will do once the old build has failed more often: verify it with a larger --budget"
+        yield from self._measurements()
+        yield from self._consequences()
+        yield from self.notes
 
-    @property
-    def _old_undecided(self) -> int:
-        return self.old.tried - self.old.runs if self.old else 0
+    def _measurements(self) -> Iterator[str]:
+        failed, runs = (self.old.failed, self.old.runs) if self.old else (0, 0)
+        undecided = self.undecided
+        if failed:
+            yield f"{'old' if self.tried or not self.failing else 'this'} build: {failed} of {runs} variations failed"
+        else:
+            yield f"none of {runs} variations of the recorded plan failed, so the rate of the old build is unknown"
+            undecided += self.old.tried - runs if self.old else 0
+        if self.violation:
+            yield f"new build: variation {self.tried} violated {self.violation}"
+        elif decided := self.tried - self.undecided:
+            yield f"new build: {decided - self.passed} of {decided} variations failed"
+        if undecided:
+            which = f"new build: {undecided} of {self.tried} variations" if self.tried else f"{undecided} more"
+            yield f"{which} neither passed nor failed; the last: {self.why_undecided}"
+
+    def _consequences(self) -> Iterator[str]:
+        confidence = f"{self.confidence * 100:g} % confidence"
+        if self.verdict is Verdict.PASS:
+            yield f"at {confidence}, the failure is gone, or at least {RARER} times rarer"
+        elif self.failing:
+            if not self.tried:
+                yield "the rate is stored; change the system, and run this command again"
+        elif self.obstacle:
+            yield self.obstacle
+        elif self.old is None or not self.old.failed:
+            yield "run `splitbrain verify` before you change the system, or give it a larger --budget"
+        elif self._doubtful:
+            yield "more runs are undecided than with the old build, and they may hide the failure"
+            yield f"{self.needed} variations must therefore pass for {confidence}"
+        else:
+            yield f"{self.needed} variations must pass for {confidence}"
+            if self.old.failed < FAILURES_ENOUGH:
+                yield "fewer will do once the old build has failed more often: verify it with a larger --budget"
 
     def to_json(self) -> dict[str, Any]:
         """Returns the object that `verify --json` prints."""
@@ -159,8 +240,3 @@ class Verification:
             "new": {"tried": self.tried, "passed": self.passed, "needed": self.needed},
             "lines": list(self.lines()),
         }
-
-
-def _identity(plan: Plan) -> Any:
-    """Returns what selects the build of a plan, with the values of its variables."""
-    return secrets_of(plan).reveal(plan.target.plain()), plan.packages
