@@ -28,6 +28,7 @@ from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.scalars import Numeral, Record
 from splitbrain.harness.contracts.target import optional
+from splitbrain.harness.running.planning import _given_options as given_options
 from splitbrain.harness.running.planning import _spellings as spellings
 from splitbrain.harness.running.planning import documents, target_paths, withholding
 from splitbrain.harness.running.planning.confidential import Confidential
@@ -79,9 +80,9 @@ def _expanded(target: Any, folder: Path, document: Document | None, location: Lo
     except UsageError as problem:
         raise document.error(str(problem), location) if document else problem from None
     if is_file(name):
-        return _of_file(folder / name, options)
+        return given_options.kept(_of_file(folder / name, options), options)
     if "/" in name.partition(" ")[0]:
-        return _of_program(name, options, folder)
+        return given_options.kept(_of_program(name, options, folder), options)
     return target if name == word else spellings.written(name, options)
 
 
@@ -93,7 +94,7 @@ def definition(options: Mapping[str, Any]) -> str | None:
 def make(name: str, options: Mapping[str, Any]) -> Any:
     """Creates a target from the description in the option `program` or `compose`. Raises `UsageError`."""
     kind = definition(options) or PROGRAM
-    if others := [option for option in options if option not in (kind, _VARIANT)]:
+    if others := [option for option in options if option not in (kind, _VARIANT, given_options.GIVEN)]:
         raise UsageError(f"{name} has no option {others[0]!r}: it is configured by its target file")
     chosen = {_VARIANT: options[_VARIANT]} if _VARIANT in options else {}
     return plugins.load("definitions", kind)(name, {**options[kind], **chosen} if chosen else options[kind])
