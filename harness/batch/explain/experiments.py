@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
-import time
+import math
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from itertools import islice, takewhile
 
 from splitbrain.harness.batch import log_patterns
+from splitbrain.harness.batch._spending import Spending
 from splitbrain.harness.batch.attempts import Attempt, Attempts
 from splitbrain.harness.batch.explain.sentences import sentences
 from splitbrain.harness.batch.known_failure import KnownFailure
@@ -47,8 +48,16 @@ _LINE_CHARS_MAX = 300
 class Experiments:
     """The experiments on one failed run. `found` is stored in the run directory after each measurement."""
 
-    def __init__(self, folder: RunFolder, failure: KnownFailure, budget_s: float, runs_max: float, jobs: int) -> None:
-        self._folder, self._failure, self._budget_s, self._runs_max = folder, failure, budget_s, runs_max
+    def __init__(
+        self,
+        folder: RunFolder,
+        failure: KnownFailure,
+        budget_s: float,
+        runs_max: float,
+        jobs: int,
+        cpu_budget_s: float = math.inf,
+    ) -> None:
+        self._folder, self._failure, self._runs_max = folder, failure, runs_max
         self._plan = plan_file.to_repeat(folder)
         self._history = History.read(folder.history)
         self._spans = [span.to_json() for span in spans(self._history)]
@@ -56,9 +65,10 @@ class Experiments:
         self._hide = resolve(self._plan).confidential.hide
         self._failing: list[frozenset[str]] = []
         self._passing: list[frozenset[str]] = []
-        self._began = time.monotonic()
+        self._spending = Spending(budget_s, cpu_budget_s, lambda: self._pool.cpu_s)
         run_s = json.loads(folder.verdict.read_text(encoding="utf-8")).get("stats", {}).get("wall_s") or budget_s
-        self._samples = max(_SAMPLES[0], min(_SAMPLES[-1], int(min(runs_max, budget_s * jobs / run_s) / _MEASUREMENTS)))
+        affordable = min(runs_max, min(budget_s * jobs, cpu_budget_s) / run_s)
+        self._samples = max(_SAMPLES[0], min(_SAMPLES[-1], int(affordable / _MEASUREMENTS)))
         self.stage = "starting"
         self.found = Explanation(claim=failure.claim, subject=self._hide(failure.subject))
 
@@ -150,7 +160,7 @@ class Experiments:
                 yield one
 
     def _within(self, share: float) -> bool:
-        return time.monotonic() - self._began < share * self._budget_s and self.found.runs < share * self._runs_max
+        return self._spending.within(share) and self.found.runs < share * self._runs_max
 
     def _note(self, one: Attempt) -> None:
         self.found.runs += 1
