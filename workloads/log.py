@@ -43,6 +43,7 @@ class Log(BaseWorkload):
 
     name: ClassVar[str] = "log"
     model: ClassVar[str] = "log"
+    finishes_every_client: ClassVar[bool] = True
     detects: ClassVar[Sequence[str]] = (LOST_WRITES,)
     expectations: ClassVar[Sequence[str]] = ("log", "availability", "recovers", "replicas-agree")
 

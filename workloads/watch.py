@@ -54,6 +54,7 @@ class Watch(BaseWorkload):
 
     name: ClassVar[str] = "watch"
     model: ClassVar[str] = "watches"
+    finishes_every_client: ClassVar[bool] = True
     expectations: ClassVar[Sequence[str]] = ("watches", "availability", "recovers", "replicas-agree")
 
     def __init__(self, *, keys: int = 10, rate: float = 100, concurrency: int = 10) -> None:

@@ -88,6 +88,9 @@ class OfWorkload(_View):
     keys_to_write: int = 0
     """The number of keys that need a successful write. The plan's `extend` prolongs the load until they have one."""
 
+    finishes_every_client: bool = False
+    """Whether each client has its own work to finish. If not, a fixed load leaves the final reads to a few."""
+
     blocking: Sequence[str] = ()
     """The operations that may wait for another client indefinitely, so that a key on which they hang is no failure."""
     detects: Sequence[str] = ()

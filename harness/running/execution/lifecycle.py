@@ -19,10 +19,10 @@ from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
-from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, phases
+from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, on, phases
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
-from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.service import has_system
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
@@ -67,6 +67,9 @@ HISTORY_SHARE = 0.25
 The limit keeps ever-growing responses from exhausting the machine. Reading a history needs three times as much memory
 as the file's size.
 """
+
+_FINAL_READERS_PER_NODE = 2
+"""The clients of each node that make the final reads of a fixed load: as many as in a plan with the usual defaults."""
 
 
 class Progress(Protocol):
@@ -225,9 +228,17 @@ class _Life:
             settle_time(self.experiment, injectors),
             *([IfConnected(injectors, settling(self.experiment, self.recorder))] if plan.recovery else []),
             _mark_of("final"),
-            IfConnected(injectors, phases(clients(workload.final()), *last_checks)),
+            IfConnected(injectors, phases(self._final_reads(), *last_checks)),
             _mark_of("end"),
         )
+
+    def _final_reads(self) -> Generator:
+        """Returns the final reads. The many clients of a fixed load would only repeat each other."""
+        plan, workload = self.experiment.plan, self.experiment.workload
+        if plan.arrivals != "fixed" or OfWorkload(workload).finishes_every_client:
+            return clients(workload.final())
+        readers = _FINAL_READERS_PER_NODE * len(self.experiment.system.serving)
+        return clients(on(range(readers), workload.final()))
 
     def _latest_ns(self) -> int:
         """Returns the time of the latest event. There is one, because the start of the load is recorded."""
