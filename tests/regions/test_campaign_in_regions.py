@@ -1,0 +1,47 @@
+"""A campaign with regions places every run in them, and injects faults into whole regions."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+import yaml
+
+from splitbrain.harness.batch.campaign.search import Search
+from splitbrain.harness.batch.campaign.search_space import Bounds, menu
+from splitbrain.harness.contracts.errors import PlanError
+from splitbrain.harness.running.planning import _regions
+from splitbrain.harness.running.planning.experiment import check_nodes, resolve
+from splitbrain.harness.running.planning.plan import PluginSpec
+from tests.regions.placed import THREE_REGIONS
+
+
+def bounds_of(folder: Path, plan: object, nodes: int | None = None) -> Bounds:
+    (folder / "plan.yaml").write_text(yaml.safe_dump(plan))
+    return Bounds(workloads=("register",), nodes=nodes, regions=_regions.read(folder / "plan.yaml"))
+
+
+def test_every_plan_has_the_layout_and_some_aim_at_regions(tmp_path: Path) -> None:
+    bounds = bounds_of(tmp_path, {"regions": THREE_REGIONS, "time": "60s"})
+    search = Search([menu(PluginSpec(name="raft"), bounds)])
+    aimed = set()
+    for seed in range(40):
+        plan, _ = search.plan(seed)
+        experiment = resolve(plan)
+        check_nodes(experiment)
+        assert list(experiment.layout.regions) == ["hyderabad", "london", "virginia"]
+        if any("london" in json.dumps(nemesis.options) for nemesis in plan.nemeses):
+            aimed.add(search.draft(seed).schedule.name)
+    assert aimed == {"region-cut-off", "region-lost", "region-slow", "link-between-regions"}
+    assert json.loads(json.dumps(bounds.to_json())) == bounds.to_json() != Bounds(workloads=("register",)).to_json()
+
+
+def test_a_plan_without_regions_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(PlanError, match=r"plan.yaml:1: the field 'regions' is missing"):
+        bounds_of(tmp_path, {"time": "60s"})
+
+
+def test_a_layout_that_does_not_fit_the_nodes_names_its_line(tmp_path: Path) -> None:
+    with pytest.raises(PlanError, match=r"plan.yaml:\d+: regions.london.nodes: there is no role or node 'n4'"):
+        menu(PluginSpec(name="raft"), bounds_of(tmp_path, {"regions": THREE_REGIONS}, nodes=3))

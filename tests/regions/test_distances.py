@@ -1,0 +1,122 @@
+"""Requests take as long as the layout says, on every cluster, with and without faults."""
+
+from __future__ import annotations
+
+from itertools import combinations
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.contracts.verdict import Verdict
+from tests.regions.placed import ONE_NODE_EACH, THREE_REGIONS, median_ms, requests, run
+from tests.supervised import needs_supervisor
+from tests.tiers import examples, needs
+
+LOCAL_MS = 8
+"""An upper bound on two rounds within one region of the simulator, with their syncs."""
+
+SLOW_VIRGINIA = {"at": "2s", "lasts": "2s", "packet": {"targets": ["virginia"], "behaviours": "delay", "jitter": 0}}
+"""A fault that adds 50 ms to the packets that n3 of `ONE_NODE_EACH` sends."""
+
+
+@pytest.mark.parametrize("seed", range(examples(8, 200)))
+def test_quorum_latencies_are_sums_of_round_trips(tmp_path: Path, seed: int) -> None:
+    random = Random(seed)
+    count = random.randint(3, 6)
+    names = [f"r{number}" for number in range(random.randint(2, count))]
+    homes = [*names, *random.choices(names, k=count - len(names))]
+    home_of = {f"n{number}": home for number, home in enumerate(random.sample(homes, count), 1)}
+    round_trips_ms = {frozenset(pair): random.randint(60, 400) for pair in combinations(names, 2)}
+    regions = {
+        name: {
+            "nodes": [node for node, home in home_of.items() if home == name],
+            "round_trip": {other: f"{round_trips_ms[frozenset((name, other))]}ms" for other in names[:position]},
+        }
+        for position, name in enumerate(names)
+    }
+    r, w = random.randint(1, count), random.randint(1, count)
+    store = {"name": "quorum", "n": count, "r": r, "w": w, "write_back": False}
+    workload = {"name": "read-write", "rate": 10 * count, "keys": 1}
+
+    outcome = run(store, tmp_path, regions=regions, workload=workload, time="3s", seed=seed, expect=["availability"])
+
+    assert outcome.verdict is Verdict.PASS
+    found = requests(outcome.history)
+    for node, home in home_of.items():
+        nearest = sorted(round_trips_ms.get(frozenset((home, other)), 0) for other in home_of.values())
+        for f, expected_ms in ("read", nearest[r - 1]), ("write", nearest[r - 1] + nearest[w - 1]):
+            has_local_round = not nearest[r - 1] or (f == "write" and not nearest[w - 1])
+            tolerance_ms = max(0.05 * expected_ms, LOCAL_MS if has_local_round else 0)
+            assert median_ms(found, node, f) == pytest.approx(expected_ms, abs=tolerance_ms), (node, f)
+
+
+@pytest.mark.parametrize(
+    ("cluster", "slack"),
+    [
+        pytest.param("sim", 1.05, id="sim"),
+        pytest.param({"name": "sim", "programs": True, "stall_reads": 0}, 1.1, id="programs", marks=needs_supervisor),
+        pytest.param("process", None, id="process", marks=pytest.mark.process),
+        pytest.param("docker", None, id="docker", marks=pytest.mark.docker),
+    ],
+)
+def test_a_packet_fault_adds_to_the_distance_and_healing_keeps_it(
+    tmp_path: Path, cluster: Any, slack: float | None
+) -> None:
+    """A real cluster has no upper bound, because a busy machine may add any delay."""
+    store = {"name": "quorum", "write_back": False}
+    workload = {"name": "read-write", "rate": 20, "keys": 1, "mix": {"read": 1}}
+    fields = {"regions": ONE_NODE_EACH, "cluster": cluster, "workload": workload, "concurrency": 9, "time": "6s"}
+
+    history = run(store, tmp_path, script=[SLOW_VIRGINIA], expect=["linearizable"], **fields).history
+
+    [fault] = spans(history)
+    assert fault.applied
+    before = requests(history, 0, fault.injected_at_ns / 1e9 - 0.2)
+    during = requests(history, fault.start_ns / 1e9, fault.end_ns / 1e9)
+    after = requests(history, fault.healed_at_ns / 1e9)
+    for found, node, least_ms in (before, "n1", 120), (before, "n3", 76), (during, "n3", 126), (after, "n3", 76):
+        assert median_ms(found, node) >= 0.98 * least_ms
+        assert slack is None or median_ms(found, node) <= slack * least_ms
+
+
+@pytest.mark.parametrize("family", ["partition", "kill"])
+def test_a_region_that_is_cut_off_or_lost_serves_nothing_while_the_others_do(tmp_path: Path, family: str) -> None:
+    script = [{"at": "1s", "lasts": "5s", family: {"targets": ["hyderabad"]}}]
+    outcome = run("quorum", tmp_path, regions=THREE_REGIONS, script=script, time="7s", expect=["linearizable"])
+    assert outcome.verdict is Verdict.PASS
+    served = {(request.invoked.node, request.is_ok) for request in requests(outcome.history, 1.1, 4)}
+    assert served == {("n1", False), ("n2", False), ("n3", True), ("n4", True), ("n5", True)}
+
+
+@pytest.mark.parametrize("store", ["raft", "paxos", "primary-backup", "quorum", "sloppy-quorum"])
+def test_a_healthy_bundled_store_serves_every_request_across_oceans(tmp_path: Path, store: str) -> None:
+    regions = {"sydney": {"nodes": ["n1"], "round_trip": {"dublin": "420ms"}}, "dublin": {"nodes": ["n2"]}}
+    workload = {"name": "read-write", "rate": 2}
+    outcome = run(store, tmp_path, regions=regions, workload=workload, expect=["availability"])
+    assert outcome.verdict is Verdict.PASS
+
+
+@pytest.mark.slow
+@pytest.mark.process
+@pytest.mark.alone
+@needs("etcd")
+@needs_supervisor
+def test_etcd_has_the_same_latencies_in_the_simulator_and_in_processes(tmp_path: Path) -> None:
+    """The clusters may elect different leaders. With equal distances, that only permutes the regions."""
+    regions = {
+        "a": {"nodes": ["n1"], "round_trip": {"b": "100ms", "c": "100ms"}},
+        "b": {"nodes": ["n2"], "round_trip": {"c": "100ms"}},
+        "c": {"nodes": ["n3"]},
+    }
+
+    def latencies_ms(cluster: Any) -> list[float]:
+        found = requests(run("etcd", tmp_path, regions=regions, cluster=cluster, time="15s").history)
+        nodes = sorted(("n1", "n2", "n3"), key=lambda node: median_ms(found, node))
+        return [round(median_ms(found, node, f), 1) for node in nodes for f in ("read", "write")]
+
+    simulated, real = latencies_ms({"name": "sim", "stall_reads": 0}), latencies_ms("process")
+    assert simulated == pytest.approx([100, 100, 200, 200, 200, 200], rel=0.1)
+    assert simulated == pytest.approx(real, rel=0.2)
