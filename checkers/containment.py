@@ -34,8 +34,8 @@ from splitbrain.harness.judging.answers import Answers, client_answers
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
-_STANDSTILL_KEYS_MIN = 4
-"""Clients of a correct store often hang on one or two unavailable keys in a row, but hardly ever on this many."""
+_UNLIKELY = 0.01
+"""A standstill prevents a pass if a correct store has less than this chance of failing so many keys in a row."""
 
 _ASK_MORE = "shorten the timeout, raise the rate, or lengthen the faults"
 
@@ -119,12 +119,18 @@ def _beyond_limit(samples: Sequence[Sample], limit: KeyLimit) -> list[Sample]:
 
 def _doubt(samples: Sequence[Sample], judged: Sequence[Sample], standstills: Sequence[Sample], limit: KeyLimit) -> str:
     """Returns why the keys that were asked for do not suffice for a pass, or ""."""
-    for family in sorted({family for sample in samples for family in sample.period.families}):
-        if 2 * _duration_ns(judged, family) < _duration_ns(samples, family):
-            return f"too few keys were asked for during most of the {family} time"
-    for sample in [*judged, *(sample for sample in standstills if sample.asked >= _STANDSTILL_KEYS_MIN)]:
-        if len(sample.lost) * limit.keys > limit.allowed(sample.period, limit.keys) * sample.asked:
+
+    def looks_contained(sample: Sample) -> bool:
+        return len(sample.lost) * limit.keys <= limit.allowed(sample.period, limit.keys) * sample.asked
+
+    supporting = [sample for sample in samples if sample.asked and looks_contained(sample)]
+    suspicious = [sample for sample in standstills if limit.part(sample.period) ** sample.asked < _UNLIKELY]
+    for sample in (*judged, *suspicious):
+        if not looks_contained(sample):
             return f"{_loss(sample)}, but only {sample.asked} of {limit.keys} keys were asked for"
+    for family in sorted({family for sample in samples for family in sample.period.families}):
+        if not _duration_ns(judged, family) or 2 * _duration_ns(supporting, family) < _duration_ns(samples, family):
+            return f"too few keys were asked for during most of the {family} time"
     return "" if judged else "too few keys were asked for"
 
 

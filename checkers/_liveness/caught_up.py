@@ -28,12 +28,16 @@ def is_backlog(miss: Miss, healed_ns: int) -> bool:
     return all(miss.thing.updates[value].known_ns <= healed_ns for value in returned)
 
 
+def _was_written(thing: Thing, time_ns: int) -> bool:
+    return any(update.known_ns <= time_ns for update in thing.updates.values())
+
+
 class CaughtUp:
     """The reads and misses that follow each heal. Call `take` with every miss before `unconfirmed`."""
 
     def __init__(self, history: History, faults: Sequence[FaultSpan], things: Sequence[Thing], within_ns: int) -> None:
         answers = client_answers(history)
-        self._nodes = answers.nodes
+        self._answers = answers
         self._node_of = {
             index: answers.nodes[node]
             for index, node in zip(answers.index, answers.node, strict=True)
@@ -49,7 +53,8 @@ class CaughtUp:
             for node in answers.nodes
             for healed_ns in self._heals_ns
         }
-        self._lagging: dict[int, set[tuple[int, ...]]] = defaultdict(set)
+        self._lagging: dict[int, dict[tuple[int, ...], bool]] = defaultdict(dict)
+        """For each heal, the reads that missed an earlier update, and whether other faults explain all their misses."""
         self._late: dict[int, dict[bool, Miss]] = defaultdict(dict)
 
     def take(self, miss: Miss) -> None:
@@ -58,10 +63,11 @@ class CaughtUp:
         for healed_ns in self._heals_ns[first:last]:
             if not is_backlog(miss, healed_ns):
                 continue
-            self._lagging[healed_ns].add(read.ops)
+            reader_and_writer = (read.node, self._node_of.get(miss.update.ops[0]))
+            is_excused = any(self._was_away(node, healed_ns, read.start_ns) for node in reader_and_writer)
+            lagging = self._lagging[healed_ns]
+            lagging[read.ops] = is_excused and lagging.get(read.ops, True)
             if read.start_ns > healed_ns + self._within_ns:
-                ends = (read.node, self._node_of.get(miss.update.ops[0]))
-                is_excused = any(self._was_away(node, healed_ns, read.start_ns) for node in ends)
                 self._late[healed_ns].setdefault(is_excused, miss)
 
     def unconfirmed(self, healed_ns: int) -> Iterator[Unconfirmed]:
@@ -73,31 +79,36 @@ class CaughtUp:
             yield Unconfirmed(
                 f"{late}, which {others or 'a later fault'} may explain; test the faults separately", is_excused
             )
-        for node in self._nodes:
-            if self._has_caught_up(node, healed_ns):
-                continue
-            unread = f"no read shows that {node} caught up in time"
-            if self._was_away(node, healed_ns, deadline_ns):
-                yield Unconfirmed(f"{unread}, because of another fault; lengthen the intervals", is_excused=True)
-            elif self._load_end_ns < deadline_ns:
-                yield Unconfirmed(f"{unread}; lengthen the load", is_excused=not self._lagging[healed_ns])
-            else:
-                yield Unconfirmed(f"{unread}; raise the rate, or shorten the timeout")
+        written = [thing for thing in self._things if _was_written(thing, healed_ns)]
+        for node in self._answers.nodes:
+            if reason := self._unread(node, written, healed_ns):
+                yield reason
+
+    def _unread(self, node: str, written: Sequence[Thing], healed_ns: int) -> Unconfirmed | None:
+        """Returns None if a node was up to date in its last read of every key, or in its last read under load."""
+        lagging, deadline_ns = self._lagging[healed_ns], healed_ns + self._within_ns
+        last_reads = [self._last_read(thing, node, healed_ns) for thing in written]
+        if all(read is not None and read.ops not in lagging for read in last_reads):
+            return None
+        latest = max(filter(None, last_reads), key=_START, default=None)
+        is_busy = self._served_near_deadline(node, healed_ns)
+        if is_busy and latest is not None and latest.ops not in lagging:
+            return None
+        unread = f"no read shows that {node} caught up in time"
+        if self._was_away(node, healed_ns, deadline_ns) or (latest is not None and lagging.get(latest.ops)):
+            return Unconfirmed(f"{unread}, because of another fault; lengthen the intervals", is_excused=True)
+        if self._load_end_ns < deadline_ns:
+            return Unconfirmed(f"{unread}; lengthen the load", is_excused=not lagging)
+        # A busy node misses out on reads by chance, which says nothing about the heal.
+        return Unconfirmed(f"{unread}; raise the rate, or shorten the timeout", is_excused=is_busy and latest is None)
 
     def _was_away(self, node: str | None, healed_ns: int, until_ns: int) -> bool:
         return node is not None and self._away_ns[node, healed_ns] <= until_ns
 
-    def _has_caught_up(self, node: str, healed_ns: int) -> bool:
-        """Returns whether a node was up to date in its last read of every key, or in a read near the deadline."""
-        lagging = self._lagging[healed_ns]
-        written = [
-            thing for thing in self._things if any(update.known_ns <= healed_ns for update in thing.updates.values())
-        ]
-        last_reads = [self._last_read(thing, node, healed_ns) for thing in written]
-        if all(read is not None and read.ops not in lagging for read in last_reads):
-            return True
-        latest = max(filter(None, last_reads), key=_START, default=None)
-        return latest is not None and latest.ops not in lagging and latest.start_ns >= healed_ns + self._within_ns // 2
+    def _served_near_deadline(self, node: str, healed_ns: int) -> bool:
+        answers, code = self._answers, self._answers.nodes.index(node)
+        rows = answers.between(healed_ns + self._within_ns // 2, healed_ns + with_leeway(self._within_ns))
+        return any(answers.served[row] and answers.node[row] == code for row in rows)
 
     def _last_read(self, thing: Thing, node: str, healed_ns: int) -> Read | None:
         first = bisect_left(thing.reads, healed_ns, key=_START)

@@ -146,9 +146,13 @@ class KeyLimit:
     times: float
     keys: int
 
+    def part(self, period: Period) -> float:
+        """Returns the fraction of the keys that the nodes which are away may own."""
+        return min(1.0, self.times * len(period.away) / period.nodes)
+
     def allowed(self, period: Period, asked: int) -> int:
         """Returns how many of `asked` keys may be unavailable in a period."""
-        part = min(1.0, self.times * len(period.away) / period.nodes)
+        part = self.part(period)
         allowed = math.floor(asked * part + DEVIATIONS * math.sqrt(asked * part * (1 - part)) + 1e-9)
         if asked < min(self.keys, FEW_KEYS):
             while _chance_of_more(allowed, asked, part) > CHANCE_MAX:

@@ -215,3 +215,12 @@ def test_a_harmless_fault_does_not_cut_the_measurement_short(at: float, verdict:
         script.op(20.06 + step / 10, "n1", value=[] if step < 9 else [1]).op(20.06 + step / 10, "n2", value=[1])
     result = check(script, within="500ms")
     assert (result.verdict.value, result.stats["worst_s"]) == (verdict, pytest.approx(0.85))
+
+
+def test_an_update_that_is_still_cut_off_does_not_count_against_another_heal() -> None:
+    script = Script().fault("kill-1", 1, 2, ["n3"]).cut("partition-1", 5, 20, SIDES).phase("heal", 30)
+    script.fault("kill-2", 8, 10, ["n3"], worker=1).op(6, "n1", f="add", value=1)
+    for step in range(120):
+        for node in ("n1", "n2", "n3"):
+            script.op(step / 4, node, value=[1] if step > (24 if node == "n1" else 81) else [])
+    assert check(script, within=1).verdict is Verdict.PASS
