@@ -247,7 +247,7 @@ def _choice(rows: Sequence[ComparisonRow]) -> dict[str, Any]:
     unharmed = [row for row in rows if not any(row.figures.values())]  # a model may cover only one flow of a workload
     consistent = [row.target for row in unharmed if row.strongest_model in CONSISTENT and not row.undecided]
     available = [row.target for row in rows if row.serves_both_sides]
-    layout = next((figures["regions"] for figures in measured.values() if figures["regions"]), {})
+    layout: Mapping[str, Any] = next((figures["regions"] for figures in measured.values() if figures["regions"]), {})
     return {
         "cells": cells,
         "measured": measured,

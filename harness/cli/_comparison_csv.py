@@ -32,9 +32,9 @@ def _rows(figures: Mapping[str, Any]) -> Iterator[tuple[Any, ...]]:
     yield "", "violation.type", cells.at(figures, "violation", "type"), None, None
     for field in NUMERIC:
         for path in _paths(figures[field], (field,)):
-            region, name = (path[1], path[2:]) if field == "regions" else ("", path)
+            region, steps = (path[1], path[2:]) if field == "regions" else ("", path)
             extremes = cells.at(figures, "spread", *path) or {}
-            yield region, ".".join(name), cells.at(figures, *path), extremes.get("min"), extremes.get("max")
+            yield region, ".".join(steps), cells.at(figures, *path), extremes.get("min"), extremes.get("max")
 
 
 def _paths(value: Any, path: tuple[str, ...]) -> Iterator[tuple[str, ...]]:

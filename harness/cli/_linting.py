@@ -6,6 +6,8 @@ from pathlib import Path
 
 import yaml
 
+from splitbrain.harness.batch._comparing import conditions, contenders
+from splitbrain.harness.batch.comparison import judged_on_something
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.running.planning import documents
 from splitbrain.harness.running.planning.experiment import resolve
@@ -17,19 +19,36 @@ _OF_A_TARGET = {"command", "programs", "roles", "services", "compose", "x-splitb
 def check_unless_claims(file: Path) -> bool:
     """Checks a target file, a compose file or a plan. Returns false for any other file. Raises `UsageError`."""
     fields = _top_level_fields(file)
+    if "contenders" in fields:
+        _check_contenders(file)
+        return True
     if fields & _OF_A_TARGET:
         plan = Plan.build({"target": str(file)})
     elif "target" in fields and "claims" not in fields:
         plan = Plan.build({}, file)
     else:
         return False
+    _check(plan, file)
+    return True
+
+
+def _check_contenders(file: Path) -> None:
+    for contender in contenders.listed_in(file).contenders:
+        plan = Plan.build({"target": contender.target()}, file)
+        with contender.located():
+            conditions.check_target(plan)
+        if "workload" not in _top_level_fields(file):
+            plan = conditions.with_default_workload(plan)
+        _check(judged_on_something(plan), file)
+
+
+def _check(plan: Plan, file: Path) -> None:
     try:
         resolve(plan)
     except PlanError:
         raise
     except UsageError as problem:
         raise PlanError(str(problem), file=str(file)) from problem
-    return True
 
 
 def _top_level_fields(file: Path) -> set[str]:

@@ -179,8 +179,8 @@ def _show(measured: Mapping[str, Mapping[str, Any]], caption: str, page: Path | 
         tables.append((regions[0], regions[1:]))
     for heads, rows in tables:
         table = show.table(*map(show.plain, heads))
-        for column, head in zip(table.columns, heads, strict=True):
-            column.no_wrap = head == "target"
+        for shown, head in zip(table.columns, heads, strict=True):
+            shown.no_wrap = head == "target"
         for row in rows:
             table.add_row(*map(show.plain, row))
         out.print(table)

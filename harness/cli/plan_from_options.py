@@ -77,6 +77,8 @@ def plan_from(target: str | None, plan_file: Path | None, given: dict[str, Any],
     """
     plan = _plan(target, plan_file, given)
     _note_replaced([] if target is None else [target], plan_file, given)
+    if "contenders" in _planned(plan_file):
+        echo(f"note: the contenders of {plan_file} and their options apply only to splitbrain compare", err=True)
     return plan
 
 

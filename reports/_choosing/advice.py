@@ -50,8 +50,8 @@ def _among(labels: Sequence[str], reason: str) -> str:
 def _fastest(targets: Targets) -> Iterator[str]:
     """Names the target with the lowest sum of median latencies, in each region or overall."""
     operations = cells.operations(targets.values())
-    places = {f"In {name}": ("regions", name, "latency_ms") for name in cells.region_names(targets.values())}
-    for place, path in (places or {"Without faults": ("latency_ms_by_f",)}).items():
+    for region, path in cells.latency_paths(targets.values()).items():
+        place = f"In {region}" if region else "Without faults"
         medians = {label: [cells.at(of, *path, f, "p50") for f in operations] for label, of in targets.items()}
         complete = {label: times for label, times in medians.items() if times and None not in times}
         if complete:

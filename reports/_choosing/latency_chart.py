@@ -78,12 +78,11 @@ def latency_chart(targets: Targets) -> Figure | None:
 
 
 def _points(figures: Mapping[str, Any]) -> Iterator[_Point]:
-    places = {region: ("regions", region, "latency_ms") for region in figures.get("regions") or ()}
-    for region, path in (places or {_EVERYWHERE: ("latency_ms_by_f",)}).items():
+    for region, path in cells.latency_paths([figures]).items():
         for f, percentiles in (cells.at(figures, *path) or {}).items():
             ms = percentiles["p50"]
             extremes = cells.at(figures, "spread", *path, f, "p50") or {"min": ms, "max": ms}
-            yield _Point(region, f, ms, extremes["min"], extremes["max"])
+            yield _Point(region or _EVERYWHERE, f, ms, extremes["min"], extremes["max"])
 
 
 def _model(figures: Mapping[str, Any]) -> str:

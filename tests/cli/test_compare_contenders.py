@@ -64,6 +64,10 @@ def test_a_wrong_contender_is_refused_with_its_line(
     assert message in refused(splitbrain(*words, "--plan", "plan.yaml"), 2)
 
 
+def test_the_committed_comparison_of_databases_is_valid(splitbrain: Splitbrain) -> None:
+    assert splitbrain.json("lint", str(EXAMPLES / "databases.yaml"))["mistakes"] == []
+
+
 def test_writes_that_a_wrong_clock_discards_are_lost(splitbrain: Splitbrain) -> None:
     words = ("--nemesis", "clock", "--interval", "3s", "--time", "8s", "--rate", "80", "--keys", "5", "--seed", "1")
     targets = splitbrain.json("compare", "quorum:bug=timestamps-by-clock", "quorum", *words)["targets"]

@@ -108,6 +108,12 @@ def region_names(targets: Iterable[Figures]) -> list[str]:
     return list(dict.fromkeys(region for figures in targets for region in figures.get("regions") or ()))
 
 
+def latency_paths(targets: Iterable[Figures]) -> dict[str, tuple[str, ...]]:
+    """Returns the path of the latencies of each region. Without regions, the name of the only path is empty."""
+    regions = region_names(targets)
+    return {name: ("regions", name, "latency_ms") for name in regions} if regions else {"": ("latency_ms_by_f",)}
+
+
 def operations(targets: Iterable[Figures]) -> list[str]:
     """Returns the kinds of operation whose latency was measured."""
     return sorted({f for figures in targets for f in figures.get("latency_ms_by_f") or ()}, key=operation_order)
