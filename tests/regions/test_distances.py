@@ -9,8 +9,11 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.contracts.cluster import Shape
+from splitbrain.harness.contracts.faults import Status, spans
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning.experiment import resolve
+from splitbrain.harness.running.planning.plan import Plan
 from tests.regions.placed import ONE_NODE_EACH, THREE_REGIONS, median_ms, requests, run
 from tests.supervised import needs_supervisor
 from tests.tiers import examples, needs
@@ -54,18 +57,15 @@ def test_quorum_latencies_are_sums_of_round_trips(tmp_path: Path, seed: int) -> 
 
 
 @pytest.mark.parametrize(
-    ("cluster", "slack"),
+    ("cluster", "tolerance"),
     [
-        pytest.param("sim", 1.05, id="sim"),
-        pytest.param({"name": "sim", "programs": True, "stall_reads": 0}, 1.1, id="programs", marks=needs_supervisor),
-        pytest.param("process", None, id="process", marks=pytest.mark.process),
-        pytest.param("docker", None, id="docker", marks=pytest.mark.docker),
+        pytest.param("sim", 0.05, id="sim"),
+        pytest.param({"name": "sim", "programs": True, "stall_reads": 0}, 0.1, id="programs", marks=needs_supervisor),
     ],
 )
 def test_a_packet_fault_adds_to_the_distance_and_healing_keeps_it(
-    tmp_path: Path, cluster: Any, slack: float | None
+    tmp_path: Path, cluster: Any, tolerance: float
 ) -> None:
-    """A real cluster has no upper bound, because a busy machine may add any delay."""
     store = {"name": "quorum", "write_back": False}
     workload = {"name": "read-write", "rate": 20, "keys": 1, "mix": {"read": 1}}
     fields = {"regions": ONE_NODE_EACH, "cluster": cluster, "workload": workload, "concurrency": 9, "time": "6s"}
@@ -77,9 +77,40 @@ def test_a_packet_fault_adds_to_the_distance_and_healing_keeps_it(
     before = requests(history, 0, fault.injected_at_ns / 1e9 - 0.2)
     during = requests(history, fault.start_ns / 1e9, fault.end_ns / 1e9)
     after = requests(history, fault.healed_at_ns / 1e9)
-    for found, node, least_ms in (before, "n1", 120), (before, "n3", 76), (during, "n3", 126), (after, "n3", 76):
-        assert median_ms(found, node) >= 0.98 * least_ms
-        assert slack is None or median_ms(found, node) <= slack * least_ms
+    for found, node, sum_ms in (before, "n1", 120), (before, "n3", 76), (during, "n3", 126), (after, "n3", 76):
+        assert median_ms(found, node) == pytest.approx(sum_ms, rel=tolerance)
+
+
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=getattr(pytest.mark, name)) for name in ("process", "docker")]
+)
+def test_real_nodes_keep_their_distance_through_a_packet_fault(name: Any) -> None:
+    """There are only lower bounds, because a busy machine may add any delay."""
+    experiment = resolve(Plan.build({"target": "quorum", "cluster": name, "regions": ONE_NODE_EACH}))
+    cluster = experiment.cluster("distances")
+
+    async def fastest_read_ms(node: str) -> float:
+        connection, took_ns = await cluster.connect(node), []
+        for _ in range(4):
+            began_ns = cluster.now()
+            await connection.call({"type": "read", "key": 0})
+            took_ns.append(cluster.now() - began_ns)
+        await connection.close()
+        return min(took_ns) / 1e6
+
+    async def main() -> None:
+        await cluster.create(experiment.target, frozenset({"delay"}))
+        await experiment.target.ready(cluster)
+        assert await fastest_read_ms("n1") >= 120
+        assert await fastest_read_ms("n3") >= 76
+        evidence = await cluster.network.shape("packet-1", ["n3"], Shape(delay_ms=50))
+        assert evidence["n3"].status is Status.APPLIED
+        assert await fastest_read_ms("n3") >= 126
+        await cluster.network.mend("packet-1")
+        assert await fastest_read_ms("n3") >= 76
+        await cluster.destroy()
+
+    cluster.run(main)
 
 
 @pytest.mark.parametrize("family", ["partition", "kill"])
