@@ -1,6 +1,8 @@
 """The stable API for authors of targets, workloads, nemeses, checkers and tests. docs/api.md describes each name."""
 
 from splitbrain.checkers import check as check
+from splitbrain.checkers.model import ILLEGAL as ILLEGAL
+from splitbrain.checkers.model import UNKNOWN as UNKNOWN
 from splitbrain.checkers.model import Model as Model
 from splitbrain.checkers.model import Steps as Steps
 from splitbrain.checkers.model import Table as Table
