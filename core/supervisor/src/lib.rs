@@ -36,6 +36,7 @@
 //! | `namespaces` | If `false`, namespaces are not used even where they are available. |
 //! | `shortcuts` | If `false`, Go programs do not skip the reads and polls that would find no data. This affects only performance, except that shortcuts send consecutive output lines together. |
 //! | `split_input` | If `true`, a read of a Maelstrom program's standard input may return part of a line or several lines. |
+//! | `keep_owners` | If `true`, the owners of the files that containers create outlive the simulation. |
 //! | `trace` | The path of a file in which every emulated system call is logged. |
 //! | `messages` | The path of a JSON Lines log of the messages between nodes. Sending logs `{"number", "ns", "from", "to", "source", "target", "kind", "fate", "end", "data"}`, where `data` is Latin-1, `kind` is `open`, `accept`, `refuse`, `data`, `reset` or `datagram`, and `fate` is `sent`, `dropped`, `rejected`, or `forged` by a fault. Delivery logs `{"number", "ns", "fate"}`, where `fate` is `arrived`, or `refused` if the socket is closed. Dropped TCP data is delivered after the link heals. |
 //! | `output`, `log_files` | The path of a log of the nodes' output, with the time of each line; see `engine::world::output_log`. It covers the programs that have a `log_name`, and their writes to files whose paths end with one of `log_files`. |
@@ -69,6 +70,8 @@
 //! | `{"do": "now"}` | Returns `{"ns", "hash"}`: the elapsed virtual time and the hash of all calls so far. |
 //! | `{"do": "state"}` | Returns `{"n1": "running", "n2": "paused", "n3": "stopped"}`. |
 //! | `{"do": "programs"}` | Returns the report's `programs` field, with `cpu_s` set to null. |
+//! | `{"do": "watch"}` | Makes this connection receive a line whenever a program starts or exits, or writes an SDK message; see `engine::changes`. |
+//! | `{"do": "sdk"}` | Returns `[["n1", "server.1.jsonl"]]`: the SDK files that were written since the last such command. |
 //! | `{"do": "start", ...}` | Starts a program, specified as in the configuration. If the command has only a `name`, restarts that program. |
 //! | `{"do": "kill", "node": "n1"}` | Kills the node's processes and returns `{"killed": 3}`. With `"name": "n1.etcd"` in place of `node`, kills only that program's main process. |
 //! | `{"do": "signal", "node": "n1", "number": 15, "main_only": false}` | Signals the processes of the node's programs, or only their main processes. Returns `{"signalled": 3}`. |
@@ -112,6 +115,7 @@
 //! | `status` | The exit code of the `until` program, or 128 plus the signal that killed it. |
 //! | `hash` | A hash of every emulated call of the nodes, and of all bytes that they received. Runs with equal hashes behaved identically. |
 //! | `virtual_ns`, `wall_ns`, `supervisor_s` | The elapsed virtual time, the elapsed real time, and the supervisor's CPU time. |
+//! | `cpu_s` | `{"n1": 1.5}`: the CPU time of all processes that have run on each node. |
 //! | `calls`, `shortcuts`, `clock_reads`, `messages`, `bytes` | Counts of emulated calls, skipped calls, clock reads, and network messages and bytes. |
 //! | `refused` | Counts of the calls that failed as if the kernel did not implement them. Programs generally handle such failures. |
 //! | `unsupported` | Counts of the operations that are not emulated and returned a wrong result. Any entry invalidates the run. |

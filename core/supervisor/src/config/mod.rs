@@ -43,6 +43,8 @@ pub struct Config {
     pub shortcuts: bool,
     /// Whether a Maelstrom program may read partial lines, or several lines at once, from its standard input.
     pub split_input: bool,
+    /// Whether the owner of every new file is stored on the host, so that a later simulation can use the file.
+    pub keep_owners: bool,
     pub trace: Option<String>,
     pub messages: Option<String>,
     pub output: Option<String>,
@@ -135,6 +137,7 @@ impl Config {
             namespaces: value["namespaces"] != false,
             shortcuts: value["shortcuts"] != false,
             split_input: value["split_input"] == true,
+            keep_owners: value["keep_owners"] == true,
             trace: value["trace"].as_str().map(String::from),
             messages: value["messages"].as_str().map(String::from),
             output: value["output"].as_str().map(String::from),

@@ -18,6 +18,10 @@ impl Engine {
         let command = serde_json::from_str::<Value>(line).map_err(|error| format!("invalid JSON: {error}"));
         let reply = command.and_then(|command| match command["do"].as_str() {
             Some("take part") => self.attach_hub(client),
+            Some("watch") => {
+                self.subscribe(client);
+                Ok(json!({}))
+            }
             _ => self.command(&command),
         });
         let reply = encode(&reply.map_or_else(|error| json!({"error": error}), |result| json!({"ok": result})));
@@ -33,6 +37,7 @@ impl Engine {
             "now" => Ok(json!({"ns": self.clock.now() - START, "hash": format!("{:016x}", self.record.hash)})),
             "state" => Ok(self.states()),
             "programs" => Ok(self.list_programs(false)),
+            "sdk" => Ok(self.take_sdk_files()),
             "start" => self.start_program(command),
             "kill" => self.kill_command(command),
             "signal" => self.signal_command(command),
@@ -97,10 +102,14 @@ impl Engine {
         self.pids.values().copied().filter(|process| self.processes[*process].node == node).collect()
     }
 
+    /// Returns whether a node runs nothing but commands.
+    pub(super) fn is_stopped(&self, node: usize) -> bool {
+        self.processes_of(node).iter().all(|process| self.processes[*process].program.starts_with(COMMAND))
+    }
+
     fn states(&self) -> Value {
         let state = |(i, node): (usize, &super::world::Node)| {
-            let is_command = |process: &usize| self.processes[*process].program.starts_with(COMMAND);
-            let state = match (self.processes_of(i).iter().all(is_command), node.paused) {
+            let state = match (self.is_stopped(i), node.paused) {
                 (true, _) => "stopped",
                 (_, true) => "paused",
                 _ => "running",
@@ -199,6 +208,7 @@ impl Engine {
         if !paused {
             self.schedule.resume(Pause::Node(node));
         }
+        self.announce_state();
         Ok(json!({}))
     }
 

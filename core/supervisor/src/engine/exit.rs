@@ -128,6 +128,7 @@ impl Engine {
         let (pid, parent, descriptors) = (dead.pid, dead.parent, std::mem::take(&mut dead.descriptors));
         self.pids.remove(&pid);
         self.log_exit(process);
+        self.announce_exit(process);
         self.free_hint_pages(hints);
         for descriptor in descriptors.values() {
             self.world.release(descriptor.object);

@@ -92,6 +92,9 @@ impl Engine {
         if self.launch == Launch::Preparing(process) {
             self.launch = Launch::None;
             self.files.forget_devices(self.processes[process].node);
+            if !self.processes[process].program.starts_with(COMMAND) {
+                self.announce_state();
+            }
             self.retry_call(self.zygote.pid);
         }
     }

@@ -10,6 +10,7 @@
 //! - Real loopback sockets delay and retransmit in real time.
 //! - Preloaded libraries are ignored by statically linked programs, which include most Go programs.
 //! - Performance counters are rarely available in virtual machines.
+mod changes;
 mod clock;
 mod clock_jumps;
 mod clone;
@@ -40,6 +41,8 @@ mod syscalls;
 mod sysmon;
 mod threads;
 mod tracer;
+mod traps;
+#[allow(non_upper_case_globals)] // system call constants keep their libc names
 mod usage;
 mod waits;
 mod world;
@@ -102,6 +105,9 @@ pub struct Engine {
     free_hint_pages: Vec<usize>,
     record: Record,
     inputs: inputs::Inputs,
+    changes: changes::Changes,
+    /// What each node has added to the host.
+    growth: BTreeMap<usize, usage::Growth>,
     long_waits: long_waits::LongWaits,
     next_observation: u64,
     ending: Option<Ending>,
@@ -126,7 +132,10 @@ pub enum Ending {
 pub fn supervise(config: Config, is_interrupted: &mut dyn FnMut() -> bool) -> Result<Value, String> {
     let began = std::time::Instant::now();
     let mut engine = Engine::start(config)?;
+    // The helper threads exist by now, so they do not inherit the traps.
+    let traps = traps::Traps::set();
     let ending = engine.run(is_interrupted);
+    drop(traps);
     let report = engine.report(&ending, began.elapsed());
     engine.end();
     Ok(report)

@@ -27,7 +27,9 @@ impl Engine {
         let mut meter = Meter::new();
         self.listen(is_interrupted, &mut meter);
         loop {
-            self.report_usage(&mut meter);
+            if meter.is_look_due() {
+                self.report_usage(&mut meter);
+            }
             self.process_due_events();
             if let Some(ending) = self.ending.take() {
                 return ending;

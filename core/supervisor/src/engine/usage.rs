@@ -2,7 +2,7 @@
 //!
 //! The reports follow real time, so nothing in a simulation may depend on them.
 use super::kernel::procfs;
-use super::syscalls::table;
+use super::syscalls::{table, Caller};
 use super::threads::State;
 use super::Engine;
 use serde_json::{json, Map, Value};
@@ -10,22 +10,85 @@ use std::time::{Duration, Instant};
 
 const FILE: &str = "usage.json";
 const INTERVAL: Duration = Duration::from_millis(100);
+/// The number of steps of the main loop between two reads of the real time, which trap (see `traps`).
+const STEPS_PER_LOOK: u32 = 256;
+
+/// Upper bounds on what a node has added to the host through system calls. They tell the controller when the node may
+/// be near a quota. Writes to mapped files are not counted.
+#[derive(Default, Clone, Copy)]
+pub struct Growth {
+    bytes: u64,
+    files: u64,
+    threads: u64,
+}
 
 pub struct Meter {
     due: Instant,
+    steps: u32,
     /// The thread that was resumed last.
     pub running: i32,
 }
 
 impl Meter {
     pub fn new() -> Self {
-        Meter { due: Instant::now() + INTERVAL, running: 0 }
+        Meter { due: Instant::now() + INTERVAL, steps: 0, running: 0 }
+    }
+
+    /// Counts a step of the main loop, and returns whether to call `report_usage`.
+    pub fn is_look_due(&mut self) -> bool {
+        self.steps = (self.steps + 1) % STEPS_PER_LOOK;
+        self.steps == 0
     }
 }
 
 impl Engine {
+    pub(super) fn count_bytes(&mut self, node: usize, bytes: u64) {
+        let growth = self.growth.entry(node).or_default();
+        growth.bytes = growth.bytes.saturating_add(bytes);
+    }
+
+    /// Counts a call that may create a file or a thread, or allocate space.
+    pub(super) fn count_growth(&mut self, c: Caller) {
+        use libc::*;
+        let creates = |flags: u64| flags as i32 & O_CREAT != 0;
+        let is_new_file = match c.number {
+            SYS_open => creates(c.args[1]),
+            SYS_openat => creates(c.args[2]),
+            SYS_creat | SYS_mkdir | SYS_mkdirat | SYS_mknod | SYS_mknodat => true,
+            SYS_link | SYS_linkat | SYS_symlink | SYS_symlinkat => true,
+            _ => false,
+        };
+        match c.number {
+            _ if is_new_file => self.growth.entry(c.node).or_default().files += 1,
+            SYS_clone | SYS_clone3 | SYS_fork | SYS_vfork => self.growth.entry(c.node).or_default().threads += 1,
+            SYS_fallocate => self.count_bytes(c.node, c.args[3]),
+            SYS_ftruncate => self.count_bytes(c.node, c.args[1]), // the program may fill it through a mapping
+            _ => {}
+        }
+    }
+
+    /// Returns the CPU time of all processes that have ever run on each node, by the node's name.
+    pub(super) fn cpu_seconds_by_node(&mut self) -> Value {
+        let seconds = self.sample_cpu_time();
+        let named = self.world.nodes.iter().zip(seconds).skip(1);
+        Value::Object(named.map(|(node, cpu_s)| (node.name.clone(), cpu_s.into())).collect())
+    }
+
+    /// Reads the CPU time of the live processes, and returns the sum for each node. A process that dies of a signal
+    /// cannot be asked afterwards, so it keeps its last sample.
+    fn sample_cpu_time(&mut self) -> Vec<f64> {
+        let mut seconds = vec![0.0; self.world.nodes.len()];
+        for process in &mut self.processes {
+            if process.is_alive {
+                process.cpu_s = process.cpu_s.max(procfs::cpu_seconds(&process.pid.to_string()));
+            }
+            seconds[process.node] += process.cpu_s;
+        }
+        seconds
+    }
+
     /// Replaces the usage file if a report is due.
-    pub(super) fn report_usage(&self, meter: &mut Meter) {
+    pub(super) fn report_usage(&mut self, meter: &mut Meter) {
         let began = Instant::now();
         if began < meter.due {
             return;
@@ -37,15 +100,19 @@ impl Engine {
         meter.due = Instant::now() + INTERVAL.max(20 * began.elapsed());
     }
 
-    fn usage(&self, running: i32) -> Value {
-        let mut nodes = vec![(0.0, vec![]); self.world.nodes.len()];
-        for process in &self.processes {
-            let (cpu_s, pids) = &mut nodes[process.node];
-            *cpu_s += if process.is_alive { procfs::cpu_seconds(&process.pid.to_string()) } else { process.cpu_s };
-            pids.extend(process.is_alive.then_some(process.pid));
+    fn usage(&mut self, running: i32) -> Value {
+        let seconds = self.sample_cpu_time();
+        let mut pids = vec![vec![]; self.world.nodes.len()];
+        for (pid, process) in &self.pids {
+            pids[self.processes[*process].node].push((*process, *pid));
         }
-        let named = self.world.nodes.iter().zip(nodes).skip(1);
-        let nodes = named.map(|(node, (cpu_s, pids))| (node.name.clone(), json!({"cpu_s": cpu_s, "pids": pids})));
+        let nodes = self.world.nodes.iter().zip(pids).enumerate().skip(1).map(|(index, (node, mut pids))| {
+            pids.sort_unstable(); // oldest first
+            let pids: Vec<i32> = pids.into_iter().map(|(_, pid)| pid).collect();
+            let Growth { bytes, files, threads } = self.growth.get(&index).copied().unwrap_or_default();
+            let growth = json!({"bytes": bytes, "files": files, "threads": threads});
+            (node.name.clone(), json!({"cpu_s": seconds[index], "pids": pids, "growth": growth}))
+        });
         let running = self.threads.get(&running).map(|thread| {
             let process = &self.processes[thread.process];
             json!({

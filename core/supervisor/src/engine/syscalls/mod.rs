@@ -90,6 +90,7 @@ impl Engine {
 
     fn dispatch(&mut self, c: Caller) -> Answer {
         self.note_inputs(c);
+        self.count_growth(c);
         self.restore_placeholder(c);
         match c.number {
             NEXT_PROGRAM => return self.next_program(),

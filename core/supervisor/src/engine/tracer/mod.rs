@@ -20,6 +20,7 @@ use super::clock::Clock;
 use super::kernel::{memory, sys};
 use channel::{Channel, Notice};
 use cpu::sites::{Sites, CPUID, PATCHED};
+pub use cpu::ARCH_SET_CPUID;
 use libc::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Error, Result};

@@ -108,7 +108,7 @@ impl Engine {
         // An overlay may change the inode number of a directory, by which the supervisor remembers its owner. And no
         // real file may keep a set-ID bit.
         let is_ordinary = (new.user, new.group, new.mode & 0o2700) == (Some(0), Some(0), 0o700);
-        if data.is_dir() && !is_ordinary || data.mode() & (S_ISUID | S_ISGID) != 0 {
+        if self.config.keep_owners || data.is_dir() && !is_ordinary || data.mode() & (S_ISUID | S_ISGID) != 0 {
             let _ = new.write(file, &data);
         }
         self.files.inodes.of(&data).ownership = Some(new);
