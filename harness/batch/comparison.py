@@ -25,8 +25,9 @@ from splitbrain.harness.judging.consistency_models import LADDER
 from splitbrain.harness.running.execution.live_checks import Standings
 from splitbrain.harness.running.execution.streaming import ending
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._fixed_load import fixed_rate
 from splitbrain.harness.running.planning._narrower_workloads import widened
-from splitbrain.harness.running.planning.experiment import make, resolve
+from splitbrain.harness.running.planning.experiment import Experiment, make, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import Outcome, attempt, execute
 from splitbrain.harness.running.run_directory import RunFolder
@@ -150,7 +151,6 @@ def columns(outcome: Outcome) -> dict[str, Any]:
     model, undecided, violation = measure.strongest_model()
     figures, harm = measure.figures()
     refusals = tradeoff.refusals(outcome.experiment.workload, outcome.history)
-    sides = {side: measure.side(side) for side in SIDES}
     numbers = {name: measure.number(name) for name in MEASURES}
     models = measure.models()
     requests = Requests(outcome.history)
@@ -160,9 +160,7 @@ def columns(outcome: Outcome) -> dict[str, Any]:
         "strongest_model": model,
         "undecided": undecided,
         "violation": violation or harm,
-        "availability": {side: judged.get("share") for side, judged in sides.items()},
-        "asked": {side: judged.get("ops") for side, judged in sides.items()},
-        "availability_by_f": {side: measure.by_f(side) for side in SIDES},
+        **_availability(outcome.experiment, measure, requests),
         "latency_ms": measure.latencies(),
         "latency_ms_by_f": requests.latencies(),
         "regions": requests.by_region(outcome.experiment.layout),
@@ -177,6 +175,26 @@ def columns(outcome: Outcome) -> dict[str, Any]:
         _unmeasured(measured)
     )
     return measured | {"summary": tradeoff.sentence(plan.target.name, measured)}
+
+
+def _availability(experiment: Experiment, measure: Measure, requests: Requests) -> dict[str, Any]:
+    """Returns the fields about the sides of partitions.
+
+    Fixed arrivals are counted, as in the figures of regions. Any other load needs the checker, which weights by time.
+    """
+    if fixed_rate(experiment.plan, experiment.workload) is None:
+        judged = {side: measure.side(side) for side in SIDES}
+        return {
+            "availability": {side: judged[side].get("share") for side in SIDES},
+            "asked": {side: judged[side].get("ops") for side in SIDES},
+            "availability_by_f": {side: measure.by_f(side) for side in SIDES},
+        }
+    counts = {side: requests.on_side(side, experiment.plan.node_names) for side in SIDES}
+    return {
+        "availability": {side: counts[side]["share"] for side in SIDES},
+        "asked": {side: counts[side]["asked"] for side in SIDES},
+        "availability_by_f": {side: {f: of["share"] for f, of in counts[side]["by_f"].items()} for side in SIDES},
+    }
 
 
 def _unmeasured(column: Mapping[str, Any]) -> Iterator[tuple[str, str]]:

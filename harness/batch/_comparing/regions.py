@@ -1,17 +1,19 @@
-"""What the clients of each region saw: latency without faults, and the share served during faults and while cut off."""
+"""What the clients of each region and side saw: latency without faults, and the share served during faults."""
 
 from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import cached_property
 from typing import Any
 
 from splitbrain.harness.contracts._layout import Layout
-from splitbrain.harness.contracts.faults import FaultSpan, Status, load_end_ns, spans
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, load_end_ns, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.judging.answers import OPEN, client_answers
+from splitbrain.harness.judging.answers import NO_NODE, OPEN, client_answers
+from splitbrain.harness.judging.partition_sides import regime_at, regimes
 
 Latencies = dict[str, dict[str, float]]
 """The percentiles `p50` and `p99` of each kind of operation, in milliseconds."""
@@ -57,24 +59,49 @@ class Requests:
             for region, nodes in layout.regions.items()
         }
 
-    def _served(self, nodes: Collection[str], faults: Sequence[FaultSpan]) -> dict[str, Any]:
-        """Counts the requests during the faults. One that was answered only after the fault was not served during it.
+    def on_side(self, side: str, nodes: Sequence[str]) -> dict[str, Any]:
+        """Counts the requests on the majority or minority side of the partitions. `nodes` is the whole cluster."""
+        answers, timeline = self._answers, regimes(self._faults, nodes)
 
-        A request that was still waiting at the end is left out if an equal wait was usual without faults.
+        def is_on_side(row: int) -> bool:
+            sides = regime_at(timeline, answers.invoked_ns[row]).sides
+            return answers.node[row] != NO_NODE and sides.get(answers.nodes[answers.node[row]]) == side
+
+        served = self._outcomes([fault for fault in self._faults if fault.applied and fault.has(Effect.CUTS)])
+        return self._counted({row: was_served for row, was_served in served.items() if is_on_side(row)})
+
+    def _served(self, nodes: Collection[str], faults: Sequence[FaultSpan]) -> dict[str, Any]:
+        served = self._outcomes(faults)
+        return self._counted({row: served[row] for row in self._on(nodes, served)})
+
+    def _outcomes(self, faults: Sequence[FaultSpan]) -> dict[int, bool]:
+        """Returns whether each request that was sent during one of the faults was served before that fault ended.
+
+        A request that was still waiting at the end is left out if such a wait also occurred without faults.
         """
         answers = self._answers
-        usual_ns = {f: percentiles["p99"] * 1e6 for f, percentiles in self.latencies(nodes).items()}
         served: dict[int, bool] = {}
         for fault in faults:
             end_ns = min(fault.end_ns, self._end_ns)
-            for row in self._on(nodes, answers.between(fault.start_ns, end_ns)):
+            for row in answers.between(fault.start_ns, end_ns):
                 if answers.completed_ns[row] != OPEN and answers.completed_ns[row] <= end_ns:
                     served[row] = bool(answers.served[row])
-                elif end_ns - answers.invoked_ns[row] > usual_ns.get(answers.fs[answers.f[row]], 0):
+                elif end_ns - answers.invoked_ns[row] > self._usual_wait_ns:
                     served.setdefault(row, False)
+        return served
+
+    @cached_property
+    def _usual_wait_ns(self) -> float:
+        """The longest wait of a healthy request. Without calm requests, those that succeeded during faults tell it."""
+        answers = self._answers
+        rows = self._calm or range(len(answers))
+        waits = sorted(answers.completed_ns[row] - answers.invoked_ns[row] for row in rows if answers.served[row])
+        return _percentiles(waits)["p99"] * 1e6 if waits else 0
+
+    def _counted(self, served: Mapping[int, bool]) -> dict[str, Any]:
         by_f = defaultdict(list)
         for row, was_served in served.items():
-            by_f[answers.fs[answers.f[row]]].append(was_served)
+            by_f[self._answers.fs[self._answers.f[row]]].append(was_served)
         shares = {f: _share(by_f[f]) for f in sorted(by_f, key=operation_order)}
         return _share(list(served.values())) | {"by_f": shares}
 

@@ -36,7 +36,7 @@ THREE_REGIONS = {
 
 
 def figures(script: Script | None, seed: int = 1, regions: Any = THREE_REGIONS) -> dict[str, Any]:
-    fields = {"target": "raft", "seed": seed, "regions": regions, "expect": [{"availability": {"min": 0}}]}
+    fields = {"target": "raft", "seed": seed, "regions": regions, "arrivals": "fixed", "expect": ["availability"]}
     history, problem = (script.history(), None) if script else (None, "no node came up")
     return columns(Outcome(resolve(Plan.build(fields)), RunFolder(Path(f"run-{seed}")), [], [], {}, history, problem))
 
@@ -58,6 +58,14 @@ def test_each_region_has_its_latencies_and_its_share_while_cut_off() -> None:
     assert regions["east"]["round_trip_ms"] == {"west": 100, "north": 50}
     assert (regions["east"]["cut_off"]["asked"], regions["east"]["cut_off"]["share"]) == (4, 0.25)
     assert (regions["west"]["cut_off"]["share"], regions["west"]["during_faults"]["share"]) == (None, 1)
+
+
+def test_the_minority_side_has_the_share_of_the_region_that_is_cut_off() -> None:
+    found = figures(cut_off())
+    assert (found["availability"], found["asked"]) == (
+        {"majority": 1, "minority": 0.25},
+        {"majority": 1, "minority": 4},
+    )
 
 
 def test_of_two_regions_both_are_cut_off() -> None:
