@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated
 
+from splitbrain.checkers._excuses import excused
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
 from splitbrain.checkers.failures import excusing_fault
 from splitbrain.checkers.no_crash import FAMILIES
@@ -54,7 +55,8 @@ class Healthy:
         if not (sick := [op for op in checked if op.value.get("state") not in self._allowed]):
             return Result(Verdict.PASS, HEALTHY, (), stats, healthy)
         if fault := excusing_fault(spans(history), self._faults):
-            return Result(Verdict.PASS, HEALTHY, (), stats, f"{healthy}, which is allowed after {fault.id}")
+            verdict, why = excused(f"{healthy}, which is allowed after {fault.id}", spans(history), self._faults)
+            return Result(verdict, HEALTHY, (), stats, why)
         return Result(Verdict.FAIL, HEALTHY, list(map(_anomaly, sick[:ANOMALIES_MAX])), stats, healthy)
 
 

@@ -20,6 +20,7 @@ import signal
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Any
 
+from splitbrain.checkers._excuses import excused
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
 from splitbrain.checkers.failures import NOTICE_NS, Failure, failures, never_started, stopping_fault
 from splitbrain.checkers.findings import at
@@ -39,6 +40,8 @@ if TYPE_CHECKING:
 
 LOOP_EXITS, LOOP_GAP_NS = 3, LIFE_NS_MAX
 """A crash loop has at least `LOOP_EXITS` exits. A first life counts as at most `LOOP_GAP_NS`."""
+
+_UNCOVERED = "the claim does not cover"
 
 
 def _is_pattern(value: Any) -> bool:
@@ -101,7 +104,11 @@ class NoCrash:
         if looping := _crash_loop([one for one, _ in found if one.expected and one.status != 0], history, faults):
             return Result(Verdict.INCONCLUSIVE, NO_CRASH, (), stats, looping)
         allowed = f"; {count(len(reasons), 'exit')} allowed: {'; '.join(list(dict.fromkeys(reasons))[:3])}"
-        return Result(Verdict.PASS, NO_CRASH, (), stats, "no node crashed" + (allowed if reasons else ""))
+        verdict, why = Verdict.PASS, "no node crashed" + (allowed if reasons else "")
+        if uncovered := [failure for failure, reason in found if reason.startswith(_UNCOVERED)]:
+            earlier = [fault for fault in faults if fault.injected_at_ns <= uncovered[-1].at_ns]
+            verdict, why = excused(why, earlier, self._faults)
+        return Result(verdict, NO_CRASH, (), stats, why)
 
     def _explanation(self, one: Failure, faults: Sequence[FaultSpan]) -> str:
         """Returns why a node failure is acceptable. Returns an empty string if the failure is a violation."""
@@ -112,7 +119,7 @@ class NoCrash:
         earlier = [fault for fault in faults if fault.injected_at_ns <= one.at_ns]
         for fault in earlier:
             if self._faults is not None and fault.family not in self._faults:
-                return f"the claim does not cover {fault.id}"
+                return f"{_UNCOVERED} {fault.id}"
         others = earlier
         if one.attempt_ns is not None:  # the fault that was being healed no longer explains anything
             others = [fault for fault in earlier if fault is not one.after or fault.has(Effect.DAMAGES)]

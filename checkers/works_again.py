@@ -20,6 +20,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import takewhile
 from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
+from splitbrain.checkers._excuses import excused
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.failures import excusing_fault
 from splitbrain.checkers.no_crash import FAMILIES
@@ -106,7 +107,8 @@ class WorksAgain:
         ]
         if (anomalies or doubts) and (excuse := excusing_fault(faults, self._faults)):
             found = anomalies[0].message if anomalies else doubts[0]
-            return Result(Verdict.PASS, WORKS_AGAIN, (), stats, f"{found}, as allowed after {excuse.id}")
+            verdict, why = excused(f"{found}, as allowed after {excuse.id}", faults, self._faults)
+            return Result(verdict, WORKS_AGAIN, (), stats, why)
         unproven = _unproven(history, faults, answers, anomalies)
         if anomalies and not unproven:
             return Result(Verdict.FAIL, WORKS_AGAIN, anomalies, stats, anomalies[0].message)
