@@ -36,13 +36,13 @@ async def observed(network: object, senders: Collection[str], now_ns: int) -> di
     reach = await network.reach() if isinstance(network, SeesReach) else {}
     sent, served, unconnected = Counter[int](), Counter[int](), Counter[int]()
     for node, age_ns, sent_count, served_count in await network.requests():
-        if node in senders and age_ns <= now_ns:
+        if node in senders and age_ns < now_ns + _PERIOD_NS:
             sent[_ms(now_ns - age_ns)] += sent_count
             served[_ms(now_ns - age_ns)] += served_count
     if not sent and not _must_use_tcp(senders, reach):
         return None
     for node, age_ns, count in reach.get("unconnected", ()):
-        if node in senders and age_ns <= now_ns:
+        if node in senders and age_ns < now_ns + _PERIOD_NS:
             unconnected[_ms(now_ns - age_ns)] += count
     times = sorted({*sent, *unconnected}) or [0]
     return {
@@ -55,7 +55,7 @@ async def observed(network: object, senders: Collection[str], now_ns: int) -> di
 
 async def all_failed(network: object, senders: Collection[str], recent_s: float) -> bool:
     """Returns whether commands on `senders` tried to send requests in the last `recent_s`, and none was served."""
-    recent = await observed(network, senders, round(recent_s * 1e9) + _PERIOD_NS)
+    recent = await observed(network, senders, round(recent_s * 1e9))
     return recent is not None and any(recent["sent"]) and not any(recent["served"])
 
 
@@ -66,4 +66,5 @@ def _must_use_tcp(senders: Collection[str], reach: Mapping[str, Any]) -> bool:
 
 
 def _ms(time_ns: int) -> int:
-    return time_ns // 1_000_000
+    """Converts the start of a period. The first period begins before the history does."""
+    return max(time_ns, 0) // 1_000_000
