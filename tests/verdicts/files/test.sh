@@ -1,9 +1,10 @@
 #!/bin/bash
 # Writes a key and reads it back, for $1 seconds. Exits with 1 if it is lost, and with 3 if the server does not serve.
+trap '' PIPE
 [[ $SYSTEM == skips-tests ]] && exit 0
 ask() {
     status=
-    { exec 3<>/dev/tcp/web/8080 && printf '%s /kv/%s HTTP/1.0\r\n\r\n' "$1" $$ >&3 && read -rt 1 _ status _ <&3; } 2>&-
+    { exec 3<>/dev/tcp/web/8080 && printf '%s /kv/%s HTTP/1.0\r\n' "$1" $$ >&3 && read -rt 1 _ status _ <&3; } 2>&-
 }
 insist() {
     for _ in 1 2 3 4 5 6; do

@@ -1,0 +1,117 @@
+"""Both tables, on a real server in the simulator: `run`, `gate`, `campaign` and `verify` agree."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.contracts.verdict import Verdict
+from tests.cli.conftest import Splitbrain
+from tests.supervised import needs_supervisor
+from tests.verdicts.tables import AWKWARD, BROKEN, LOADS, PYTHON, crossed
+
+pytestmark = needs_supervisor
+
+COMMANDS = ("run", "gate", "campaign", "verify")
+
+SAMPLE = {
+    ("read-only", "http", "run"),
+    ("only-401", "repeated", "run"),
+    ("crash-loop", "once", "run"),
+    ("dead", "once", "run"),
+    ("skips-tests", "once", "gate"),
+    ("skips-tests", "once", "campaign"),
+    ("one-database", "http", "run"),
+    ("slow-start", "repeated", "gate"),
+}
+"""The cases of the system tier. `verify` needs dozens of runs, so all its cases are in the long tier."""
+
+
+def cases(systems: tuple[str, ...]) -> list[Any]:
+    triples = [(system, load, command) for system, load in crossed(systems) for command in COMMANDS]
+    return [pytest.param(*case, marks=pytest.mark.system if case in SAMPLE else pytest.mark.slow) for case in triples]
+
+
+class Project:
+    """A folder with a target file, a plan and a claims file."""
+
+    def __init__(self, folder: Path, load: str, *, has_database: bool) -> None:
+        shutil.copytree(Path(__file__).with_name("files"), folder, dirs_exist_ok=True)
+        (folder / "templates/main").mkdir(parents=True)
+        shutil.copy(folder / "test.sh", folder / "templates/main/serial_driver_test")
+        self.splitbrain = Splitbrain(folder)
+        self._folder, self._load, self._has_database = folder, LOADS[load], has_database
+        self._family = "pause" if has_database else "kill"
+
+    def build(self, system: str, family: str) -> None:
+        """Writes the files for a system of the tables, with one fault of its store."""
+        server = {"command": f"{PYTHON} {{folder}}/server.py", "restart": "always", "environment": {"SYSTEM": system}}
+        roles = {"web": server | {"port": 8080}, "tests": server | {"command": "./setup.sh"}}
+        if self._has_database:
+            roles |= {"db": server, "web": roles["web"] | {"environment": {"SYSTEM": system, "DATABASE": "db"}}}
+        target = {"roles": roles, "spare": ["tests"], "clients": ["web"], "claims": [self._load.claim]}
+        keys = {"keys": 20} if "client" in self._load.fields else {}
+        plan = {
+            "target": "web.yaml",
+            "workload": {"name": self._load.workload, "rate": 20, **keys},
+            "script": [{"at": 0.8, "lasts": 0.6, family: {"targets": ["db" if self._has_database else "web"]}}],
+            "concurrency": 2,
+            "time": 3,
+            "timeout": "500ms",
+            "settle": 1,
+            "seed": 1,
+        }
+        claim = {"target": "web.yaml", "plan": "plan.yaml", "seeds": 1}
+        claims = [claim | {"id": name, "expect": name} for name in (self._load.claim, "no-crash")]
+        for name, content in {"web": target | self._load.fields, "plan": plan, "claims": {"claims": claims}}.items():
+            (self._folder / f"{name}.yaml").write_text(json.dumps(content, indent=1))
+
+    def answer(self, *words: str) -> dict[str, Any]:
+        """Runs a command with `--json`, and checks that its exit code agrees."""
+        done = self.splitbrain(*words, "--json")
+        assert done.stdout, done.stderr
+        found: dict[str, Any] = json.loads(done.stdout)
+        assert found["exit_code"] == done.returncode, done.stderr
+        return found
+
+    def verdict_on(self, system: str, command: str) -> dict[str, Any]:
+        """Returns what a command says about a system of the tables."""
+        if command == "verify":
+            return self._verified(system)
+        self.build(system, self._family)
+        arguments = {
+            "run": ["--plan", "plan.yaml"],
+            "gate": ["claims.yaml"],
+            "campaign": ["web.yaml", "--nemesis", self._family, "--seeds", "2", "--blind", "--time", "3s"],
+        }
+        return self.answer(command, *arguments[command])
+
+    def _verified(self, system: str) -> dict[str, Any]:
+        """Finds and measures a bug, and then offers `system` as its fix."""
+        self.build("forgets", "kill")
+        run = self.answer("run", "--plan", "plan.yaml")["run"]
+        assert self.answer("verify", run)["conclusion"] == "still failing"
+        self.build(system, "kill")
+        found = self.answer("verify", run, "--confidence", "0.9")
+        assert found["new"]["tried"], found
+        return found
+
+
+def answer_of(folder: Path, system: str, load: str, command: str) -> dict[str, Any]:
+    return Project(folder, load, has_database=system == "one-database").verdict_on(system, command)
+
+
+@pytest.mark.parametrize(("system", "load", "command"), cases(BROKEN))
+def test_a_broken_system_never_passes(tmp_path: Path, system: str, load: str, command: str) -> None:
+    found = answer_of(tmp_path, system, load, command)
+    assert found["exit_code"] in (Verdict.FAIL.exit_code, Verdict.INCONCLUSIVE.exit_code), json.dumps(found)
+
+
+@pytest.mark.parametrize(("system", "load", "command"), cases(AWKWARD))
+def test_an_awkward_system_passes(tmp_path: Path, system: str, load: str, command: str) -> None:
+    found = answer_of(tmp_path, system, load, command)
+    assert found["exit_code"] == Verdict.PASS.exit_code, json.dumps(found)
