@@ -111,6 +111,8 @@ class Scorecard:
     trials: tuple[TrialRow, ...]
     lost: tuple[Lost, ...]
     wall_s: float
+    unstarted: int = 0
+    """The number of tasks that a budget prevented."""
 
     @classmethod
     def of(cls, results: Iterable[BugSearch | CleanRun | Lost], wall_s: float) -> Scorecard:
@@ -154,7 +156,7 @@ class Scorecard:
             return Verdict.ERROR
         unsure = self.runs(Verdict.INCONCLUSIVE) > INCONCLUSIVE_SHARE_MAX * self.runs()
         nothing = not (self.bugs or self.trials)
-        return Verdict.INCONCLUSIVE if unsure or nothing else Verdict.PASS
+        return Verdict.INCONCLUSIVE if unsure or nothing or self.unstarted else Verdict.PASS
 
     def summary(self) -> str:
         hunts, found = sum(row.hunts for row in self.bugs), sum(row.found for row in self.bugs)
@@ -168,6 +170,7 @@ class Scorecard:
             )
         broken = len(self.lost) + self.runs(Verdict.ERROR)
         parts += [f"{broken} crashed"] if broken else []
+        parts += [f"the budget ran out with {self.unstarted:,} searches and runs left"] if self.unstarted else []
         return "; ".join(parts) or "nothing to do"
 
     def to_json(self) -> dict[str, Any]:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from splitbrain.harness.cli._batch_options import batch_options, limit_s
 from splitbrain.harness.cli.options import json_option, runs_option
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.contracts.verdict import Verdict
@@ -70,11 +71,18 @@ def command(context: click.Context, page: Path | None, as_json: bool) -> None:
     show_default=True,
     help="Number of runs of the fixed version.",
 )
-@click.option("--jobs", type=click.IntRange(1), help="Number of parallel runs.  [default: number of cores]")
+@batch_options()
 @runs_option
 @json_option
 def reproduce_command(
-    name: str, seeds_max: int | None, clean_seeds: int, jobs: int | None, runs_root: Path, as_json: bool
+    name: str,
+    seeds_max: int | None,
+    clean_seeds: int,
+    jobs: int | None,
+    runs_root: Path,
+    as_json: bool,
+    budget: str | None = None,
+    cpu_budget: str | None = None,
 ) -> int:
     """Reproduce a published bug, then check that the fixed version passes.
 
@@ -100,6 +108,8 @@ def reproduce_command(
         clean_seeds=clean_seeds,
         jobs=jobs or processors(),
         runs=runs_root,
+        budget_s=limit_s(budget),
+        cpu_budget_s=limit_s(cpu_budget),
     ):
         if isinstance(step, Reproduction):
             outcome = step
@@ -128,6 +138,8 @@ def _show(outcome: Reproduction) -> None:
     out = show.console()
     bug, found = outcome.bug, outcome.found
     verdict = show.verdict(outcome.verdict.value)
+    if outcome.is_cut_short:
+        out.print("  the budget ran out")
     if found is None:
         out.print(f"{verdict}  {show.plain(bug.name)} did not occur in {len(outcome.broken)} runs")
         return

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from splitbrain.harness.cli._batch_options import batch_options, limit_s
 from splitbrain.harness.cli.completion import runs
 from splitbrain.harness.cli.options import json_option
 from splitbrain.harness.cli.output import echo
@@ -22,11 +23,11 @@ if TYPE_CHECKING:
 @click.command("explain")
 @click.argument("run", type=click.Path(exists=True, path_type=Path), shell_complete=runs)
 @click.option("--claim", metavar="ID", help="Claim whose violation to explain.  [default: the first violated]")
-@click.option(
-    "--budget", metavar="DURATION", default="5m", show_default=True, help="Start no more runs after this time."
-)
+@batch_options("5m")
 @json_option
-def command(run: Path, claim: str | None, budget: str, as_json: bool) -> int:
+def command(
+    run: Path, claim: str | None, budget: str, as_json: bool, jobs: int | None = None, cpu_budget: str | None = None
+) -> int:
     """Find out by experiment why the failed RUN fails.
 
     Reports which faults are necessary, from which moment the failure was likely, and which log lines occur only in
@@ -41,13 +42,13 @@ def command(run: Path, claim: str | None, budget: str, as_json: bool) -> int:
     from splitbrain.harness.batch.known_failure import KnownFailure
     from splitbrain.harness.contracts import plugins
     from splitbrain.harness.contracts.foreign_text import printable
-    from splitbrain.harness.contracts.units import duration_s
     from splitbrain.harness.running.run_directory import RunFolder
 
     folder = RunFolder.find(run)
-    failure, budget_s = KnownFailure.of(folder, claim, "explain"), duration_s(budget)
+    failure = KnownFailure.of(folder, claim, "explain")
+    budget_s, cpu_budget_s = limit_s(budget), limit_s(cpu_budget)
     try:
-        found = explained(folder, failure, budget_s)
+        found = explained(folder, failure, budget_s, jobs=jobs, cpu_budget_s=cpu_budget_s)
     finally:
         finding = plugins.load("reports", "markdown")(folder.path, wanted=failure.matches)
     if as_json:
@@ -58,7 +59,15 @@ def command(run: Path, claim: str | None, budget: str, as_json: bool) -> int:
     return 1
 
 
-def explained(folder: RunFolder, failure: KnownFailure, budget_s: float, runs_max: float = math.inf) -> Explanation:
+def explained(
+    folder: RunFolder,
+    failure: KnownFailure,
+    budget_s: float,
+    runs_max: float = math.inf,
+    *,
+    jobs: int | None = None,
+    cpu_budget_s: float = math.inf,
+) -> Explanation:
     """Runs the experiments with a progress line, and regenerates the report, also after an interrupt."""
     from splitbrain.harness.batch.attempts import attempts, jobs_for
     from splitbrain.harness.batch.explain.experiments import Experiments
@@ -67,9 +76,9 @@ def explained(folder: RunFolder, failure: KnownFailure, budget_s: float, runs_ma
     from splitbrain.harness.running.planning import plan_file
     from splitbrain.harness.running.replay.importing import as_recorded
 
-    jobs = jobs_for(plan_file.read(folder))
+    jobs = jobs_for(plan_file.read(folder), jobs)
     with as_recorded(folder):
-        experiments = Experiments(folder, failure, budget_s, runs_max, jobs)
+        experiments = Experiments(folder, failure, budget_s, runs_max, jobs, cpu_budget_s)
         try:
             with (
                 AttemptsProgress("explaining", lambda: experiments.stage, budget_s) as progress,

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import json
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
+from splitbrain.harness.cli._batch_options import batch_options, limit_s
 from splitbrain.harness.cli.options import json_option, runs_option
 from splitbrain.harness.cli.output import echo
 
@@ -26,12 +28,18 @@ if TYPE_CHECKING:
     show_default=True,
     help="Maximum number of runs for shrinking each failure, and again for explaining it; 0 disables both.",
 )
-@click.option(
-    "--budget", metavar="DURATION", default="2m", show_default=True, help="Time limit for each of these steps."
-)
+@batch_options("2m", "It applies to each of these steps.")
 @runs_option
 @json_option
-def command(campaign: str | None, tries: int, budget: str, runs_root: Path, as_json: bool) -> int:
+def command(
+    campaign: str | None,
+    tries: int,
+    budget: str,
+    runs_root: Path,
+    as_json: bool,
+    jobs: int | None = None,
+    cpu_budget: str | None = None,
+) -> int:
     """Shrink and explain each distinct failure that CAMPAIGN found, and write a short Markdown report for each.
 
     A report lists the software versions, the faults, the evidence and the commands that replay the failure. CAMPAIGN
@@ -44,13 +52,12 @@ def command(campaign: str | None, tries: int, budget: str, runs_root: Path, as_j
     """
     from splitbrain.harness.batch.campaign.findings import findings
     from splitbrain.harness.contracts.foreign_text import printable
-    from splitbrain.harness.contracts.units import duration_s
 
-    budget_s = duration_s(budget)
+    budget_s, cpu_budget_s = limit_s(budget), limit_s(cpu_budget)
     name, record = _record(runs_root, campaign)
     reported = []
     for finding in findings(record.runs):
-        reported.append(one := _report(finding, runs_root, tries, budget_s))
+        reported.append(one := _report(finding, runs_root, tries, budget_s, cpu_budget_s, jobs))
         if not as_json:
             where = one["report"] or f"no report: {one['problem']}"
             echo(printable(f"{one['target']}: {one['claim']}: {one['anomaly']} in {one['workload']}: {where}"))
@@ -80,15 +87,19 @@ def _record(runs_root: Path, name: str | None) -> tuple[str, Record]:
         return name, record.Record.read(record.lines(file), str(files[name]))
 
 
-def _report(finding: Finding, runs_root: Path, tries: int, budget_s: float) -> dict[str, Any]:
+def _report(
+    finding: Finding, runs_root: Path, tries: int, budget_s: float, cpu_budget_s: float, jobs: int | None
+) -> dict[str, Any]:
     """Shrinks and explains one failure, and writes its report.
 
     An error is returned instead of raised, so that the other failures still get reports.
     """
     from splitbrain.harness.batch import shrink
-    from splitbrain.harness.batch.attempts import jobs_for
+    from splitbrain.harness.batch.attempts import attempts, jobs_for
     from splitbrain.harness.batch.campaign import write_up
     from splitbrain.harness.batch.known_failure import KnownFailure
+    from splitbrain.harness.batch.shrink._scripting import scripted
+    from splitbrain.harness.batch.shrink.tries import first_failing
     from splitbrain.harness.cli.explain_command import explained
     from splitbrain.harness.cli.shrink_command import REPEATS
     from splitbrain.harness.cli.shrink_progress import ShrinkProgress
@@ -103,13 +114,17 @@ def _report(finding: Finding, runs_root: Path, tries: int, budget_s: float) -> d
         if tries:
             plan, known = plan_file.read(folder), KnownFailure.of(folder, failure.claim, "shrink", failure.subject)
             known = replace(known, cause=failure.cause)
-            limits = shrink.Limits(tries, budget_s, 1 if plan.cluster.name == "sim" else REPEATS)
+            limits = shrink.Limits(
+                tries, budget_s, 1 if plan.cluster.name == "sim" else REPEATS, cpu_seconds=cpu_budget_s
+            )
             with (
                 ShrinkProgress(limits) as progress,
-                shrink.tries(progress.tell, jobs_for(plan), None, known) as failing,
+                attempts(jobs_for(plan, jobs), known, progress.tell) as pool,
             ):
-                folder = write_up.shrunk(finding, folder, runs_root, failing, limits)
-            explained(folder, known.in_run(folder), budget_s, tries)
+                limits.used_cpu_s = lambda: pool.cpu_s
+                failing = partial(first_failing, pool)
+                folder = write_up.shrunk(finding, folder, runs_root, failing, limits, partial(scripted, pool))
+            explained(folder, known.in_run(folder), budget_s, tries, jobs=jobs, cpu_budget_s=cpu_budget_s)
         return named | {"run": str(folder.path), "report": str(write_up.write_up(finding, folder)), "problem": None}
     except SplitbrainError as problem:
         return named | {"run": None, "report": None, "problem": str(problem)}

@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 import time
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
+from splitbrain.harness.cli._batch_options import batch_options, limit_s
 from splitbrain.harness.cli.completion import bugs as complete_bugs
 from splitbrain.harness.cli.completion import names
 from splitbrain.harness.cli.options import json_option
@@ -52,7 +54,7 @@ _POSITIVE = click.IntRange(1)
 @click.option(
     "--programs", is_flag=True, help="Run the nodes as processes in the simulator, instead of as Python objects."
 )
-@click.option("--jobs", type=_POSITIVE, default=None, help="Number of parallel runs.  [default: number of cores]")
+@batch_options(scope="A search for a bug that has begun is finished.")
 @click.option(
     "--report",
     "pages",
@@ -71,11 +73,14 @@ def command(
     jobs: int | None,
     pages: tuple[Path, ...],
     as_json: bool,
+    budget: str | None = None,
+    cpu_budget: str | None = None,
 ) -> int:
     """Check that every planted bug is found and that correct stores pass.
 
     All runs are simulated, in parallel on all cores. The exit code is 1 if a bug was not found or a correct store
-    failed, 4 if a run crashed, 3 if more than 2 % of the runs of correct stores were inconclusive, 0 otherwise.
+    failed, 4 if a run crashed, 3 if more than 2 % of the runs of correct stores were inconclusive or a budget
+    ran out, and 0 otherwise.
 
     \b
     Examples:
@@ -84,7 +89,8 @@ def command(
       splitbrain selftest --repeat 20 --report results.md --report selftest.html
     """
     from splitbrain.harness.batch import selftest
-    from splitbrain.harness.batch.parallel import perform, processors
+    from splitbrain.harness.batch._spending import perform_within
+    from splitbrain.harness.batch.parallel import processors
     from splitbrain.harness.batch.scorecard import Scorecard
     from splitbrain.harness.cli.progress import Progress
     from splitbrain.harness.contracts import plugins
@@ -97,11 +103,12 @@ def command(
     if repeat and (skipped := selftest.unreachable(targets, nodes)):
         echo(f"note: skipped {', '.join(skipped)}: TCP never duplicates messages", err=True)
     results = []
-    with Progress(tasks) as progress, closing(perform(tasks, jobs or processors())) as performed:
+    performing = perform_within(tasks, jobs or processors(), limit_s(budget), limit_s(cpu_budget))
+    with Progress(tasks) as progress, closing(performing) as performed:
         for result in performed:
             results.append(result)
             progress.take(result)
-    card = Scorecard.of(results, time.monotonic() - began)
+    card = replace(Scorecard.of(results, time.monotonic() - began), unstarted=len(tasks) - len(results))
     if as_json:
         echo(json.dumps(card.to_json()))
     else:

@@ -46,6 +46,8 @@ class Settings:
     remembered: Mapping[str, int] = field(default_factory=dict)
     today: date = field(default_factory=date.today)
     pool: Callable[[int], Pool] = WorkerPool
+    cpu_budget_s: float = float("inf")
+    """No run starts after the finished runs have used this much CPU time."""
 
 
 @dataclass(slots=True)
@@ -60,6 +62,7 @@ class _Regime:
     seeds: Iterator[int]
     started: int = 0
     in_progress: int = 0
+    cpu_s: float = 0.0
 
     @property
     def simulated(self) -> bool:
@@ -87,13 +90,22 @@ def run_cases(cases: Sequence[Case], settings: Settings, watch: Watch | None = N
     simulated, real = ([one for one in regimes if one.simulated is kind] for kind in (True, False))
     for of_kind, at_once in ((simulated, settings.workers), (real, 1)):
         if of_kind:
-            _exhaust(of_kind, at_once, deadline, settings, lambda plans: watch and watch(standings, plans))
+            left = replace(settings, cpu_budget_s=settings.cpu_budget_s - _cpu_s(regimes))
+            _exhaust(of_kind, at_once, deadline, left, lambda plans: watch and watch(standings, plans))
     for standing in standings:
         if standing.wants and time.monotonic() >= deadline:
             standing.given_up = (
                 f"the budget of {settings.budget_s:g} s ended after {standing.tried} of the required runs"
             )
+        elif standing.wants and _cpu_s(regimes) >= settings.cpu_budget_s:
+            standing.given_up = (
+                f"the CPU budget of {settings.cpu_budget_s:g} s ended after {standing.tried} of the required runs"
+            )
     return standings
+
+
+def _cpu_s(regimes: Sequence[_Regime]) -> float:
+    return sum(group.cpu_s for group in regimes)
 
 
 def _regimes(standings: Sequence[CaseStatus], remembered: Mapping[str, int]) -> list[_Regime]:
@@ -143,7 +155,7 @@ def _exhaust(
     with settings.pool(at_once) as workers:
 
         def begin_next() -> bool:
-            place = _next(regimes, deadline)
+            place = _next(regimes, deadline) if _cpu_s(regimes) < settings.cpu_budget_s else None
             if place is not None:
                 _begin(place, regimes[place], workers, settings)
             return place is not None
@@ -186,6 +198,7 @@ def _next(regimes: Sequence[_Regime], deadline: float) -> int | None:
 
 
 def _note(regime: _Regime, judged: Sequence[int], found: JudgedRun) -> None:
+    regime.cpu_s += found.cpu_s
     for position, place in enumerate(judged):
         regime.standings[place].note(found, found.judged[position] if position < len(found.judged) else None)
 

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
+from itertools import chain, takewhile
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.batch._spending import Spending
 from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Keep, run_and_judge
 from splitbrain.harness.batch.published.catalog import PublishedBug, Release
 from splitbrain.harness.batch.worker_processes import WorkerPool
@@ -32,6 +35,7 @@ class SeedResult:
     problem: str
     folder: str
     wall_s: float
+    cpu_s: float = 0.0
 
     def to_json(self) -> dict[str, Any]:
         claim, message = self.shown or (None, None)
@@ -58,6 +62,8 @@ class Reproduction:
     repaired: tuple[SeedResult, ...]
     seconds: float
     """The wall time until the bug occurred, excluding downloads."""
+    is_cut_short: bool = False
+    """True if a budget prevented some runs."""
 
     @property
     def found(self) -> SeedResult | None:
@@ -68,14 +74,16 @@ class Reproduction:
         """The verdict of the reproduction.
 
         The verdict is a pass if the bug occurred and the fixed version violated no claim. It is an error if a run of
-        the fixed version ended with an error. It is inconclusive if a version had no run that passed or failed.
+        the fixed version ended with an error. It is inconclusive if a version had no run that passed or failed, or
+        if a budget ran out.
         """
         is_unrepaired = any(one.verdict is Verdict.FAIL for one in self.repaired)
-        if is_unrepaired or (self.found is None and not all(map(_undecided, self.broken))):
+        is_missed = self.found is None and not self.is_cut_short and not all(map(_undecided, self.broken))
+        if is_unrepaired or is_missed:
             return Verdict.FAIL
         if any(one.verdict is Verdict.ERROR for one in self.repaired):
             return Verdict.ERROR
-        undecided = self.found is None or (self.repaired and all(map(_undecided, self.repaired)))
+        undecided = self.found is None or self.is_cut_short or (self.repaired and all(map(_undecided, self.repaired)))
         return Verdict.INCONCLUSIVE if undecided else Verdict.PASS
 
     def to_json(self) -> dict[str, Any]:
@@ -89,7 +97,14 @@ class Reproduction:
 
 
 def reproduce(
-    bug: PublishedBug, *, seeds_max: int, clean_seeds: int, jobs: int, runs: Path
+    bug: PublishedBug,
+    *,
+    seeds_max: int,
+    clean_seeds: int,
+    jobs: int,
+    runs: Path,
+    budget_s: float = math.inf,
+    cpu_budget_s: float = math.inf,
 ) -> Iterator[tuple[Release, SeedResult] | Reproduction]:
     """Yields the release and result of each finished run. The last item is the overall `Reproduction`.
 
@@ -98,7 +113,12 @@ def reproduce(
     tried: dict[str, list[SeedResult]] = {"broken": [], "repaired": []}
     _download(bug, bug.broken)
     began = time.monotonic()
-    with closing(_runs(bug, bug.broken, range(seeds_max), jobs, runs)) as results:
+    spending = Spending(budget_s, cpu_budget_s, lambda: sum(run.cpu_s for run in chain(*tried.values())))
+
+    def affordable(seeds: range) -> Iterator[int]:
+        return takewhile(lambda _: spending.within(), seeds)
+
+    with closing(_runs(bug, bug.broken, affordable(range(seeds_max)), jobs, runs)) as results:
         for one in results:
             tried["broken"].append(one)
             yield bug.broken, one
@@ -108,10 +128,12 @@ def reproduce(
     first = tried["broken"][-1].seed if tried["broken"] else 0
     if clean_seeds:
         _download(bug, bug.repaired)
-    for one in _runs(bug, bug.repaired, range(first, first + clean_seeds), jobs, runs):
+    for one in _runs(bug, bug.repaired, affordable(range(first, first + clean_seeds)), jobs, runs):
         tried["repaired"].append(one)
         yield bug.repaired, one
-    yield Reproduction(bug, tuple(tried["broken"]), tuple(tried["repaired"]), seconds)
+    is_searched = len(tried["broken"]) == seeds_max or any(run.shown for run in tried["broken"])
+    is_cut_short = not is_searched or len(tried["repaired"]) < clean_seeds
+    yield Reproduction(bug, tuple(tried["broken"]), tuple(tried["repaired"]), seconds, is_cut_short)
 
 
 def _download(bug: PublishedBug, release: Release) -> None:
@@ -150,9 +172,9 @@ def _run(bug: PublishedBug, release: Release, seed: int, runs: Path) -> SeedResu
     if not shown and (other := next((one for one in run.judged if one.claim not in expected and one.sightings), None)):
         own = [one.verdict for one in run.judged if one.claim in expected]
         verdict = Verdict.worst([*own, Verdict.ERROR if run.problem else Verdict.INCONCLUSIVE])
-        return SeedResult(seed, verdict, None, other.sightings[0].message, run.folder, run.wall_s)
+        return SeedResult(seed, verdict, None, other.sightings[0].message, run.folder, run.wall_s, run.cpu_s)
     verdict = Verdict.worst([*(one.verdict for one in run.judged), *([Verdict.ERROR] if run.problem else [])])
-    return SeedResult(seed, verdict, shown, run.problem or _why_undecided(run), run.folder, run.wall_s)
+    return SeedResult(seed, verdict, shown, run.problem or _why_undecided(run), run.folder, run.wall_s, run.cpu_s)
 
 
 def _shown(bug: PublishedBug, check: str, judged: Judged) -> tuple[str, str] | None:
