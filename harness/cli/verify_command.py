@@ -84,7 +84,7 @@ def command(
         build = new_build.build_of(failure.checked_by(plan), named)
         admit(resolve(build))
         verification = Verification(folder, failure, build, confidence)
-        if not target and (note := new_build.unrecorded_options(folder, plan, build)):
+        if note := new_build.unrecorded_options(folder, plan, named, build):
             verification.notes.append(note)
         if used := [name for name in unset if name in secrets_of(build).names]:
             verification.notes.append(f"variables that are not set kept their values from the run: {', '.join(used)}")

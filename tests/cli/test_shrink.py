@@ -24,7 +24,9 @@ def failed(splitbrain: Splitbrain, *expect: str) -> str:
 
 def test_a_few_tries_give_a_smaller_run_that_replays(splitbrain: Splitbrain) -> None:
     run = splitbrain.json(*LOSES, "--rate", "30", "--expect", "linearizable")["run"]
-    shrunk = splitbrain.json("shrink", run, "--tries", "4")
+    shrunk = splitbrain.json("shrink", run, "--tries", "4", "--jobs", "1", "--cpu-budget", "1h")
+    plan = yaml.safe_load(Path(splitbrain.folder, shrunk["run"], "plan.yaml").read_text())
+    assert plan["script"] and not plan["nemeses"]
     assert (shrunk["verdict"], shrunk["exit_code"]) == ("fail", 1)
     assert shrunk["shrunk"]["to"]["time_s"] < shrunk["shrunk"]["from"]["time_s"]
     assert "the history is identical" in splitbrain("replay", shrunk["run"]).stdout
@@ -42,7 +44,8 @@ def test_what_is_left_fails_by_itself_and_says_what_it_takes(splitbrain: Splitbr
     assert len(now["faults"]) <= 1, "it takes a cut at most"
     assert shrunk["stats"]["ops"] < 400
     plan = yaml.safe_load(Path(splitbrain.folder, shrunk["run"], "plan.yaml").read_text())
-    assert plan["faults"] == now["faults"] and plan["expect"] == [{"lost_writes": {"max": 0}}]
+    assert len(plan["script"]) == len(now["faults"]) and not plan["nemeses"]
+    assert plan["expect"] == [{"lost_writes": {"max": 0}}]
     again = splitbrain("replay", shrunk["run"])
     assert again.returncode == 1 and "the history is identical" in again.stdout
     told = splitbrain("shrink", run, "--tries", "3")

@@ -124,24 +124,23 @@ def identity(plan: Plan) -> Any:
     return plan.target.name, secrets_of(plan).reveal(options), plan.packages
 
 
-def unrecorded_options(folder: RunFolder, plan: Plan, build: Plan) -> str:
-    """Returns a note if an earlier release may have lost options of the run's compose file.
+def unrecorded_options(folder: RunFolder, plan: Plan, target: Any, build: Plan) -> str:
+    """Returns a note if an earlier release may have lost options of the run's target file, and `target` names none.
 
-    Raises `UsageError` if it certainly did: the files are unchanged, and yet they describe other services.
+    Raises `UsageError` if it certainly did: the compose files are unchanged, and yet they describe other services.
     """
     inputs = Inputs.read(folder)
-    if COMPOSE not in plan.target.options or (inputs and "script" in inputs.plan):  # both came with the same release
+    has_options_recorded = inputs is not None and "script" in inputs.plan  # both came with the same release
+    name, options = spellings.name_and_options(target)
+    if has_options_recorded or not definition(plan.target.options) or options.keys() - {_VARIANT}:
         return ""
-    files = compose_files(plan)
-    advice = f"splitbrain verify RUN '{{name: {Path(files[-1]).name}, OPTION: VALUE}}'"
     earlier = "an earlier release recorded this run without the options of its target"
-    old, new = _settings(plan), _settings(build)
-    if old == new:
-        return ""
-    if inputs and not changed_files(inputs, files) and not _is_rebuilt(plan, build):
-        raise UsageError(
-            f"{earlier}, and the unchanged {files[-1]} describes other services: name them, as in {advice}"
-        )
+    advice = f"splitbrain verify RUN '{{name: {Path(name).name}, OPTION: VALUE}}'"
+    if (files := compose_files(plan)) and files == compose_files(build):
+        if _settings(plan) == _settings(build):
+            return ""
+        if inputs and not changed_files(inputs, files) and not _is_rebuilt(plan, build):
+            raise UsageError(f"{earlier}, and the unchanged {name} describes other services: name them, as in {advice}")
     return f"{earlier}; if it had any, name them: {advice}"
 
 

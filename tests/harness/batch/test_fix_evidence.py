@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from functools import cache
+from math import comb
 
 import pytest
 import yaml
@@ -32,6 +33,29 @@ def test_a_change_that_is_just_not_good_enough_is_rarely_called_fixed(old, budge
     wrong = sum(is_called_fixed(draw, old, old / RARER, confidence, budget) for _ in range(trials))
     assert wrong / trials <= 1 - confidence
     assert any(is_called_fixed(draw, old, 0, confidence, budget) for _ in range(100)), "a real fix is recognized"
+
+
+def exact_error(confidence: float, old: float, budget: int) -> float:
+    """Returns the probability of calling a build fixed that fails `RARER` times less often."""
+    enough = FAILURES_ENOUGH
+    ends = [(enough, runs, comb(runs - 1, enough - 1)) for runs in range(enough, budget + 1)]
+    ends += [(failed, budget, comb(budget, failed)) for failed in range(1, min(enough - 1, budget) + 1)]
+    return sum(
+        ways * old**failed * (1 - old) ** (runs - failed) * (1 - old / RARER) ** needed(failed, runs, confidence)
+        for failed, runs, ways in ends
+    )
+
+
+@pytest.mark.parametrize("confidence", [0.5, 0.95, 0.999])
+def test_the_error_is_at_most_the_stated_one_and_not_much_less(confidence: float) -> None:
+    rates = (0.01, 0.05, 0.1, 0.2, 0.3, 0.5, 0.7, 0.9, 1.0)
+    worst = max(exact_error(confidence, old, budget) for old in rates for budget in (1, 2, 5, 12, 50, 300))
+    assert 0.9 <= worst / (1 - confidence) <= 1
+
+
+def test_each_doubtful_run_needs_more_passes() -> None:
+    assert [runs_needed(12, runs, 0.95) for runs in (12, 24, 120)] == [11, 25, 134]
+    assert [runs_needed(12, 12, 0.95, doubtful) for doubtful in range(3)] == [11, 18, 24]
 
 
 def test_the_lower_bound_is_that_of_clopper_and_pearson() -> None:

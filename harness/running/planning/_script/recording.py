@@ -93,7 +93,7 @@ def _targets(group: Any, hit: list[str], system: System) -> dict[str, Any]:
     others = [node for role in roles for node in system.roles.get(role, ()) if node not in hit]
     if group not in (PRIMARIES, FOLLOWERS) or not others:
         return {"targets": hit}
-    within = {ROLES: roles} if len(system.roles) > 1 and group == FOLLOWERS else {}
+    within = {ROLES: roles} if len(system.roles) > 1 else {}
     return {"targets": group, PRIMARIES: hit if group == PRIMARIES else others} | within
 
 

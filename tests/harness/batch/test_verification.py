@@ -1,0 +1,210 @@
+"""What `verify` and a regression test accept as evidence of a fix."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator
+from itertools import cycle
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.batch import _objections as objections
+from splitbrain.harness.batch.attempts import Attempt, try_plan
+from splitbrain.harness.batch.gate import claims_file
+from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.batch.known_failure import KnownFailure
+from splitbrain.harness.batch.verify import _new_build as new_build
+from splitbrain.harness.batch.verify import failure_rate
+from splitbrain.harness.batch.verify.verification import Verification
+from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.errors import PlanError
+from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running.planning import command_line, plan_file
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from splitbrain.harness.running.run_directory import RunFolder
+
+FAILURE = KnownFailure("linearizable", "linearizable")
+SCRIPT = [{"at": "500ms", "lasts": "1s", "partition": {"targets": ["n1"]}}]
+PLAN = Plan.build({"target": "raft", "script": SCRIPT, "time": 2, "seed": 1, "expect": ["linearizable"]})
+
+RESULTS: dict[str, dict[str, Any]] = {
+    "pass": {"verdict": Verdict.PASS},
+    "fail": {"verdict": Verdict.FAIL, "failed": True},
+    "undecided": {"verdict": Verdict.INCONCLUSIVE, "why": "too few reads"},
+    "hang": {"verdict": Verdict.INCONCLUSIVE, "why": "it hung", "is_outage": True},
+    "crash": {"verdict": Verdict.FAIL, "why": "no-crash: n1 exited", "violated": "no-crash"},
+}
+
+
+class Pool:
+    """Gives each variation the next of some results, in a cycle. A run costs one CPU second."""
+
+    def __init__(self, results: str) -> None:
+        self._results = cycle(results.split())
+        self.cpu_s = 0.0
+
+    def of(self, plans: Iterable[Plan]) -> Iterator[Attempt]:
+        for plan in plans:
+            self.cpu_s += 1
+            yield Attempt(plan, **RESULTS[next(self._results)])
+
+
+def verified(tmp_path: Path, results: str, cpu_budget_s: float = 500, **rate: int) -> Verification:
+    folder = RunFolder.create(tmp_path, "raft", 1)
+    plan_file.write(folder, PLAN)
+    stored = failure_rate.FailureRate.of(FAILURE, PLAN).model_copy(update={"tried": 12, "failed": 12, **rate})
+    (folder.path / failure_rate.FILE).write_text(stored.model_dump_json())
+    verification = Verification(folder, FAILURE, PLAN, 0.95)
+    verification.run(Pool(results), 3600, cpu_budget_s)  # type: ignore[arg-type]
+    return verification
+
+
+@pytest.mark.parametrize(
+    ("results", "conclusion", "exit_code"),
+    [
+        ("pass", "fixed", 0),
+        ("pass pass fail", "still failing", 1),
+        ("pass pass pass crash", "failing in another way", 1),
+        ("pass pass pass hang", "not enough evidence", 3),
+        ("pass pass undecided", "not enough evidence", 3),
+        ("undecided", "not enough evidence", 3),
+        ("undecided" + " pass" * 30, "fixed", 0),
+    ],
+)
+def test_passes_do_not_make_up_for_another_symptom(
+    tmp_path: Path, results: str, conclusion: str, exit_code: int
+) -> None:
+    found = verified(tmp_path, results).to_json()
+    assert (found["conclusion"], found["exit_code"]) == (conclusion, exit_code)
+
+
+def test_runs_that_are_undecided_as_often_as_before_need_no_more_passes(tmp_path: Path) -> None:
+    verification = verified(tmp_path, "pass pass undecided", tried=18)
+    assert (verification.conclusion, verification.passed) == ("fixed", 11)
+
+
+def test_the_cpu_budget_ends_a_verification(tmp_path: Path) -> None:
+    verification = verified(tmp_path, "pass", cpu_budget_s=5)
+    assert (verification.conclusion, verification.tried) == ("not enough evidence", 5)
+
+
+def test_a_rate_of_an_earlier_simulator_is_measured_again(tmp_path: Path) -> None:
+    failing = verified(tmp_path / "failing", "fail", revision=3)
+    assert list(failing.lines()) == [
+        "this build: 12 of 12 variations failed",
+        "the rate is stored; change the system, and run this command again",
+    ]
+    assert json.loads((failing.folder.path / failure_rate.FILE).read_text())["revision"] > 3
+    unreachable = verified(tmp_path / "unreachable", "pass", revision=3)
+    assert unreachable.conclusion == "not enough evidence" and "must be measured again" in unreachable.obstacle
+
+
+def test_a_run_that_violates_another_claim_is_no_pass(tmp_path: Path) -> None:
+    fields = {"target": "multi-leader", "workload": {"name": "register", "rate": 50, "keys": 1}, "settle": 2}
+    plan = Plan.build(fields | {"script": SCRIPT, "time": 3, "seed": 1, "expect": ["converges"]})
+    failure = KnownFailure("converges", "converges")
+    assert try_plan(plan, failure, others=[]).passed
+    other = try_plan(plan, failure, others=["linearizable"])
+    assert (other.passed, other.failed, other.violated) == (False, False, "linearizable")
+    regression = plan.model_copy(update={"expect": ["linearizable"]})
+    judged, _ = run_and_judge(regression, ["converges"], tmp_path, Keep.NONE, subjects=[""]).judged
+    assert judged.verdict is Verdict.FAIL and judged.sightings[0].message.startswith("linearizable was violated")
+
+
+KILLED = {"type": "killed", "text": "timeout"}
+
+
+@pytest.mark.parametrize(
+    ("executions", "fault_lasts_s", "why", "is_outage"),
+    [
+        ([(0, 3, "ok", None)], 1, "", False),
+        ([], 1, "did not run", False),
+        ([(0, 3, "info", {"type": "exit", "status": 3})], 1, "did not exit with 0", False),
+        ([(0, 0.5, "ok", None)], 1, "after the first fault", False),
+        ([(0, 0.5, "ok", None), (3, 9, "info", KILLED), (9, 9.5, "ok", None)], 1, "hung", True),
+        ([(1, 6, "info", KILLED), (8, 8.5, "ok", None)], 6, "", False),
+        ([(3, 6, "ok", None), (6, 8, "info", KILLED)], 1, "", False),
+    ],
+)
+def test_the_command_that_failed_must_be_seen_to_succeed(
+    tmp_path: Path, executions: list[Any], fault_lasts_s: float, why: str, is_outage: bool
+) -> None:
+    applied = {"fault": "partition-1", "draw": {}, "nodes": {"store": {"status": "applied", "measured": {"cut": 1}}}}
+    events = [
+        (time_s, {"process": -2, "type": type, "f": f, "value": applied})
+        for time_s, f in ((1, "start-partition"), (1 + fault_lasts_s, "stop-partition"))
+        for type in ("invoke", "info")
+    ]
+    for process, (start_s, end_s, type, error) in enumerate(executions):
+        command = {"process": process, "f": "command", "key": "check", "node": "tests"}
+        events += [(start_s, command | {"type": "invoke"}), (end_s, command | {"type": type, "error": error})]
+    lines = (
+        json.dumps(event | {"time": round(at_s * 1e9)}) for at_s, event in sorted(events, key=lambda pair: pair[0])
+    )
+    (tmp_path / "history.jsonl").write_text("\n".join(lines) + "\n")
+    passed = ClaimVerdict("exit-codes", "exit-codes", Verdict.PASS, "", {})
+    claim = Claim.of("exit-codes", "exit-codes", workload="commands", nemeses=["partition"])
+    found = objections.amended(passed, claim, "check", History.read(tmp_path / "history.jsonl"), [])
+    assert why in found.why and (found.verdict is Verdict.PASS) == (not why)
+    assert found.coverage.get("outage", False) == is_outage
+
+
+def roles_file(folder: Path, *roles: str) -> Path:
+    client = {"command": ["cat"], "workloads": ["register"]}
+    described = {
+        "roles": {role: {"command": "sleep 1"} for role in roles},
+        "client": client,
+        "claims": ["linearizable"],
+    }
+    (folder / "kv.yaml").write_text(json.dumps(described))
+    return folder / "kv.yaml"
+
+
+def test_a_target_file_keeps_its_options_but_no_password(tmp_path: Path) -> None:
+    file = roles_file(tmp_path, "db")
+    environment = {"MODE": "${MODE}", "SIZE": "1", "DB_PASSWORD": "hunter-two"}
+    (tmp_path / "plan.yaml").write_text(json.dumps({"target": {"name": "kv.yaml", "environment": environment}}))
+    plan = Plan.build({}, tmp_path / "plan.yaml")
+    plan = plan.model_copy(update={"target": PluginSpec(name="kv", options=plan.target.options | {"variant": "small"})})
+    assert "hunter-two" not in plan.to_yaml()
+    assert new_build.target_to_test(plan, f"{file}:environment={{SIZE: 2}}", is_portable=True) == {
+        "name": str(file),
+        "environment": {"MODE": "${MODE}", "SIZE": "2", "DB_PASSWORD": "${DB_PASSWORD}"},
+        "variant": "small",
+    }
+
+
+def test_an_older_regression_plan_runs_with_more_nodes_but_cannot_pass(tmp_path: Path) -> None:
+    (tmp_path / "old.yaml").write_text("nodes: 2\nnemeses: [kill]\nfault_times: {kill-1: {at: 1s, lasts: 1s}}\nseed: 1")
+    (tmp_path / "claims.yaml").write_text("claims: [{id: a, target: kv.yaml, plan: old.yaml, expect: linearizable}]")
+    roles_file(tmp_path, "db", "web")
+    assert claims_file.load(tmp_path / "claims.yaml")[0].obstacle == ""
+    roles_file(tmp_path, "db", "web", "cache")
+    [case] = claims_file.load(tmp_path / "claims.yaml")
+    assert case.plan.nodes == 3 and "has changed from 2 to 3" in case.obstacle
+
+
+def test_a_claim_accepts_every_field_of_a_plan(tmp_path: Path) -> None:
+    assert set(Plan.model_fields) <= set(claims_file.Entry.model_fields)
+    file = tmp_path / "claims.yaml"
+    text = "defaults: {recovery: 9s}\nclaims:\n- id: a\n  target: raft\n  expect: linearizable\n  script:\n"
+    file.write_text(text + "  - {at: 1s, lasts: 1s, kill: {targets: [n1]}}\n")
+    [case] = claims_file.load(file)
+    assert (case.plan.recovery, case.plan.families) == (9, ["kill"])
+    file.write_text(file.read_text() + "  - {at: 3s, lasts: 1s, kill: {targets: [n9]}}\n")
+    with pytest.raises(PlanError, match=r"claims.yaml:8: script: kill at 3s: there is no node 'n9'"):
+        claims_file.load(file)
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [{"reuse_disks": True}, {"first_node": 0}, {"budget": {"check": 5}}, {"script": SCRIPT}, {"load_seed": 0}],
+)
+def test_the_printed_command_drops_no_setting(setting: dict[str, Any]) -> None:
+    usual = {"target": "raft", "seed": 1, "watchdog": True}
+    assert command_line.command(Plan.build(usual)) == "splitbrain run raft --time 60s --watchdog --seed 1"
+    assert "--plan plan.yaml" in command_line.command(Plan.build(usual | setting))
