@@ -29,6 +29,7 @@ from splitbrain.harness.contracts.target import optional
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.judging._pass_rule import outcomes
 from splitbrain.harness.judging.answers import Answers, client_answers
+from splitbrain.harness.judging.coverage import coverage
 from splitbrain.harness.running.execution._probes.needs import Needs
 from splitbrain.harness.running.execution._probes.probing import Probing
 from splitbrain.harness.running.execution._probes.resuming import Deferred, Load, Remembering, UntilServed
@@ -46,6 +47,12 @@ _SUSPECTS_MAX = 3
 
 _OVERDUE_S = 1.0
 """The time for which the load goes on after a bound, so that an operation is seen to fail after it."""
+
+_SECOND_CHANCE_S = 10.0
+"""The longest time for which the load goes on for a rare kind of operation that has not succeeded yet."""
+
+_SHORT_LOAD = 5000
+"""Without faults, only a load of fewer operations may miss a kind by bad luck. Longer ones are not slowed down."""
 
 _OVERTIME_S = 120.0
 """The time that the probes get beyond the bound, for their pauses and for a workload with a low rate."""
@@ -75,7 +82,8 @@ class Probes:
         self._spawn = spawn
         self._clients = clients
         self._load = Load()
-        is_wanted = self._bound_s or experiment.nemeses
+        operations = getattr(experiment.workload, "rate", 0) * experiment.plan.time
+        is_wanted = self._bound_s or experiment.nemeses or operations < _SHORT_LOAD
         self._is_active = bool(is_wanted) and experiment.plan.workload.name != COMMANDS
         self._running: asyncio.Task[None] | None = None
 
@@ -84,20 +92,29 @@ class Probes:
         return Remembering(self._load, operations) if self._is_active else operations
 
     def after_heal(self) -> list[Generator]:
-        """Returns the phase that continues the load for a claim whose bound passes before the probes can begin."""
+        """Returns the phases that continue the load, as ordinary operations, for evidence that probes cannot give.
+
+        That is the first success of a rare kind of operation, and a success within a bound that passes before the
+        probes can begin.
+        """
         plan = self._experiment.plan
         probes_begin_s = max(plan.settle, plan.recovery) + PROBE_TIMEOUT_S
         early = [within_s for within_s in _claimed_bounds_s(self._experiment) if within_s < probes_begin_s]
-        if not self._is_active or not early:
-            return []
-        return [time_limit(max(early) + _OVERDUE_S, generators.clients(Deferred(self._until_served)))]
+        in_time = [self._until_served(self._not_served_since_heal, max(early) + _OVERDUE_S)] if early else []
+        return [*in_time, self._until_served(_unlucky, _SECOND_CHANCE_S)] if self._is_active else []
 
-    def _until_served(self, ctx: Context) -> Liftable:
-        history = self._history()
+    def _until_served(self, kinds_of: Callable[[History], Collection[str]], limit_s: float) -> Generator:
+        def continued(ctx: Context) -> Liftable:
+            if not (kinds := frozenset(kinds_of(self._history()))):
+                return None
+            return UntilServed(kinds, Remembering(self._load, self._load.resumed(ctx)))
+
+        return time_limit(limit_s, generators.clients(Deferred(continued)))
+
+    def _not_served_since_heal(self, history: History) -> list[str]:
         healed_ns = max((fault.healed_at_ns or 0 for fault in spans(history)), default=self._journal.now())
         latest = outcomes.of_operations(history, client_answers(history))
-        kinds = frozenset(f for f, last in latest.items() if 0 <= last.served_ns < healed_ns)
-        return UntilServed(kinds, Remembering(self._load, self._load.resumed(ctx)))
+        return [f for f, last in latest.items() if 0 <= last.served_ns < healed_ns]
 
     def final(self, thread: str) -> list[Generator]:
         """Returns the phases that run the probes. `thread` is the harness's thread."""
@@ -147,6 +164,17 @@ class Probes:
             processes=range(first, first + plan.concurrency),
             on_event=needs.take,
         )
+
+
+def _unlucky(history: History) -> list[str]:
+    """Returns the kinds of operation that failed each of their few tries.
+
+    If no update succeeded at all, the faults met no data, and a later success would prove nothing about them.
+    """
+    answers = client_answers(history)
+    tested = coverage(answers, (), ())
+    has_updates = any(f != "read" and f not in tested.vain for f in answers.fs)
+    return [f for f in tested.vain if has_updates and tested.may_be_bad_luck(f)]
 
 
 def _suspects(answers: Answers, blocking: Collection[str]) -> dict[tuple[str, str], list[str]]:
