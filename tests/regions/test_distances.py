@@ -113,6 +113,17 @@ def test_real_nodes_keep_their_distance_through_a_packet_fault(name: Any) -> Non
     cluster.run(main)
 
 
+@pytest.mark.parametrize(
+    "cluster", [pytest.param("local", marks=pytest.mark.system), pytest.param("sim", marks=needs_supervisor)]
+)
+def test_a_message_between_maelstrom_programs_takes_half_the_round_trip(tmp_path: Path, cluster: str) -> None:
+    forwarder = {"name": "maelstrom", "bin": str(Path(__file__).parents[1] / "targets/maelstrom_nodes/forwarder.py")}
+    regions = {"east": {"nodes": ["n1"], "round_trip": {"west": "200ms"}}, "west": {"nodes": ["n2"]}}
+    workload = {"name": "echo", "rate": 10}
+    outcome = run(forwarder, tmp_path, cluster=cluster, regions=regions, workload=workload, time="2s", settle="0s")
+    assert min(request.latency_ms for request in requests(outcome.history) if request.is_ok) >= 99
+
+
 @pytest.mark.parametrize("family", ["partition", "kill"])
 def test_a_region_that_is_cut_off_or_lost_serves_nothing_while_the_others_do(tmp_path: Path, family: str) -> None:
     script = [{"at": "1s", "lasts": "5s", family: {"targets": ["hyderabad"]}}]
@@ -149,5 +160,6 @@ def test_etcd_has_the_same_latencies_in_the_simulator_and_in_processes(tmp_path:
         return [round(median_ms(found, node, f), 1) for node in nodes for f in ("read", "write")]
 
     simulated, real = latencies_ms({"name": "sim", "stall_reads": 0}), latencies_ms("process")
-    assert simulated == pytest.approx([100, 100, 200, 200, 200, 200], rel=0.1)
+    writes = simulated[1::2]  # a read may also wait for the round of an earlier read
+    assert writes == pytest.approx([100, 200, 200], rel=0.1)
     assert simulated == pytest.approx(real, rel=0.2)

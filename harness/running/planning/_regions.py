@@ -103,7 +103,7 @@ def node_count(raw: Any) -> int | None:
     """Returns the number of nodes in unvalidated regions, if all have numbered names such as n1."""
     if not isinstance(raw, Mapping):
         return None
-    names = []
+    names: list[Any] = []
     for region in raw.values():
         nodes = region.get("nodes") if isinstance(region, Mapping) else getattr(region, "nodes", None)
         names += nodes if isinstance(nodes, list) else [nodes]
