@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pages
 import pytest
-
-from tests.docs import pages, shell
+import shell
 
 PAGE = pages.read(Path(__file__).parents[2] / "docs" / "regions.md")
 
