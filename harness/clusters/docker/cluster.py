@@ -22,7 +22,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
-from splitbrain.harness.clusters.docker import engine, mounts, names, remove, wiring
+from splitbrain.harness.clusters.docker import _refilling, engine, mounts, names, remove, wiring
 from splitbrain.harness.clusters.docker import image as node_image
 from splitbrain.harness.clusters.docker.launch import DATA
 from splitbrain.harness.clusters.docker.node import DockerNode, Placement
@@ -45,6 +45,7 @@ from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Netw
 from splitbrain.harness.contracts.errors import ClusterError, HarnessError, Unsupported, UsageError
 from splitbrain.harness.contracts.service import NodeService, Service, has_system, system_of
 from splitbrain.harness.contracts.system import Place, System
+from splitbrain.harness.contracts.volumes import Volumes
 
 if TYPE_CHECKING:
     from docker import APIClient
@@ -183,6 +184,10 @@ class DockerCluster(AgentCluster):
 
     async def end_client(self, name: str) -> None:
         self._clients.end(name)
+
+    async def fill_volumes(self, node: str, volumes: Volumes) -> None:
+        """See `harness.contracts._containers.FillsVolumes`."""
+        await to_its_end(partial(_refilling.refill, self._record, self._members[node].settings, volumes))
 
     async def collect_logs(self, directory: Path) -> None:
         saving = [partial(_save_logs, node, directory / node.name) for node in self._members.values()]

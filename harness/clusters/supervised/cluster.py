@@ -40,6 +40,8 @@ from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.options import choices, flag, integer, number
 from splitbrain.harness.contracts.service import CommandService, Daemon, LineService, NodeService, has_system, system_of
 from splitbrain.harness.contracts.system import Command, Exit, Finished, Place
+from splitbrain.harness.contracts.volumes import Volumes
+from splitbrain.harness.images import _refilling, node_roots
 from splitbrain.harness.node.connection import TcpConnection
 
 if TYPE_CHECKING:
@@ -225,6 +227,14 @@ class ProgramsCluster(Cluster):
     async def execute(self, node: str, command: Command) -> Finished:
         """See `harness.contracts.cluster.RunsCommands`."""
         return await self._commands.execute(node, command)
+
+    async def fill_volumes(self, node: str, volumes: Volumes) -> None:
+        """See `harness.contracts._containers.FillsVolumes`."""
+        images = self._home / "images"
+        places = node_roots.disk_of(images, node)
+        _refilling.refill(images, node, places, volumes)
+        for at in volumes:
+            self._control.ask("replaced", path=str(places[at]))
 
     def reseed(self, seed: int) -> None:
         """See `harness.contracts.cluster.Reseeds`."""

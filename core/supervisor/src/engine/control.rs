@@ -60,6 +60,10 @@ impl Engine {
                 self.reseed(command["seed"].as_u64().ok_or("seed: expected an integer")?);
                 Ok(json!({}))
             }
+            "replaced" => {
+                self.files.forget_tree(command["path"].as_str().ok_or("path: expected a string")?.as_ref());
+                Ok(json!({}))
+            }
             "lines" => self.lines(),
             "stop" => {
                 self.ending = Some(Ending::Stop);

@@ -1,10 +1,12 @@
 //! The attributes of files that would differ between hosts or runs: inode numbers, link counts and times.
 use super::owners::Ownership;
+use super::Files;
 use crate::engine::disk::handles::{file_system_of, id_of};
 use crate::engine::disk::FileId;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{File, Metadata};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::path::Path;
 
 const FIRST_NUMBER: u64 = 1_000_000;
 /// The maximum number of nameless files (deleted files, pipes and sockets) whose attributes are kept. The attributes
@@ -59,6 +61,21 @@ pub struct Inodes {
     serial: u64,
     /// Maps a device number to `true` if the device holds `/proc` or `/sys`.
     is_synthetic: BTreeMap<u64, bool>,
+}
+
+impl Files {
+    /// Makes a directory and all files below it look as if they had existed before the run. The harness changes files
+    /// unobserved, and the host may give a new file the inode number of a deleted one.
+    pub(crate) fn forget_tree(&mut self, top: &Path) {
+        let mut waiting = vec![top.to_path_buf()];
+        while let Some(path) = waiting.pop() {
+            let Ok(data) = path.symlink_metadata() else { continue };
+            self.inodes.known.remove(&id_of(&data));
+            if data.is_dir() {
+                waiting.extend(path.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()));
+            }
+        }
+    }
 }
 
 impl Inodes {
