@@ -80,7 +80,9 @@ def test_a_migration_may_fail_only_during_another_fault(tmp_path: Path, script: 
         "migrate": {"command": "true", "one_shot": True, "upgrade": {"command": ["bash", "-c", script]}},
         "tests": {"idle": True},
     }
-    (tmp_path / "db.yaml").write_text(json.dumps({"roles": roles, "test": [{"command": "sleep 0.1", "node": "tests"}]}))
+    request = r"(exec 3<>/dev/tcp/db1/80 && printf 'GET /kv/0 HTTP/1.0\r\n\r\n' >&3 && read -r <&3); true"
+    test = [{"command": ["bash", "-c", request], "node": "tests"}]
+    (tmp_path / "db.yaml").write_text(json.dumps({"roles": roles, "test": test}))
     nemeses = [{"name": "kill", "roles": "db"}, {"name": "upgrade", "patience": 8}]
     times = {"kill-1": {"at": 0.5, "lasts": 1}, "upgrade-1": {"at": 1, "lasts": 0.1}}
     outcome = splitbrain.run(str(tmp_path / "db.yaml"), runs=tmp_path, nemeses=nemeses, fault_times=times, **PLAN)
