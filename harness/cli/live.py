@@ -131,7 +131,7 @@ def replay_for_messages(outcome: Outcome) -> None:
             with _Replaying(outcome.experiment.plan):
                 explain(outcome)
     except KeyboardInterrupt:
-        echo("splitbrain: the replay was interrupted; `splitbrain replay` gives a report with the messages", err=True)
+        echo("splitbrain: the replay was interrupted; `splitbrain report --exchanges RUN` repeats it", err=True)
 
 
 class _Replaying(Ticker):
