@@ -17,13 +17,13 @@ from splitbrain.harness.batch.gate.answer import broken_seeds
 from splitbrain.harness.batch.gate.baseline import Accepted
 from splitbrain.harness.batch.gate.claims_file import Case
 from splitbrain.harness.cli import gate_table
+from splitbrain.harness.cli._batch_options import limit_s
 from splitbrain.harness.cli.gate_progress import GateProgress
 from splitbrain.harness.cli.output import echo, saving, settled
 from splitbrain.harness.cli.plan_from_options import quotas_from
 from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import PlanError, Unsupported, UsageError
 from splitbrain.harness.contracts.suggestions import no_such
-from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning import documents
 from splitbrain.harness.running.planning.experiment import admit, resolve
 
@@ -36,7 +36,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
         raise UsageError("--update-baseline needs --baseline FILE to name the file to update")
     if given["strict_baseline"] and given["baseline"] is None:
         echo("splitbrain: --strict-baseline has no effect without --baseline FILE", err=True)
-    budget_s = float("inf") if budget is None else duration_s(budget)
+    budget_s = limit_s(budget)
     quotas = quotas_from(given)
     in_file = claims_file.load(path)
     cases = [replace(case, plan=case.plan.with_quotas(quotas)) for case in _admitted(in_file, given["only"])]
@@ -52,6 +52,7 @@ def run_gate(path: Path, budget: str | None, jobs: int | None, as_json: bool, **
         accepted=accepted,
         remembered=_remembered(memory),
         pool=pool,
+        cpu_budget_s=limit_s(given.get("cpu_budget")),
     )
     began = time.monotonic()
     with GateProgress(budget_s) as progress:

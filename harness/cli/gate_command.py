@@ -7,17 +7,13 @@ from typing import Any
 
 import click
 
+from splitbrain.harness.cli._batch_options import batch_options
 from splitbrain.harness.cli.options import json_option, quota_option, ray_option, runs_option
 
 
 @click.command("gate")
 @click.argument("claims_file", type=click.Path(path_type=Path), metavar="CLAIMS.yaml")
-@click.option(
-    "--budget", metavar="DURATION", help="Start no more runs after this time, such as 10m.  [default: no limit]"
-)
-@click.option(
-    "--jobs", type=click.IntRange(1), default=None, help="Number of parallel runs.  [default: number of cores]"
-)
+@batch_options()
 @ray_option
 @quota_option
 @click.option("--only", multiple=True, metavar="ID", help="Check only the claim with this id. Repeatable.")
