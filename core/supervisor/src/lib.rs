@@ -79,6 +79,7 @@
 //! | `{"do": "pause", "node": "n1"}`, `resume` | Suspends or resumes the node's threads. |
 //! | `{"do": "cut", "fault": "f1", "links": [["n1", "n2"]], "reject": false}` | Drops all traffic from n1 to n2. With `reject`, the sender receives an error. |
 //! | `{"do": "shape", "fault": "f2", "links": [["n1", "n2"]], "delay_ms": 9, "jitter_ms": 3, "loss": 0.1, "duplicate": 0.1, "reorder": 0.1, "rate_kbit": 100}` | Degrades the links. Every numeric parameter is optional. |
+//! | `{"do": "distance", "links": [["n1", "n2"]], "delay_ms": 60}` | Sets the mean latency of the links for the rest of the run. Faults add to it. |
 //! | `{"do": "mend", "fault": "f1"}` | Removes a network fault. Returns `{"links": [["n1", "n2", 12]]}`, the number of affected messages per link. |
 //! | `{"do": "dependencies", "recent_ms": 5000, "idle": true}` | Returns the pairs of a caller and a callee whose TCP connections have recently carried data or, with `idle`, are open. |
 //! | `{"do": "disrupt", "fault": "f5", "links": [["api", "db"]], "kind": "delay", "delay_ms": 500}`, `restore` | Injects or removes a fault on the connections from each caller to its callee: `delay`, `stall`, `reset`, `vanish`, `vanish-caller`, `dns` or `dns-timeout`. Returns `[["api", "db", 12]]`, the number of affected packets, connections or lookups so far. |
