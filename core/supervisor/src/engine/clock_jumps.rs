@@ -31,11 +31,17 @@ impl Engine {
         let descriptors = processes.iter().flat_map(|process| self.processes[*process].descriptors.values());
         for object in descriptors.map(|descriptor| descriptor.object).collect::<BTreeSet<_>>() {
             let Kind::Timer(timer) = &mut self.world.object(object).kind else { continue };
+            let is_cancelled = timer.is_cancelled_by_step && ahead != 0;
+            timer.is_cancelled |= is_cancelled;
             if timer.is_wall_clock && timer.is_absolute && timer.next > now {
                 (timer.next, timer.generation) = (moved(timer.next), timer.generation + 1);
                 let (next, generation) = (timer.next, timer.generation);
                 self.world.events.add(next, Event::Timer { object, generation });
             }
+            if is_cancelled {
+                self.world.notify(object);
+            }
         }
+        self.wake();
     }
 }

@@ -143,6 +143,38 @@ for is_absolute, ahead_s in (1, 4), (1, -60), (1, 60), (0, 4):
 }
 
 #[test]
+fn a_step_of_the_wall_clock_cancels_the_timers_that_ask_for_it() {
+    let script = r#"
+import ctypes, errno, select
+c = ctypes.CDLL(None, use_errno=True)
+ABSOLUTE, CANCEL_ON_SET = 1, 2
+def arm(number, flags, clock=time.CLOCK_REALTIME):
+    due = 10 + (round(time.clock_gettime(clock)) if flags & ABSOLUTE else 0)
+    failed = c.timerfd_settime(number, flags, (ctypes.c_long * 4)(0, 0, due, 0), None)
+    return errno.errorcode[ctypes.get_errno()] if failed else "set"
+def step(ahead_s):
+    offset_ms = do("clock", node=socket.gethostname())["offset_ms"]
+    do("clock", node=socket.gethostname(), offset_ms=offset_ms + 1000 * ahead_s)
+def read(number):
+    began = time.monotonic()
+    try: result = len(os.read(number, 8))
+    except OSError as error: result = errno.errorcode[error.errno]
+    return result, round(time.monotonic() - began)
+for clock, flags in (time.CLOCK_REALTIME, 3), (time.CLOCK_REALTIME, CANCEL_ON_SET), (time.CLOCK_MONOTONIC, 3):
+    number = c.timerfd_create(clock, 0); arm(number, flags, clock)
+    threading.Timer(1, step, [-5]).start()
+    print(read(number))
+number = c.timerfd_create(time.CLOCK_REALTIME, 0); arm(number, 3)
+step(0); print(select.select([number], [], [], 0)[0] == [])
+step(2); print(select.select([number], [], [], 0)[0] == [number], read(number), read(number))
+step(2); print(arm(number, 3), read(number))
+"#;
+    let Some((_, text)) = harness("cancel-on-set", script) else { return };
+    let expected = "('ECANCELED', 1)\n(8, 10)\n(8, 10)\nTrue\nTrue ('ECANCELED', 0) (8, 8)\nECANCELED (8, 10)\n";
+    assert_eq!(text, expected);
+}
+
+#[test]
 fn disks() {
     if !is_possible() {
         return;

@@ -63,6 +63,10 @@ pub struct Timer {
     pub is_wall_clock: bool,
     /// Whether the timer was set to an absolute time rather than a duration.
     pub is_absolute: bool,
+    /// Whether a step of the wall clock cancels the timer (`TFD_TIMER_CANCEL_ON_SET`).
+    pub is_cancelled_by_step: bool,
+    /// Whether such a step has happened, and no call has reported it yet.
+    pub is_cancelled: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -115,7 +119,7 @@ impl World {
             Kind::PipeEnd(_) => with_synonyms(self.pipe_readiness(object)),
             Kind::Epoll(poll) => when(poll.ready().any(|(key, events)| self.readiness(key.1) & events != 0), IN),
             Kind::Counter { value, .. } => when(*value < COUNTER_MAX, OUT) | when(*value > 0, IN),
-            Kind::Timer(timer) => when(timer.next != 0 && timer.next <= self.clock.now(), IN),
+            Kind::Timer(timer) => when(timer.is_cancelled || (timer.next != 0 && timer.next <= self.clock.now()), IN),
             Kind::Signals { process, mask } => {
                 let status = Status::of(*process);
                 let pending = status.signals("SigPnd:") | status.signals("ShdPnd:");

@@ -72,10 +72,18 @@ impl Engine {
             _ if before.is_wall_clock => self.on_monotonic_clock(c, first),
             _ => first,
         };
-        let timer = Timer { next, interval, generation: before.generation + 1, is_absolute, ..before };
+        let is_cancelled_by_step =
+            is_absolute && before.is_wall_clock && c.args[1] as i32 & TFD_TIMER_CANCEL_ON_SET != 0;
+        let generation = before.generation + 1;
+        let timer =
+            Timer { next, interval, generation, is_absolute, is_cancelled_by_step, is_cancelled: false, ..before };
         self.world.object(object).kind = Kind::Timer(timer);
         if next > 0 {
             self.world.events.add(next, Event::Timer { object, generation: timer.generation });
+        }
+        // As on Linux, the timer is set even if the call reports a step that no read has reported.
+        if before.is_cancelled && is_cancelled_by_step && next > 0 {
+            return Err(ECANCELED);
         }
         self.put_timer(c, c.args[3], before)
     }

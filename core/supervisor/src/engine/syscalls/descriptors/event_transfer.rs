@@ -51,6 +51,13 @@ impl Engine {
 
 /// Returns the number of times that `timer` has expired since the last read, and resets that count.
 fn expirations(timer: &mut Timer, now: u64) -> Result<u64, i32> {
+    if std::mem::take(&mut timer.is_cancelled) {
+        // Linux discards the expirations too, and does not restart a periodic timer that has expired.
+        if timer.next <= now {
+            timer.next = 0;
+        }
+        return Err(ECANCELED);
+    }
     if timer.next == 0 || timer.next > now {
         return Err(EAGAIN);
     }
