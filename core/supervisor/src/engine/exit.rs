@@ -121,6 +121,9 @@ impl Engine {
         for tid in self.threads_of(process) {
             self.forget_thread(tid);
         }
+        if self.is_pid_one(process) {
+            self.world.nodes[self.processes[process].node].has_stopped = true;
+        }
         let dead = &mut self.processes[process];
         dead.files.clear();
         let hints = std::mem::take(&mut dead.hints);

@@ -44,6 +44,9 @@ impl Engine {
     /// Queues a program for launch. The program starts when the zygote is next scheduled.
     pub(super) fn launch(&mut self, program: Program) {
         self.world.nodes[program.node].is_off = false;
+        if !program.name.starts_with(COMMAND) {
+            self.world.nodes[program.node].has_stopped = false;
+        }
         if program.is_maelstrom {
             self.world.add_maelstrom_stdio(program.node);
         }

@@ -1,7 +1,7 @@
 //! Name resolution: the hosts file of each node, and a DNS server for the names of the nodes.
 //!
 //! As in Docker, a container finds the other nodes only through the server, at 127.0.0.11. Any other node also finds
-//! them in its hosts file. Lookups of unknown names fail immediately.
+//! them in its hosts file. Lookups of unknown names, and of containers that have stopped, fail immediately.
 use super::address::{Address, LOOPBACK};
 use super::dependencies::Lookup;
 use super::World;
@@ -131,7 +131,9 @@ impl World {
     fn respond(&mut self, node: usize, query: &[u8], size_max: usize) -> Option<Vec<u8>> {
         let question = Question::read(query)?;
         let mut named = self.nodes[node].names.get(&question.name).cloned().unwrap_or_default();
-        let records = match self.dependencies.look_up(node, &named) {
+        let lookup = self.dependencies.look_up(node, &named);
+        named.retain(|other| !self.is_missing_for(node, *other));
+        let records = match lookup {
             Some(Lookup::Unanswered) => return None,
             Some(Lookup::Failed) => Err(SERVER_FAILURE),
             None if named.is_empty() => self.special_records(node, &question),
@@ -152,7 +154,8 @@ impl World {
         let (kind, data) = if question.name == "localhost" {
             (ADDRESS, LOOPBACK.to_be_bytes().to_vec())
         } else {
-            let other = question.reversed_address().and_then(|ip| self.node_at(ip)).ok_or(NO_SUCH_NAME)?;
+            let other = question.reversed_address().and_then(|ip| self.node_at(ip));
+            let other = other.filter(|other| !self.is_missing_for(node, *other)).ok_or(NO_SUCH_NAME)?;
             let names = self.nodes[node].names.iter().filter(|(_, nodes)| nodes[..] == [other]).map(|(name, _)| name);
             (POINTER, encode_name(names.max_by_key(|name| name.len()).ok_or(NO_SUCH_NAME)?))
         };

@@ -4,6 +4,7 @@
 //! may share a network namespace. They then have the same address and ports, but each has its own links, so that a
 //! fault affects only the sockets of the nodes that it names.
 use super::address::{is_loopback, Address};
+use super::links::Link;
 use super::ports::Protocol;
 use super::World;
 use crate::config;
@@ -21,6 +22,8 @@ pub struct Node {
     pub paused: bool,
     /// Whether the node has lost power. A node without power sends nothing, not even a connection refusal.
     pub is_off: bool,
+    /// Whether the node is a container whose PID 1 has exited.
+    pub has_stopped: bool,
     /// The node that owns this node's network namespace, which is usually the node itself.
     pub namespace: usize,
     /// Whether the node runs an image, and therefore sees the network as a Docker container does.
@@ -90,6 +93,17 @@ impl Node {
 }
 
 impl World {
+    /// Returns whether `node` is missing from the network of the container `observer`. Docker removes the network device
+    /// and the names of a container that has stopped. The harness is refused instead, as at a published port.
+    pub(super) fn is_missing_for(&self, observer: usize, node: usize) -> bool {
+        let Node { has_stopped, namespace, .. } = self.nodes[node];
+        has_stopped && namespace == node && self.nodes[observer].is_container && self.nodes[observer].namespace != node
+    }
+    /// Returns whether the receiver of `link` is not there to take a packet.
+    pub(super) fn is_unreachable(&self, (from, to): Link) -> bool {
+        self.nodes[to].is_off || self.is_missing_for(from, to)
+    }
+
     /// Returns the node that owns the network namespace with the address `ip`.
     pub fn node_at(&self, ip: u32) -> Option<usize> {
         self.nodes.iter().find(|node| node.ip == ip).map(|node| node.namespace)

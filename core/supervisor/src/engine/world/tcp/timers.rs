@@ -107,7 +107,7 @@ impl World {
     /// Sends an empty segment to the peer's node. Returns whether an acknowledgement or a reset comes back.
     fn probe(&mut self, link: Link, socket: usize, peer: usize) -> bool {
         let back = (link.1, link.0);
-        let is_unreachable = self.nodes[link.1].is_off || self.is_silenced(socket);
+        let is_unreachable = self.is_unreachable(link) || self.is_silenced(socket);
         if is_unreachable || !self.links.carries_probe(link) || !self.links.carries_probe(back) {
             return false;
         }
