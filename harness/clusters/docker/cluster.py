@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from splitbrain.harness.clusters.docker import _refilling, engine, mounts, names, remove, wiring
 from splitbrain.harness.clusters.docker import image as node_image
+from splitbrain.harness.clusters.docker._stopped_containers import ContainerProcesses
 from splitbrain.harness.clusters.docker.launch import DATA
 from splitbrain.harness.clusters.docker.node import DockerNode, Placement
 from splitbrain.harness.clusters.docker.reaper import Warden
@@ -160,6 +161,8 @@ class DockerCluster(AgentCluster):
         with_volumes = bool(needs & OF_A_VOLUME)
         await to_its_end(partial(self._provision, service, with_volumes=with_volumes), hurry=self._stop.set)
         await self._begin()
+        if any(node.container for node in self._system.nodes):
+            self.processes = ContainerProcesses(self._faults.processes, self.network, self._system)
         if self._delays:
             await self._faults.network.set_distances(self._delays)
         if not has_system(target):
