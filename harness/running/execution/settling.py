@@ -3,6 +3,9 @@
 The final reads are rehearsed in the "settle" phase, where they are ordinary operations. The system has settled when a
 rehearsal is answered without an error, and would violate no claim if it were final. A checker whose verdict depends on
 the final reads says so with the attribute `judges_final_reads`. Without such a claim, one answer is enough.
+
+A system that has lost a write never settles. The rehearsals therefore also end once all replicas have given the same
+answers for a while, because no replica is then left that could be slow.
 """
 
 from __future__ import annotations
@@ -16,6 +19,7 @@ from splitbrain.harness.contracts.generators.protocol import Answer, Liftable, l
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import NEMESIS, PHASE, Type
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.execution._agreement import Agreement
 from splitbrain.harness.running.execution.live_checks import Recorded
 from splitbrain.harness.running.planning.experiment import Experiment, checker_factory
 
@@ -33,13 +37,15 @@ def settling(experiment: Experiment, recorded: Recorded) -> Generator:
     ]
     if not claims:
         return time_limit(left_s, clients(until_ok(experiment.workload.final())))
-    return time_limit(left_s, _Rehearsals(replace(experiment, claims=claims), recorded).repeated(_PAUSE_S))
+    rehearsals = _Rehearsals(replace(experiment, claims=claims), recorded, Agreement(experiment))
+    return time_limit(left_s, rehearsals.repeated(_PAUSE_S))
 
 
 @dataclass(frozen=True, slots=True)
 class _Rehearsals:
     experiment: Experiment
     recorded: Recorded
+    agreement: Agreement
 
     def repeated(self, pause_s: float) -> Generator:
         def rehearse() -> Liftable:
@@ -57,7 +63,10 @@ class _Rehearsals:
         history = History(self.recorded.history())
         events = zip(history.types()[first_row:], history.column("process")[first_row:], strict=True)
         if any(kind in (Type.FAIL, Type.INFO) and process >= 0 for kind, process in events):
+            self.agreement.reset()
             return False
+        if self.agreement.has_lasted(history, first_row):
+            return True
         return all(one.verdict is not Verdict.FAIL for one in self.experiment.judge(_as_final(history, first_row)))
 
 

@@ -54,7 +54,8 @@ class Ailing(Node):
             return None
         if ailment == "refuses":
             raise RpcError(11, "read-only")
-        SHARED.append(value)
+        if ailment != "drops":
+            SHARED.append(value)
         return {"type": "txn_ok", "results": [None]}
 
 
@@ -95,6 +96,12 @@ def test_a_replica_that_never_catches_up_fails_when_the_bound_has_passed(tmp_pat
     outcome = run(tmp_path, "lags", 1000)
     assert {one.type for one in claim(outcome, "kept").anomalies} == {"lost"}
     assert settling_s(outcome) == pytest.approx(60, abs=0.1)
+
+
+def test_a_write_that_every_replica_lacks_is_lost_without_waiting_for_the_bound(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "drops", 0.5)
+    assert {anomaly.type for anomaly in claim(outcome, "kept").anomalies} == {"lost"}
+    assert 10 < settling_s(outcome) < 20
 
 
 def test_a_healthy_system_is_asked_little(tmp_path: Path) -> None:
