@@ -193,6 +193,11 @@ parent package.
 
 RENAMED: dict[str, dict[str, str]] = {
     "harness.running.planning.stored_tests": {"MaelstromSet": "released:MaelstromSet"},
+    "harness.clusters.supervised.commands": {
+        "POLL_S_MIN": "released:COMMAND_POLL_S_MIN",
+        "POLL_S_MAX": "released:COMMAND_POLL_S_MAX",
+        "POLL_SHARE": "released:COMMAND_POLL_SHARE",
+    },
     "harness.batch.shrink.tries": {"failed": "released:failed_faults"},
     "targets.compose.fields": {
         "host_path": "targets.compose.normalizing:host_path",

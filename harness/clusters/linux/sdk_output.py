@@ -13,7 +13,7 @@ from __future__ import annotations
 import json
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -96,9 +96,9 @@ class Reader:
         self._positions: dict[str, _Position] = {}
         self._calls = 0
 
-    def read(self, last: bool = False) -> list[dict[str, Any]]:
+    def read(self, last: bool = False, written: Collection[str] = ()) -> list[dict[str, Any]]:
         """Returns the new SDK messages. If `last` is true, every file is read to its end, even if the file does not end
-        in a newline.
+        in a newline. `written` names files that are known to have changed.
 
         Each message has a `type`, and names its `program` if that is known. The types are:
 
@@ -111,13 +111,13 @@ class Reader:
         """
         self._calls += 1
         found: list[dict[str, Any]] = []
-        for program, name in self._files(last or self._calls % THOROUGH_EVERY == 0):
+        for program, name in self._files(last or self._calls % THOROUGH_EVERY == 0, written):
             position = self._positions.setdefault(name, _Position())
             with suppress(OSError), logs.opened(self._directory / name) as file:
                 found += ({**one, "program": program} for one in _new_messages(file, position, last))
         return found
 
-    def _files(self, everything: bool) -> list[tuple[str, str]]:
+    def _files(self, everything: bool, written: Collection[str]) -> list[tuple[str, str]]:
         """Returns (program, file name) for each file to read, in a deterministic order."""
         starts: dict[str, list[tuple[int, str]]] = {}
         with suppress(OSError):
@@ -130,7 +130,7 @@ class Reader:
             (program, name)
             for program, files in sorted(starts.items())
             for age, (_, name) in enumerate(sorted(files), 1 - len(files))
-            if everything or age > -RECENT_STARTS or name not in self._positions
+            if everything or age > -RECENT_STARTS or name not in self._positions or name in written
         ]
 
 

@@ -129,6 +129,7 @@ class ProgramsCluster(Cluster):
         self._reports: dict[str, sdk_output.Reader] = {}
         self._clients = ClientPrograms(self._home / "logs" / CLIENTS, os.environ)
         self._control = control = Control()
+        self.changes = control.subscription.changes
         self.network = Network(control, self.nodes)
         self.processes = self._make_processes(control, streams)
         self.processes.now = self.now
@@ -210,6 +211,7 @@ class ProgramsCluster(Cluster):
 
     async def create(self, target: Deployable, needs: frozenset[str] = frozenset()) -> None:
         path = _path(target)
+        self._control.subscription.open()
         self._describe_nodes(self._home, target, path)
         self._reports |= {name: sdk_output.Reader(node.sdk) for name, node in self._nodes.items()}
         self.processes.path, self.processes.view = path, View.load(self._home)
@@ -246,7 +248,14 @@ class ProgramsCluster(Cluster):
 
     async def reports(self, last: bool = False) -> Mapping[str, Sequence[Mapping[str, Any]]]:
         """See `harness.contracts.command_suite.ReadsSdkOutput`."""
-        return {node: reader.read(last) for node, reader in self._reports.items()}
+        written: dict[str, list[str]] = {}
+        for node, name in self._control.ask("sdk"):
+            written.setdefault(node, []).append(name)
+        return {
+            node: reader.read(last, written.get(node, ()))
+            for node, reader in self._reports.items()
+            if last or node in written
+        }
 
     async def connect(self, node: str) -> Connection:
         connect = partial(self.dial, node, PORT)

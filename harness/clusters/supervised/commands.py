@@ -19,17 +19,13 @@ from splitbrain.harness.contracts.system import KILLED, NOT_FOUND, Command, Fini
 PREFIX = "command:"
 """The name prefix that marks a program as a command. The supervisor ignores commands when it reports a node's state."""
 
-POLL_S_MIN, POLL_S_MAX = 0.002, 0.05
-POLL_SHARE = 0.25
-"""The delay between polls of a running command is this fraction of the time since the command started."""
-
 LAUNCH_POLLS = 1000
 """The maximum number of attempts to kill a command, one millisecond apart. A command cannot be killed until it has
 finished launching."""
 
 
 class Commands:
-    """The capability to run commands on simulated nodes. Time limits and polling use virtual time."""
+    """The capability to run commands on simulated nodes. Time limits use virtual time."""
 
     def __init__(self, control: Control, processes: Processes) -> None:
         self._control = control
@@ -56,17 +52,21 @@ class Commands:
         return replace(finished, output=text)
 
     async def _run(self, node: str, description: dict[str, Any]) -> Finished:
-        # A launch on a paused node would block all other launches.
-        while (state := self._processes.states()[node]) == PAUSED:  # noqa: ASYNC110 - the supervisor has no event
-            await asyncio.sleep(POLL_S_MAX)
-        if state == STOPPED:
-            raise NodeError(f"{node} is not running")
-        loop, kills, program = asyncio.get_running_loop(), self._processes.kills(node), description["name"]
-        began_s, status = loop.time(), None
+        with self._control.subscription.following(description["name"]) as changed:
+            # A launch on a paused node would block all other launches.
+            while (state := self._processes.states()[node]) == PAUSED:
+                await _next(changed)
+            if state == STOPPED:
+                raise NodeError(f"{node} is not running")
+            return await self._until_exit(node, description, changed)
+
+    async def _until_exit(self, node: str, description: dict[str, Any], changed: asyncio.Event) -> Finished:
+        kills, program = self._processes.kills(node), description["name"]
+        status = None
         self._control.ask("start", **description)
         try:
             while status is None:
-                await asyncio.sleep(min(POLL_S_MAX, max(POLL_S_MIN, (loop.time() - began_s) * POLL_SHARE)))
+                await _next(changed)
                 status = self._control.ask("reap", name=program)["status"]
                 if self._processes.kills(node) > kills and status in (None, KILLED):
                     return Finished(KILLED, killed=True)
@@ -82,3 +82,8 @@ class Commands:
             if self._control.ask("reap", name=program, kill=True)["status"] is not None:
                 return
             time.sleep(0.001)  # the calling task may have been cancelled, so it cannot await
+
+
+async def _next(changed: asyncio.Event) -> None:
+    await changed.wait()
+    changed.clear()

@@ -6,6 +6,7 @@ import json
 import socket
 from typing import Any
 
+from splitbrain.harness.clusters.supervised._subscription import Subscription
 from splitbrain.harness.contracts.errors import ClusterError
 
 ADDRESS = ("10.0.0.254", 1)
@@ -19,6 +20,7 @@ class Control:
         self._address = address
         self._socket: socket.socket | None = None
         self._line: Any = None
+        self.subscription = Subscription(address)
 
     def ask(self, do: str, **fields: Any) -> Any:
         """Sends the command `do` to the supervisor and returns the result. Raises `ClusterError` on failure."""
@@ -37,6 +39,7 @@ class Control:
 
     def close(self) -> None:
         """Closes the connection. The next request reopens it."""
+        self.subscription.close()
         if self._socket is not None:
             self._line.close()
             self._socket.close()

@@ -66,6 +66,7 @@ class Processes:
         """Records that a fault killed the node, so that a start in progress is not reported as a failure."""
         self._kills[node] += 1
         self._collect_exits(killed=node)
+        self._control.subscription.changes.state.fire()  # a planned stop ends the node's commands before they exit
 
     def kills(self, node: str) -> int:
         return self._kills[node]

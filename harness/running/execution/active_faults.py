@@ -15,6 +15,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping, Sequence
 
+from splitbrain.harness.contracts._changes import Signal
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.judging.partition_sides import Side, sides
 
@@ -34,6 +35,7 @@ class InForce:
         self.keep_quorum = keep_quorum
         self.changes = 0
         """The number of times a fault has started or ended. Callers compare two readings to detect a change."""
+        self.changed = Signal()
         self._impacts: dict[str, FaultImpact] = {}
         self._healed: dict[str, tuple[FaultImpact, int]] = {}
         self._next_heal = asyncio.Event()
@@ -59,6 +61,7 @@ class InForce:
             return reason
         self._impacts[fault] = toll
         self.changes += 1
+        self.changed.fire()
         return None
 
     def leave(self, fault: str) -> None:
@@ -66,6 +69,7 @@ class InForce:
         toll = self._impacts.pop(fault, None)
         if toll is not None:
             self.changes += 1
+            self.changed.fire()
             self._healed[fault] = toll, self.changes
             self._next_heal.set()
             self._next_heal = asyncio.Event()

@@ -21,6 +21,9 @@ _LIMIT_S = 60.0
 
 _LIMIT_S_MAX = 600.0
 _PAUSE_S, _PAUSE_S_MAX = 0.5, 5.0
+_PORT_PAUSE_SHARE = 0.1
+"""The pause between attempts at an unused port is this fraction of the time so far, so a long run makes few."""
+
 _STEADY_S = 1.0
 _CONNECT_S = 2.0
 
@@ -59,11 +62,13 @@ class HealthObserver:
 
     async def watch_ports(self) -> None:
         """Finds out which nodes accept connections. A declared port may be unused."""
+        now = asyncio.get_running_loop().time
+        began_s = now()
         while waiting := [node for node in self._ports if node not in self._listened]:
             for node, accepts in zip(waiting, await asyncio.gather(*map(self._accepts, waiting)), strict=True):
                 if accepts:
                     self._listened.add(node)
-            await asyncio.sleep(_PAUSE_S)
+            await asyncio.sleep(max(_PAUSE_S, (now() - began_s) * _PORT_PAUSE_SHARE))
 
     async def check(self) -> None:
         """Waits until each node is healthy or its time is up, and records the results."""

@@ -8,7 +8,6 @@ even if the previous step failed.
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -17,6 +16,7 @@ from typing import Any, Protocol
 
 from splitbrain.harness._core import Recorder
 from splitbrain.harness.contracts import payloads
+from splitbrain.harness.contracts._changes import Pacer, Signal, changes_of
 from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, RecordingError
 from splitbrain.harness.contracts.generators import Generator, any, clients, concat, nemesis, on, phases
@@ -168,6 +168,10 @@ class _Life:
         epoch = self.cluster.now()
         self.folder.write_epoch(Epoch(epoch, time.time_ns()))
         on_event = self.progress.event if self.progress else None
+        changes, flushes = changes_of(self.cluster), Pacer()
+        if changes:
+            recorded = Signal()
+            on_event, flushes = _announcing(on_event, recorded), Pacer(recorded)
 
         def now() -> int:
             return self.cluster.now() - epoch
@@ -186,7 +190,7 @@ class _Life:
             probes = Probes(self.experiment, journal, spawn, client)
             watchdog = Watchdog(self.cluster, in_force, now, restart=plan.watchdog, is_crash=checks.exits.is_crash)
             faults = {injector.nemesis.family: injector.perform for injector in injectors}
-            spawn(self._flush_for_ever())
+            spawn(self._flush_for_ever(flushes))
             await checks.begin()
             spawn(watchdog.watch())
             if plan.branch:
@@ -205,6 +209,7 @@ class _Life:
                 timeout_ns=round(plan.timeout * 1e9),
                 on_event=on_event,
                 latest_ns=self._latest_ns if plan.arrivals == "fixed" else None,
+                findings=changes.findings if changes else None,
             )
             if asking:
                 await asking
@@ -269,14 +274,14 @@ class _Life:
                 await self.experiment.inspect(self.cluster)
         return op.value
 
-    async def _flush_for_ever(self) -> None:
+    async def _flush_for_ever(self, pacer: Pacer) -> None:
         """Periodically flushes and checks the history.
 
         Raises `RecordingError` if the history exceeds the size limit.
         """
         budget = self.experiment.budget.memory_bytes
         while True:
-            await asyncio.sleep(FLUSH_S)
+            await pacer.wait(FLUSH_S)
             with suppress(OSError):  # recording the next event reports the same error
                 self.recorder.flush()
             self.watch.look()
@@ -317,6 +322,15 @@ class _Life:
     def _report_phase(self, phase: str) -> None:
         if self.progress:
             self.progress.phase(phase)
+
+
+def _announcing(on_event: Callable[[Operation], None] | None, recorded: Signal) -> Callable[[Operation], None]:
+    def announce(op: Operation) -> None:
+        recorded.fire()
+        if on_event:
+            on_event(op)
+
+    return announce
 
 
 def _mark_of(phase: str) -> Generator:

@@ -6,6 +6,7 @@ import asyncio
 from collections import Counter
 from contextlib import suppress
 
+from splitbrain.harness.contracts._changes import state_pacer
 from splitbrain.harness.contracts.cluster import Cluster, Processes, ReportsExits
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.system import Exit, System
@@ -53,8 +54,7 @@ class Restarts:
             self._handle(ended)
 
     def watch(self) -> None:
-        """Starts polling for process exits, if any node has a restart policy or a container. `stop` ends the
-        polling."""
+        """Starts watching for process exits until `stop`, if any node has a restart policy or a container."""
         if any(node.restart.when != "no" or node.container for node in self._system.nodes):
             self._keep(asyncio.create_task(self._watch()))
 
@@ -65,8 +65,9 @@ class Restarts:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     async def _watch(self) -> None:
+        pacer = state_pacer(self._cluster)
         while True:
-            await asyncio.sleep(LOOK_S)
+            await pacer.wait(LOOK_S)
             with suppress(HarnessError, OSError):  # the watchdog reports a cluster that does not respond
                 await self.look()
 
@@ -108,7 +109,7 @@ class Restarts:
                         await self._processes.start([node])
                         self.restarted.add(node)
                     return
-            await asyncio.sleep(LOOK_S)
+            await self._in_force.next_heal()
 
     def _pause_s(self, node: str) -> float:
         now_s = asyncio.get_running_loop().time()

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Coroutine, Sequence
 from functools import partial
+from typing import Any
 
+from splitbrain.harness.contracts._changes import IDLE_NS, Pacer, changes_of, state_pacer
 from splitbrain.harness.contracts.cluster import Cluster, RunsCommands
 from splitbrain.harness.contracts.command_suite import (
     WORKLOAD,
@@ -23,7 +25,7 @@ from splitbrain.harness.running.execution._guessed_client import UntilRejected, 
 from splitbrain.harness.running.execution.after_load import AfterLoad
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.commands import _requests
-from splitbrain.harness.running.execution.commands.generators import Suspendable, Until
+from splitbrain.harness.running.execution.commands.generators import POLL_NS, Suspendable, Until
 from splitbrain.harness.running.execution.commands.launcher import Launcher
 from splitbrain.harness.running.execution.commands.runner import Runner
 from splitbrain.harness.running.execution.commands.selection import select
@@ -56,7 +58,10 @@ class SelfChecks:
         self._plan = plan = experiment.plan
         self._journal = journal
         self._network: object = cluster.network
-        self._spawn = spawn
+        self._cluster = cluster
+        self._changes = changes_of(cluster)
+        self._poll_ns = IDLE_NS if self._changes else POLL_NS
+        self._spawn_silently = spawn
         self._has_faults = bool(experiment.nemeses)
         target = experiment.target
         self._suite = target.command_suite(plan.node_names) if isinstance(target, HasCommandSuite) else CommandSuite()
@@ -86,7 +91,7 @@ class SelfChecks:
             self._runner = Runner(
                 self._selection,
                 Launcher(cluster, journal, as_clients=self._is_workload),
-                spawn,
+                self._spawn,
                 random,
                 rate=getattr(experiment.workload, "rate", 1.0),
                 concurrency=plan.concurrency,
@@ -102,7 +107,7 @@ class SelfChecks:
         if self._health.nodes:
             self._spawn(self._health.watch_ports())
         if self._sdk is not None:
-            self._spawn(_watch_sdk(self._sdk))
+            self._spawn(self._watch_sdk(self._sdk))
         if self._runner is None:
             return
         awaited = "no program reported that the setup is complete (`setup_complete` of the Antithesis SDKs)"
@@ -127,13 +132,13 @@ class SelfChecks:
         heal = concat(AfterLoad(injectors, [WATCHDOG], healing(injectors)), synchronize(None))
         faults = Suspendable(load, heal, self._sdk.quiet_requests if self._sdk else ())
         extend_s = self._plan.extend if self._selection.repeated or self._selection.anytime else 0
-        return time_limit(self._plan.time + extend_s, Until(lambda: runner.is_exhausted, faults))
+        return time_limit(self._plan.time + extend_s, Until(lambda: runner.is_exhausted, faults, self._poll_ns))
 
     def final(self, thread: str) -> list[Generator]:
         """Returns the phases that run the final commands and health checks. `thread` is the harness's thread."""
         if self._runner is None and not self._health.has_work:
             return []
-        finished = Until(lambda: self._finishing is not None and self._finishing.done(), sleep(_FOREVER_S))
+        finished = Until(self._has_finished, sleep(_FOREVER_S), self._poll_ns)
         return [nemesis(thread, Operation(FINAL_COMMANDS)), finished]
 
     async def follow(self, op: Operation) -> None:
@@ -150,6 +155,19 @@ class SelfChecks:
             self._runner.start_load(self._plan.time)
         elif op.value == "heal":
             self._runner.end_load()
+
+    def _spawn(self, coroutine: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        task = self._spawn_silently(coroutine)
+        task.add_done_callback(lambda _: self._announce())
+        return task
+
+    def _announce(self) -> None:
+        """Wakes whatever waits for a command, an exit or an SDK message."""
+        if self._changes:
+            self._changes.findings.fire()
+
+    def _has_finished(self) -> bool:
+        return self._finishing is not None and self._finishing.done()
 
     async def _finish(self) -> None:
         health = self._spawn(self._health.check()) if self._health.has_work else None
@@ -173,10 +191,11 @@ class SelfChecks:
     async def _wait_for_setup(self) -> None:
         if not self._awaits_setup or self._sdk is None:
             return
+        pacer = Pacer(self._changes.findings) if self._changes else Pacer()
         while not self._sdk.is_set_up:
             if self.exits.early:
                 raise NodeError(self.exits.early)
-            await asyncio.sleep(POLL_S)
+            await pacer.wait(POLL_S)
         self.exits.ready()
 
     def _record_selection(self) -> None:
@@ -193,9 +212,18 @@ class SelfChecks:
         self._journal.mark(COMMANDS, value | ({"fallback": selection.fallback.name} if selection.fallback else {}))
 
     async def _watch_exits(self) -> None:
+        pacer = state_pacer(self._cluster)
         while True:
-            await asyncio.sleep(LOOK_S)
+            await pacer.wait(LOOK_S)
             await self.exits.look()
+            self._announce()
+
+    async def _watch_sdk(self, observer: SdkObserver) -> None:
+        pacer = Pacer(self._changes.sdk) if self._changes else Pacer()
+        while True:
+            await observer.look()
+            self._announce()
+            await pacer.wait(POLL_S if self._changes else observer.poll_s)
 
 
 def _must_be_healthy(experiment: Experiment) -> list[SystemNode]:
@@ -211,9 +239,3 @@ def _restarting(experiment: Experiment) -> list[SystemNode]:
     """Returns the nodes that a fault may leave in a crash loop."""
     nodes = experiment.system.nodes if experiment.nemeses else ()
     return [node for node in nodes if node.restart.when != "no" and not node.one_shot]
-
-
-async def _watch_sdk(observer: SdkObserver) -> None:
-    while True:
-        await observer.look()
-        await asyncio.sleep(observer.poll_s)

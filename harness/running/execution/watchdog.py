@@ -1,6 +1,7 @@
 """Records service crashes that no fault caused, and restarts the services if the plan enables the watchdog.
 
-The watchdog polls every service a few times per second. A stopped service counts as crashed unless an active fault
+The watchdog polls every service a few times per second, unless the cluster reports that nothing has changed. A
+stopped service counts as crashed unless an active fault
 keeps the node down (`harness.running.execution.active_faults`). A poll is discarded if a fault started or ended during
 the poll. A restart holds the node's lock, so a fault that would stop the node waits for the restart to finish. Under
 that lock, the watchdog checks again that no fault keeps the node down.
@@ -17,12 +18,12 @@ A failed restart is retried with exponential backoff.
 
 from __future__ import annotations
 
-import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from splitbrain.harness.contracts._changes import IDLE_NS, changes_of, state_pacer
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.faults import Evidence, Status, nemesis_ops
@@ -79,14 +80,18 @@ class Watchdog:
         self._restart = restart
         self._down: dict[str, _Down] = {}
         self._over = False
+        self._changes = changes_of(cluster)
 
     async def watch(self) -> None:
+        pacer = state_pacer(self._cluster, self._in_force.changed)
         while True:
-            await asyncio.sleep(LOOK_S)
+            await pacer.wait(LOOK_S)
             try:
                 await self.look()
             except (HarnessError, OSError) as problem:
                 _log.warning("cannot determine which services are running: %s", problem)
+            if self._changes and self._down:
+                self._changes.findings.fire()
 
     async def look(self) -> None:
         """Polls every service once."""
@@ -118,7 +123,8 @@ class Watchdog:
 
         The generator finishes when `end` is called.
         """
-        return on_nemesis(WATCHDOG, Watching(self))
+        watching = on_nemesis(WATCHDOG, Watching(self))
+        return _Afresh(watching) if self._changes else watching
 
     def next(self, now_ns: int) -> Operation | None:
         """Returns the next operation that is due. Has no side effects.
@@ -133,6 +139,13 @@ class Watchdog:
             if self._restart and one.due_ns <= now_ns and not self._in_force.held(name):
                 return Operation(RESTART, value={"node": name})
         return None
+
+    def pause_ns(self, now_ns: int) -> int:
+        """Returns how long the generator may wait before it calls `next` again."""
+        if self._changes is None:
+            return round(LOOK_S * 1e9)
+        due = [down.due_ns for down in self._down.values() if self._restart and down.due_ns > now_ns]
+        return min(due) - now_ns if due else IDLE_NS
 
     async def perform(self, op: Operation) -> dict[str, Any]:
         """Executes a crash or restart operation and returns its completion value. Errors from a restart propagate."""
@@ -171,7 +184,18 @@ class Watching(Generator):
             op = self.watchdog.next(ctx.time)
         except StopIteration:
             return None, None
-        return (Pending(ctx.time + round(LOOK_S * 1e9)) if op is None else op), self
+        return (Pending(ctx.time + self.watchdog.pause_ns(ctx.time)) if op is None else op), self
+
+
+@node
+class _Afresh(Generator):
+    """Polls `child` from its start each time. A nemesis thread that waits would otherwise not be polled early."""
+
+    child: Generator
+
+    def op(self, ctx: Context) -> Answer:
+        op, following = self.child.op(ctx)
+        return op, None if following is None else self
 
 
 @dataclass(frozen=True, slots=True)

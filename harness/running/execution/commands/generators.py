@@ -13,21 +13,22 @@ POLL_NS = 50_000_000
 
 @node
 class Until(Generator):
-    """A generator that runs `child`, polls `is_over` regularly, and ends when `is_over` returns true."""
+    """A generator that runs `child`, polls `is_over` every `poll_ns`, and ends when `is_over` returns true."""
 
     is_over: Callable[[], bool]
     child: Generator
+    poll_ns: int = POLL_NS
 
     def op(self, ctx: Context) -> Answer:
         if self.is_over():
             return None, None
         op, child = self.child.op(ctx)
         if isinstance(op, Pending):
-            op = Pending(min(op.until, ctx.time + POLL_NS))
-        return op, None if child is None else Until(self.is_over, child)
+            op = Pending(min(op.until, ctx.time + self.poll_ns))
+        return op, None if child is None else Until(self.is_over, child, self.poll_ns)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
-        return Until(self.is_over, self.child.update(ctx, event))
+        return Until(self.is_over, self.child.update(ctx, event), self.poll_ns)
 
 
 @node
@@ -35,7 +36,7 @@ class Suspendable(Generator):
     """A generator that runs `faults`, but pauses whenever a program requests a period without faults.
 
     `requests` is a growing list of (time, duration) pairs, and the first `served` of them have been handled. Each pause
-    begins by running `heal`. This generator must be polled regularly, for example by `Until`.
+    begins by running `heal`. This generator must be polled after each request, as `Until` ensures.
     """
 
     faults: Generator

@@ -31,6 +31,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from random import Random
 
+from splitbrain.harness.contracts._changes import Signal
 from splitbrain.harness.contracts.client import Client, SyncClient
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.generators import Liftable, lift
@@ -62,6 +63,7 @@ async def interpret(
     on_event: Callable[[Operation], None] | None = None,
     tally: Tally | None = None,
     latest_ns: Callable[[], int] | None = None,
+    findings: Signal | None = None,
 ) -> Tally:
     """Executes `generator` until it is exhausted and every operation is complete.
 
@@ -79,6 +81,7 @@ async def interpret(
     - `tally`: the counters to update and return. Pass a `Tally` to be able to read the counters after an exception.
     - `latest_ns`: returns the time of the latest event in the history. If given, an operation that has a `time` is
       recorded at that time even if it starts late, but never before the latest event.
+    - `findings`: a signal at which a waiting generator is polled again.
 
     Raises `HarnessError` if a client returns an invalid completion, the generator violates its protocol, or the history
     cannot be written (`RecordingError`). On every exit, including cancellation, clients are closed and open operations
@@ -104,5 +107,7 @@ async def interpret(
         tally=tally,
         latest_ns=latest_ns,
     )
+    if findings:
+        findings.listen(scheduler.wake_up)
     await scheduler.run()
     return tally

@@ -222,7 +222,7 @@ class Scheduler:
             left_ns = until - self._now()
             if left_ns <= 0:
                 return False
-            timer = self.loop.call_later(left_ns / 1e9, self._wake_up)
+            timer = self.loop.call_later(left_ns / 1e9, self.wake_up)
         self._wake = self.loop.create_future()
         try:
             await self._wake
@@ -232,7 +232,8 @@ class Scheduler:
                 timer.cancel()
         return True
 
-    def _wake_up(self) -> None:
+    def wake_up(self) -> None:
+        """Polls the generator again, if it is waiting."""
         if self._wake is not None and not self._wake.done():
             self._wake.set_result(None)
 
@@ -282,7 +283,7 @@ class Scheduler:
         """Ends the run because of a harness failure. Only the first error is raised."""
         if self._failure is None:
             self._failure = error
-        self._wake_up()
+        self.wake_up()
 
     def surprised(self, what: str, error: BaseException) -> None:
         """Logs an unexpected exception from a client, once per exception type."""
