@@ -28,8 +28,8 @@ def duration(owner: str, name: str, value: Any, *, min_s: float, max_s: float) -
 
 
 def interval(owner: str, value: Any) -> float:
-    """Validates a nemesis's `interval` option (10 ms to one day), and returns the interval in seconds."""
-    return duration(owner, "interval", value, min_s=0.01, max_s=86_400)
+    """Validates a nemesis's `interval` option (10 ms to one week), and returns the interval in seconds."""
+    return duration(owner, "interval", value, min_s=0.01, max_s=7 * 86_400)
 
 
 def integer(owner: str, name: str, value: Any, *, min: int, max: int) -> int:

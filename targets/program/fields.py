@@ -362,6 +362,7 @@ class TestFields(Strict):
     membership: MembershipFields | None = None
     replica: Annotated[Replica | None, BeforeValidator(_step)] = None
     recovery_time: Seconds | None = None
+    reuse_disks: bool = False
     trials: list[TrialFields] = []
 
     @model_validator(mode="after")
@@ -407,7 +408,6 @@ class Fields(TestFields, NodeFields):
     image: str | None = None
     dockerfile: FileBeside | None = None
     standalone: bool = False
-    reuse_disks: bool = False
     variants: dict[RoleName, Override] = {}
     variant: str | None = None
 

@@ -47,7 +47,7 @@ class Program(Described):
         self._systems: dict[tuple[str, ...], System] = {}
         self.node_names = list(self._members) if file.roles or file.count else []
         self.nodes_needed = len(self.node_names)
-        self.standalone, self.reuse_disks = file.standalone, file.reuse_disks
+        self.standalone = file.standalone
         self.variants = [{"variant": name} for name in file.variants if file.variant is None]
         commands = list(dict.fromkeys(self._commands()))
         has_own_path = any("PATH" in node.fields.environment for node in self._members.values())

@@ -16,6 +16,7 @@ import pytest
 import splitbrain
 from splitbrain import Verdict
 from splitbrain.harness.batch.campaign.profile import Profile
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.running.supervised import launcher
 from splitbrain.harness.running.supervised.disk_copy import DiskCopy
 from tests import images
@@ -95,6 +96,21 @@ def test_a_container_keeps_its_volumes_removals_and_owners(tmp_path: Path) -> No
     outcome = splitbrain.run(str(tmp_path / "compose.yaml"), runs=tmp_path, seed=1, **PLAN)
     missing, *rest = log(outcome)
     assert "/old" in missing and "No such file" in missing and rest == ["/kept", "7:600"]
+
+
+@pytest.mark.system
+@needs_namespaces
+def test_a_file_that_a_container_created_as_another_user_stays_its_own(tmp_path: Path) -> None:
+    script = "echo started >> /tmp/own; stat -c %u /tmp/own; cat /tmp/own; exec sleep 600"
+    files = images.layer([images.directory("tmp", mode=0o1777)])
+    programs = images.programs("sh", "sleep", "stat", "cat")
+    image = images.oci_archive(tmp_path / "db.tar", programs, files, Cmd=["sh", "-c", script], User="70:70")
+    settings = {"test": [{"command": "sleep 0.1", "node": "db"}], "reuse_disks": True}
+    services = {"db": {"image": image, "init": True}}
+    (tmp_path / "compose.yaml").write_text(json.dumps({"services": services, "x-splitbrain": settings}))
+    outcome = splitbrain.run(str(tmp_path / "compose.yaml"), runs=tmp_path, seed=1, **PLAN)
+    assert log(outcome) == ["70", "started", "started"]
+    assert OfTarget(outcome.experiment.target).reuse_disks, "campaigns follow the setting"
 
 
 @needs_supervisor
