@@ -59,7 +59,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         cpu_budget_s=cpu_budget_s,
         stop_on_violation=bool(given.get("stop_on_violation")),
     )
-    began, ending = time.monotonic(), None
+    began, ending, running = time.monotonic(), None, None
     with Recorder(runs_root, name) as recorder:
         before = recorder.read()
         first = next(before.seeds(given["from_seed"]))
@@ -79,6 +79,8 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         record = recorder.read()
     missing = {menu.target.name: menu.missing for menu in menus}
     found = findings.document(name, record, len(record.calls) - 1, time.monotonic() - began, missing)
+    if running:  # also counts the runs that are not recorded, and this process
+        found["cpu_s"] = round(running.cpu.used_s, 3)
     measured = {} if given["blind"] else stored_profiles.stored(menus, record)
     found["profiles"] = {target: profile.to_json() for target, profile in measured.items()}
     if ending is not None:

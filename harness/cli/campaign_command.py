@@ -34,8 +34,7 @@ from splitbrain.harness.cli.repeated_options import CommaList
 @click.option(
     "--cpu-budget",
     metavar="DURATION",
-    help="Start no more runs after they have used this much CPU time, such as 300s. Real nodes do not count.  "
-    "[default: no limit]",
+    help="Stop after this much CPU time, such as 300s. Real nodes do not count.  [default: no limit]",
 )
 @click.option("--stop-on-violation", is_flag=True, help="End the campaign at the first run that violates a claim.")
 @click.option(

@@ -208,7 +208,10 @@ class RunFolder:
     def simulated_cpu_s(self) -> float:
         """Returns the CPU time of the simulated programs, which the kernel charges to no parent process."""
         try:
-            return float(sum(one["cpu_s"] for one in json.loads(self.simulation.read_bytes())["programs"]))
+            report = json.loads(self.simulation.read_bytes())
+            if "cpu_s" in report:
+                return float(sum(report["cpu_s"].values()))
+            return float(sum(program["cpu_s"] for program in report["programs"]))
         except (OSError, ValueError, KeyError, TypeError):
             return 0.0
 

@@ -94,7 +94,7 @@ class Profile(_Stored):
             "a failover takes": self.failover_s,
             "a restart takes": self.restart_s,
             "the test commands end after": self.load_s,
-            "a short run costs": self.run_cost_s,
+            "in real time, a short run took": self.run_cost_s,
         }
         lines += [f"{what} {format_duration(seconds)}" for what, seconds in durations.items() if seconds]
         return lines + [f"large values work for {name}" for name in self.large_values]

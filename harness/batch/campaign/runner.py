@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Protocol
 
+from splitbrain.harness.batch.campaign._cpu_budget import CpuBudget
 from splitbrain.harness.batch.campaign.guided.observations import Derivation, Observations
 from splitbrain.harness.batch.campaign.log_notes import Examples
 from splitbrain.harness.batch.campaign.reached import Reached
@@ -105,6 +106,7 @@ class StartedRun:
     """False if the plan is not from the search, which therefore does not learn from the run."""
     skipped: tuple[int, ...] = ()
     place: int = 0
+    cpu_limit_s: float = math.inf
 
 
 def run_campaign(
@@ -152,7 +154,8 @@ class Runner:
         self._repeats = Repeats()
         self.ended: list[Run] = []
         self._deadline = time.monotonic() + settings.budget_s
-        self._cpu_left_s = settings.cpu_budget_s
+        self.cpu = CpuBudget(settings.cpu_budget_s, settings.workers)
+        self._has_abandoned = False
         self.unfinished = 0
         """The number of measuring runs that yielded nothing, because of a limit or an error."""
         self._errors = 0
@@ -161,7 +164,8 @@ class Runner:
     @property
     def _is_over(self) -> bool:
         """Whether a budget is used up, or the campaign has stopped at a violation."""
-        return self._is_stopped or self._cpu_left_s <= 0 or time.monotonic() >= self._deadline
+        is_spent = self._has_abandoned or self.cpu.left_s <= 0
+        return self._is_stopped or is_spent or time.monotonic() >= self._deadline
 
     def measure(self, plans: Sequence[Plan], observe: Observe) -> list[Any]:
         """Executes plans that use up no seed. Returns what `observe` saw of each, or None if the run did not end."""
@@ -176,7 +180,6 @@ class Runner:
         """Like `measure`, but the runs are neither recorded nor saved, and do not wait for a recovery."""
         seen: list[Any] = [None] * len(plans)
         for done in self._each(plans, observe, replace(self._settings, keeping=Keep.NONE, recovery_s=0)):
-            self._cpu_left_s -= done.result.cpu_s if done.result else 0
             seen[done.tag.seed] = done.result and done.result.seen
         return seen
 
@@ -196,12 +199,14 @@ class Runner:
                 return False
             if any(one.place < Repeats.settled(begun) for one in self._workers.tags):
                 return False
+            if (cpu_limit_s := self.cpu.limit_s([run.cpu_limit_s for run in self._workers.tags])) is None:
+                return False
             self._repeats.advance(begun)
             if unplanned and self._is_closing(runs_left, len(unplanned)):
                 started = StartedRun(upcoming[0], unplanned.plan(upcoming[0]), None, is_searched=False)
             else:
                 started = self._choose(choice, upcoming, seeds)
-            if not self._begin(replace(started, place=begun), choice.observe, self._settings):
+            if not self._begin(replace(started, place=begun, cpu_limit_s=cpu_limit_s), choice.observe, self._settings):
                 return False
             if unplanned:
                 unplanned.started(started.plan)
@@ -238,7 +243,7 @@ class Runner:
         return (
             runs_left <= min(claims, _CLOSING_SHARE * settings.runs_max)
             or self._deadline - time.monotonic() < _CLOSING_SHARE * settings.budget_s
-            or self._cpu_left_s < _CLOSING_SHARE * settings.cpu_budget_s
+            or self.cpu.left_s < _CLOSING_SHARE * settings.cpu_budget_s
         )
 
     def _begin(self, started: StartedRun, observe: Observe | None, settings: Settings) -> bool:
@@ -250,7 +255,7 @@ class Runner:
         recovery_s = self._recovery_s(plan) if settings.recovery_s is None else settings.recovery_s
         fields = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
-        arguments = plan, (), settings.runs_root, settings.keeping, observe, study
+        arguments = plan, (), settings.runs_root, settings.keeping, observe, study, None, started.cpu_limit_s
         self._workers.begin(replace(started, plan=plan), judged_run.run_and_judge, *arguments)
         return True
 
@@ -263,6 +268,10 @@ class Runner:
             self._watch(self.ended, [one.plan for one in self._workers.tags])
 
         for done in () if self._is_stopped else self._workers.results(begin_next, waits):
+            self.cpu.spend(done.result.cpu_s if done.result else 0)
+            if done.result and done.result.is_abandoned:
+                self._has_abandoned = True
+                continue
             yield done
             if self._is_stopped:
                 return
@@ -276,7 +285,6 @@ class Runner:
         is_evidence = not run.is_measuring or run.verdict in (Verdict.FAIL, Verdict.ERROR)
         self._recorder.append({"run" if is_evidence else "measuring": {**run.to_json(), **(more or {})}})
         self.ended.append(run)
-        self._cpu_left_s -= run.cpu_s
         self._is_stopped = self._settings.stop_on_violation and bool(run.failures)
         is_nodes_doing = done.result is not None and done.result.has_exceeded_quota
         self._errors = self._errors + 1 if run.verdict is Verdict.ERROR and not is_nodes_doing else 0

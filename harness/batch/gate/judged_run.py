@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import shutil
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -22,7 +23,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import messages
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.witness import witness
-from splitbrain.harness.running.execution.streaming import ending
+from splitbrain.harness.running.execution.streaming import Watched, ending
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -114,6 +115,8 @@ class JudgedRun:
     cpu_s: float = 0.0
     """The CPU time of the worker and its child processes, which include the nodes only in a simulation."""
     logged: Mapping[str, str] = field(default_factory=dict)
+    is_abandoned: bool = False
+    """True if the run reached the caller's limit of CPU time, and says nothing about the target."""
 
 
 class Observer(Protocol):
@@ -145,6 +148,7 @@ def run_and_judge(
     observe: Observe | None = None,
     study: Study | None = None,
     subjects: Sequence[str] | None = None,
+    cpu_limit_s: float = math.inf,
 ) -> JudgedRun:
     """Runs a plan and checks it against `expects`. Each expectation is written as in a claims file.
 
@@ -152,6 +156,7 @@ def run_and_judge(
     The target's behaviour never causes an exception. With a `study`, the caller decides which failed runs to replay.
 
     `subjects` makes the run one of regression tests, and has the subject of each (`harness.batch._objections`).
+    A simulation that reaches `cpu_limit_s` without a violation is abandoned.
     """
     began, began_cpu_s = time.monotonic(), process_cpu_s()
     experiment = resolve(plan.model_copy(update={"expect": list(expects)}))
@@ -163,13 +168,13 @@ def run_and_judge(
         plan_file.write(folder, experiment.plan)
         observer = observe(experiment) if observe else None
         watched = ending(experiment) if plan.stop_on_violation else None
-        outcome = attempt(observer.experiment if observer else experiment, folder, watched=watched)
+        outcome, is_abandoned = _limited(observer.experiment if observer else experiment, folder, watched, cpu_limit_s)
         seen, nodes_cpu_s = observer.seen(outcome) if observer else None, folder.simulated_cpu_s()
         outcome, violated = (outcome, None) if subjects is None else _as_regression(outcome, subjects, plan.expect)
         judged = tuple(_judged(claim, negated.get(claim.id, False), outcome) for claim in outcome.claims)
         if violated:
             judged = tuple(_violating(violated, test, outcome) for test in judged)
-        kept = keeping.wants(outcome, judged)
+        kept = not is_abandoned and keeping.wants(outcome, judged)
         logged = study(outcome) if study else {}
         if kept:
             outcome = _saved(outcome, replays=study is None)
@@ -193,7 +198,19 @@ def run_and_judge(
         has_exceeded_quota="quota" in outcome.stats,
         cpu_s=process_cpu_s() - began_cpu_s + nodes_cpu_s,
         logged=logged,
+        is_abandoned=is_abandoned,
     )
+
+
+def _limited(
+    experiment: Experiment, folder: RunFolder, watched: Mapping[str, Watched] | None, cpu_limit_s: float
+) -> tuple[Outcome, bool]:
+    """Executes a run with a CPU quota that its stored plan does not have. Also returns whether it was abandoned."""
+    if cpu_limit_s >= (experiment.plan.quotas_of_run.cpu or math.inf):
+        return attempt(experiment, folder, watched=watched), False
+    limited = replace(experiment, plan=experiment.plan.with_quotas({"cpu": max(round(cpu_limit_s, 3), 0.001)}))
+    outcome = replace(attempt(limited, folder, watched=watched), experiment=experiment)
+    return outcome, outcome.stats.get("quota", {}).get("name") == "cpu" and outcome.verdict is not Verdict.FAIL
 
 
 def _as_regression(

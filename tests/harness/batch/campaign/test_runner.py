@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from itertools import count
 from pathlib import Path
+from random import Random
 from typing import Any, Self
 
+from splitbrain.harness.batch.campaign._cpu_budget import CpuBudget
 from splitbrain.harness.batch.campaign.findings import findings
 from splitbrain.harness.batch.campaign.record import Record, Recorder
 from splitbrain.harness.batch.campaign.runner import Settings, running
@@ -39,6 +42,7 @@ class Scripted(Pool):
     def __init__(self) -> None:
         super().__init__(1)
         self.plans: list[Plan] = []
+        self.cpu_s = 0.0
         self._done: list[Done] = []
 
     def __enter__(self) -> Self:
@@ -58,6 +62,9 @@ class Scripted(Pool):
         judged = (Judged("held", False, Verdict.FAIL if fails else Verdict.PASS, "", broken * fails),)
         self.plans.append(plan)
         result = JudgedRun(plan.seed, judged, "", "", 1, 1, 1, tuple(plan.families), cpu_s=10)
+        if (limit_s := args[-1]) < result.cpu_s:
+            result = replace(result, cpu_s=limit_s, is_abandoned=True)
+        self.cpu_s += result.cpu_s
         self._done.append(Done(tag, result))
 
     def done(self, timeout_s: float | None = None) -> Iterator[Done]:
@@ -73,10 +80,26 @@ def campaign(folder: Path, measured: tuple[int, ...] = (), **limits: Any) -> tup
         return recorder.read(), pool
 
 
-def test_no_run_starts_once_the_cpu_budget_is_used(tmp_path: Path) -> None:
+def test_a_run_that_would_overshoot_the_cpu_budget_is_abandoned(tmp_path: Path) -> None:
     record, pool = campaign(tmp_path, measured=(0,), cpu_budget_s=25)
-    assert [(run.seed, run.is_measuring) for run in record.runs] == [(0, True), (0, False), (1, False)]
+    assert [(run.seed, run.is_measuring) for run in record.runs] == [(0, True), (0, False)]
+    assert (len(pool.plans), next(record.seeds(0))) == (3, 1)
+    assert 25 < pool.cpu_s < 27.5
     assert {plan.recovery for plan in pool.plans} == {60}
+
+
+def test_parallel_runs_of_any_cost_stay_within_a_tenth_of_the_cpu_budget() -> None:
+    for seed in range(200):
+        random = Random(seed)
+        workers, reserved_s = random.randint(1, 16), []
+        budget = CpuBudget(100, workers)
+        while True:
+            while len(reserved_s) < workers and budget.left_s > 0 and (limit_s := budget.limit_s(reserved_s)):
+                reserved_s.append(limit_s)
+            if not reserved_s:
+                break
+            budget.spend(min(reserved_s.pop(random.randrange(len(reserved_s))), random.expovariate(1 / 15)))
+        assert 100 <= budget.used_s < 110, seed
 
 
 def test_it_stops_at_the_first_violation(tmp_path: Path) -> None:
