@@ -127,7 +127,8 @@ def replay_for_messages(outcome: Outcome) -> None:
         return
     try:
         with termination_as_interrupt():
-            echo("replaying the run to add its messages to the report; the verdict above is final", err=True)
+            if outcome.experiment.message_log is None:
+                echo("replaying the run to add its messages to the report; the verdict above is final", err=True)
             with _Replaying(outcome.experiment.plan):
                 explain(outcome)
     except KeyboardInterrupt:

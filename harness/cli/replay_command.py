@@ -5,8 +5,9 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
 import click
@@ -94,7 +95,10 @@ def command(
             return _ask(folder, at_s, *question, as_json)
         if at_s is not None:
             return _keep_moment(folder, at_s, last, [node for word in cores for node in word.split(",")], as_json)
-        return _compare_traces(folder, as_json) if trace else _replay(folder, runs_root, as_json)
+        if trace:
+            return _compare_traces(folder, as_json)
+        with TemporaryDirectory(prefix="splitbrain-retrace-") as place:
+            return _replay(folder, runs_root, Path(place) / "messages", as_json)
 
 
 def _import(file: Path, runs_root: Path) -> RunFolder:
@@ -107,7 +111,7 @@ def _import(file: Path, runs_root: Path) -> RunFolder:
     return imported.run
 
 
-def _replay(folder: RunFolder, runs_root: Path, as_json: bool) -> int:
+def _replay(folder: RunFolder, runs_root: Path, message_log: Path, as_json: bool) -> int:
     from splitbrain.harness.cli import show
     from splitbrain.harness.cli.live import Live, replay_for_messages
     from splitbrain.harness.contracts.history import History
@@ -119,6 +123,8 @@ def _replay(folder: RunFolder, runs_root: Path, as_json: bool) -> int:
 
     plan = plan_file.to_repeat(folder)
     experiment = resolve(plan)
+    if _has_failed(folder):
+        experiment = replace(experiment, message_log=message_log)
     History.read(folder.history)  # refuses a damaged history before anything starts
     with Live(plan) as live:
         outcome = decide(experiment, runs_root, live)
@@ -138,6 +144,13 @@ def _replay(folder: RunFolder, runs_root: Path, as_json: bool) -> int:
             echo(f"  {line}")
     replay_for_messages(outcome)
     return verdict.exit_code
+
+
+def _has_failed(folder: RunFolder) -> bool:
+    try:
+        return bool(json.loads(folder.verdict.read_bytes())["verdict"] == "fail")
+    except (OSError, ValueError, KeyError, TypeError):
+        return False
 
 
 def _keep_moment(folder: RunFolder, at_s: float, last: int, core_nodes: Sequence[str], as_json: bool) -> int:

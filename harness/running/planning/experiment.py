@@ -78,6 +78,8 @@ class Experiment:
     cluster_class: type[Cluster]
     inspect: Callable[[Cluster], Awaitable[None]] | None = None
     """A function that may examine the cluster when the load has ended. It is not called inside a supervisor."""
+    message_log: Path | None = None
+    """A file in which a simulation of real programs logs its messages, so that a failed run needs no replay."""
 
     @property
     def budget(self) -> Budget:

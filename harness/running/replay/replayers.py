@@ -168,13 +168,22 @@ class Overhearing:
         self._end_ns = max([end_ns, *(scene.end_ns for scene in scenes)])
         self._until_s = time.monotonic() + limit_s
         self.traffic = packets.Traffic((), 0, self._end_ns)
+        self.logged: Repetition | None = None
+
+    def use_log(self, log: Path, run: RunFolder) -> None:
+        """Takes the messages from the `log` that `run` has written."""
+        if epoch := run.epoch():
+            self.logged = Repetition(log, begin_ns(epoch.utc_ns, _epoch_s(self._experiment)))
 
     def follow(self, history: History, run_id: str) -> bool:
-        """Replays the run and returns whether the replay matched `history`. Raises the errors of `repeat`."""
+        """Replays the run and returns whether the replay matched `history`. Raises the errors of `repeat`.
+
+        Nothing is replayed if `logged` holds the messages that the run itself has logged.
+        """
         with TemporaryDirectory(prefix="splitbrain-retrace-") as place:
             run = RunFolder(Path(place) / run_id)
             run.path.mkdir()
-            repeated = repeat(self._experiment, history, run, self._end_ns, until_s=self._until_s)
+            repeated = self.logged or repeat(self._experiment, history, run, self._end_ns, until_s=self._until_s)
             if repeated:
                 masks = self._experiment.confidential.masks
                 self.traffic = packets.read(repeated.messages, repeated.epoch_ns, self._end_ns, masks, self._moments_ns)

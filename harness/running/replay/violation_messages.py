@@ -78,6 +78,8 @@ def retrace(
     end_ns = min(last_ns, max(moments_ns, default=last_ns) + _AFTER_NS)
     try:
         follower = _follower(scenes, resolve(experiment.plan), limit_s, end_ns if folder else 0, moments_ns)
+        if isinstance(follower, Overhearing) and experiment.message_log and folder:
+            follower.use_log(experiment.message_log, folder)
         why = "" if follower.follow(history, run_id) else _DIVERGED
     except TimeoutError:
         why = f"the replay timed out after {limit_s:.0f} s"

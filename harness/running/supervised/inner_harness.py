@@ -7,7 +7,6 @@ from pathlib import Path
 
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.running.execution.first_start import set_up_and_stop
-from splitbrain.harness.running.execution.gc_tuning import collect_rarely, keep_the_rest
 from splitbrain.harness.running.execution.lifecycle import run_on_cluster
 from splitbrain.harness.running.execution.streaming import ending
 from splitbrain.harness.running.planning.experiment import resolve
@@ -36,9 +35,3 @@ def main() -> None:
             writer.end(run_on_cluster(experiment, RunFolder(RUN), writer, watched))
         except SplitbrainError as problem:
             writer.failed(problem)
-
-
-if __name__ == "__main__":
-    collect_rarely()
-    main()
-    keep_the_rest()

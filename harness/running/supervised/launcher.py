@@ -35,7 +35,7 @@ from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.planning.masks import rewrite
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
-from splitbrain.harness.running.supervised import events, inner_harness, recorded_layout
+from splitbrain.harness.running.supervised import _cached_code, events, inner_harness, recorded_layout
 from splitbrain.harness.running.supervised.node_files import NodeFiles
 from splitbrain.harness.running.supervised.quotas import Monitor
 from splitbrain.harness.running.supervised.reused_disks import Disks, disks_for
@@ -93,6 +93,7 @@ def simulate(
             inputs = inputs.model_copy(update={"layout": layout, "images": _images(ready)})
             inputs.write(run)
             settings |= disks.install(home) if disks else {}
+            settings |= {"messages": str(experiment.message_log)} if experiment.message_log else {}
             began_ns = time.time_ns()
             monitor = Monitor(home, configuration, experiment.plan.quotas_of_run)
             output = home / run.output.name
@@ -134,7 +135,7 @@ def _first_start(plan: Plan) -> Disks:
             Monitor(home, configuration, plan.quotas_of_run),
             (home / inner_harness.PLAN).stat().st_mtime_ns,
         )
-        with Supervisor(home, configuration) as supervisor:
+        with Supervisor(home, {**configuration, "keep_owners": True}) as supervisor:
             while not supervisor.wait(POLL_S):
                 monitor.check()
             report = supervisor.report()
@@ -163,10 +164,11 @@ def _configuration(experiment: Experiment, home: Path, *arguments: str) -> Mappi
     recovery_s = 2 * plan.recovery + bound_s(experiment)  # the final reads, the health checks and the probes
     cluster = experiment.cluster(inner_harness.RUN.name)
     assert isinstance(cluster, SupervisedCluster), "only supervised clusters are simulated this way"
+    _cached_code.write(home)
     return cluster.configuration(
         home,
         experiment.target,
-        [sys.executable, "-P", "-m", inner_harness.__name__, *arguments],
+        [sys.executable, "-P", "-m", _cached_code.__name__, *arguments],
         seed=experiment.load_streams.seed,
         limit_s=plan.time + plan.extend + plan.settle + recovery_s + _commands_s(experiment) + SPARE_S,
         needs=frozenset().union(*(nemesis.needs for nemesis in experiment.nemeses)),

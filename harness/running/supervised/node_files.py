@@ -6,6 +6,7 @@ import os
 import struct
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -111,13 +112,19 @@ def on_host(node: Mapping[str, Any], path: str) -> tuple[str | None, bool]:
         if mount is None:
             if "image" not in node:
                 return path, False
-            found = Stack(node["image"]["layers"]).find(path)
-            return str(found) if found else None, True
+            return _in_image(tuple(node["image"]["layers"]), path), True
         rest = path.removeprefix(mount["at"])
         if "link" not in mount:
             return (mount["from"] + rest if "from" in mount else None), False
         path = os.path.normpath(Path(mount["at"]).parent / mount["link"]) + rest
     return None, False
+
+
+@lru_cache(maxsize=1 << 16)
+def _in_image(layers: tuple[str, ...], path: str) -> str | None:
+    """Finds a file in an image. Unpacked layers never change, so a worker looks each path up once."""
+    found = Stack(layers).find(path)
+    return str(found) if found else None
 
 
 def interpreters(program: str) -> Iterator[str]:

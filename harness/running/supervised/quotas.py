@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -15,11 +16,41 @@ from splitbrain.harness.contracts.errors import QuotaExceeded
 from splitbrain.harness.contracts.quotas import Quotas
 
 _REPORT = "usage.json"
-_PAUSE_FACTOR = 50
-"""The pause after measuring the nodes' files is this many times as long as the CPU time that it took."""
-_PAUSE_S_MAX = 0.5
-"""The longest pause, unless measuring would then take more than a fifth of the time."""
+_PAUSE_FACTOR = 200
+"""The pause after measuring a node's files is this many times as long as the CPU time that it took, unless the
+supervisor's counters show that the node may have reached a quota. Only writes to mapped files escape those counters."""
+_PAUSE_S_MIN, _PAUSE_S_MAX = 1.0, 5.0
+_PAUSE_FACTOR_MIN = 4
+"""Even a node that is near a quota is measured for no more than a fifth of the time."""
+_FILE_BYTES = 4096
+"""The space that a new file or directory may take without a write."""
 _BUSY_S = 3.0
+
+
+@dataclass(frozen=True, slots=True)
+class _Measurement:
+    """What a node used when it was last measured, and the supervisor's counters of its growth until then."""
+
+    used: usage.Usage = field(default_factory=usage.Usage)
+    growth: Mapping[str, int] = field(default_factory=dict)
+    ended_s: float = 0.0
+    took_s: float = 0.0
+
+    def is_outdated(self, growth: Mapping[str, int], quotas: Quotas) -> bool:
+        age_s = time.monotonic() - self.ended_s
+        if age_s < _PAUSE_FACTOR_MIN * self.took_s:
+            return False
+        if age_s >= min(max(_PAUSE_FACTOR * self.took_s, _PAUSE_S_MIN), _PAUSE_S_MAX):
+            return True
+        return enforcement.exceeded_by(self._upper_bound(growth), quotas) is not None
+
+    def _upper_bound(self, growth: Mapping[str, int]) -> usage.Usage:
+        size, files, threads = (
+            growth.get(name, 0) - self.growth.get(name, 0) for name in ("bytes", "files", "threads")
+        )
+        size += files * _FILE_BYTES
+        used = self.used
+        return usage.Usage(used.log + size, used.disk + size, used.files + files, used.processes + threads)
 
 
 class Monitor:
@@ -33,7 +64,7 @@ class Monitor:
         self._nodes = {_name(node): node for node in configuration["nodes"]}
         self._report: Mapping[str, Any] = {"nodes": {}, "supervisor_s": 0.0, "running": None}
         self._cpu = enforcement.CpuAccount()
-        self._due = 0.0
+        self._measured = dict.fromkeys(self._nodes, _Measurement(ended_s=time.monotonic()))
         self.monotonic_ns = self.virtual_ns = 0
 
     @property
@@ -47,21 +78,24 @@ class Monitor:
         self._read_report()
         if found := self._cpu.exceeded(self._quotas):
             raise self._error(*found, self._usage(found[0]))
-        if time.monotonic() >= self._due:
-            began = time.thread_time()
-            self._check_files()
-            took_s = time.thread_time() - began
-            self._due = time.monotonic() + max(min(_PAUSE_FACTOR * took_s, _PAUSE_S_MAX), 4 * took_s)
+        for name, node in self._nodes.items():
+            growth = self._report["nodes"].get(node["name"], {}).get("growth", {})
+            if self._measured[name].is_outdated(growth, self._quotas):
+                began_s = time.thread_time()
+                used = self._check_files(name)
+                self._measured[name] = _Measurement(used, growth, time.monotonic(), time.thread_time() - began_s)
 
     def finish(self) -> None:
         """Checks the files that a finished simulation has left. Raises `QuotaExceeded`."""
         self._report = {"nodes": {}, "running": None}
-        self._check_files()
-
-    def _check_files(self) -> None:
         for node in self._nodes:
-            if quota := enforcement.exceeded_by(used := self._usage(node), self._quotas):
-                raise self._error(node, quota, used)
+            self._check_files(node)
+
+    def _check_files(self, node: str) -> usage.Usage:
+        used = self._usage(node)
+        if quota := enforcement.exceeded_by(used, self._quotas):
+            raise self._error(node, quota, used)
+        return used
 
     def _read_report(self) -> None:
         try:
