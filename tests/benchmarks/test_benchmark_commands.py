@@ -47,6 +47,7 @@ SMOKE = [
         "1 of 1 suites repeat",
         marks=(needs("go"), pytest.mark.process),
     ),
+    smoke("cost", r"idle, 4 nodes, 1 h: # s, nodes #%, # calls, pass, # MB"),
     smoke("defects", "pysyncobj-restart this (found|missed) # runs # s", marks=(pytest.mark.network,)),
     smoke("engines", "1 of 1 seeds: pass as objects, pass as processes"),
     smoke("faults process", *FAULTS, marks=(pytest.mark.process,)),

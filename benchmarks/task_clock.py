@@ -1,0 +1,52 @@
+"""Counts the CPU time of a command and of all its descendants. `wait` omits the programs of a simulation."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import struct
+import subprocess
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+_PERF_EVENT_OPEN = 298
+_SOFTWARE, _TASK_CLOCK = 1, 1
+_INHERIT, _EXCLUDE_KERNEL, _EXCLUDE_HYPERVISOR = 1 << 1, 1 << 5, 1 << 6
+"""Users without privileges must exclude the kernel. The task clock includes the time in the kernel all the same."""
+
+
+@dataclass(frozen=True, slots=True)
+class Measured:
+    """What a command used and printed. `peak_bytes` is the peak memory of its largest process."""
+
+    cpu_s: float
+    peak_bytes: int
+    output: str
+
+
+def measure(words: Sequence[str], folder: Path, variables: Mapping[str, str] | None = None) -> Measured:
+    """Runs a command in `folder`. Needs root, or `kernel.perf_event_paranoid` of at most 2."""
+    held = ["sh", "-c", 'read go && exec "$@"', "sh", *words]
+    env = {**os.environ, **(variables or {})}
+    with subprocess.Popen(held, cwd=folder, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        assert process.stdin and process.stdout
+        counter = _open_counter(process.pid)
+        process.stdin.write(b"\n")
+        process.stdin.close()
+        output = process.stdout.read().decode()
+        _, status, usage = os.wait4(process.pid, 0)
+        process.returncode = os.waitstatus_to_exitcode(status)
+    with os.fdopen(counter, "rb") as file:
+        [nanoseconds] = struct.unpack("Q", file.read(8))
+    return Measured(nanoseconds / 1e9, usage.ru_maxrss * 1024, output)
+
+
+def _open_counter(pid: int) -> int:
+    flags = _INHERIT | _EXCLUDE_KERNEL | _EXCLUDE_HYPERVISOR
+    settings = struct.pack("IIQ24xQ16x", _SOFTWARE, 64, _TASK_CLOCK, flags)
+    library = ctypes.CDLL(None, use_errno=True)
+    counter: int = library.syscall(_PERF_EVENT_OPEN, settings, pid, -1, -1, ctypes.c_ulong(0))
+    if counter < 0:
+        raise SystemExit(f"cannot count CPU time with perf_event_open: {os.strerror(ctypes.get_errno())}")
+    return counter
