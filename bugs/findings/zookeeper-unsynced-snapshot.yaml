@@ -1,10 +1,9 @@
-# The server loses power before its first snapshot has been written back, and does not start again.
-target: {name: zookeeper, version: 3.10.0}
-cluster: {name: sim, file_system: unordered}
+# An ensemble loses power before its first snapshots have been written back, and two servers do not start again.
+target: zookeeper
 workload: {name: set, rate: 20}
-nemeses: [{name: power, loses: all}]
+nemeses: [{name: power, loses: all, targets: all}]
 fault_times: {power-1: {at: 1s, lasts: 500ms}}
-nodes: 1
+nodes: 3
 time: 2s
-settle: 2s
+settle: 4s
 seed: 1

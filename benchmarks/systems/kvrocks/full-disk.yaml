@@ -1,4 +1,4 @@
-# The disk is full for three seconds.
+# The disk has no free space and no free inodes for three seconds.
 target: kvrocks.yaml
 workload: {name: set, rate: 20, keys: 1}
 concurrency: 2

@@ -7,7 +7,7 @@ from typing import Any
 
 import yaml
 
-from splitbrain.harness.batch.published.catalog import FINDINGS, OWN, Campaign, PublishedBug, by_kind, campaigns
+from splitbrain.harness.batch.published.catalog import FINDINGS, OWN, PublishedBug, by_kind
 
 _INTRODUCTION = """# Real bugs
 
@@ -25,12 +25,6 @@ splitbrain bugs reproduce {example}
 of runs of the fixed version or setting that passed (`--clean-seeds`). The rest were inconclusive, and none \
 failed. An empty cell means that the control was run only a few times.
 """
-
-
-_CURRENT = """## Default campaigns
-
-The table counts the results of `splitbrain campaign ARGUMENTS --seeds RUNS` in the simulator. `fail` means that a claim was violated, and `error` that a run could not be completed. A run is inconclusive if too little happened during one of its faults ([coverage](checkers.md#coverage)). Another build of a system gives different runs. Systems without a version in `ARGUMENTS` were tested as installed or bundled, which is not always the newest release.
-"""  # noqa: E501
 
 
 _CUSTOM_BUGS = """## Describe another bug
@@ -64,7 +58,7 @@ def page(bugs: Sequence[PublishedBug]) -> str:
     parts = [_INTRODUCTION.format(example=example)]
     for kind, group in by_kind(bugs).items():
         parts += [f"## {kind.value} ({len(group)})\n", _table(group)]
-    parts += [_CURRENT, _tested(campaigns()), FINDINGS.read_text(encoding="utf-8")]
+    parts.append(FINDINGS.read_text(encoding="utf-8"))
     parts += ["## Descriptions\n", *map(_story, bugs)]
     return "\n".join([*parts, _CUSTOM_BUGS])
 
@@ -82,15 +76,6 @@ def _table(bugs: Sequence[PublishedBug]) -> str:
             "" if bug.control is None else f"{bug.control.passed} of {bug.control.runs}",
         )
         lines.append(f"| {' | '.join(cells)} |")
-    return "\n".join(lines) + "\n"
-
-
-def _tested(found: Sequence[Campaign]) -> str:
-    lines = ["| system | runs | pass | fail | inconclusive | error | arguments |", "| --- " * 7 + "|"]
-    for one in found:
-        counts = f"{one.runs} | {one.passed} | {one.failed} | {one.unanswered} | {one.errors}"
-        lines.append(f"| {one.system} {one.version} | {counts} | `{one.arguments}` |")
-    lines += [f"\n**{one.system} {one.version}.** {one.finding}" for one in found if one.finding]
     return "\n".join(lines) + "\n"
 
 

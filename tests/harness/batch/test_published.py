@@ -88,15 +88,9 @@ def test_the_page_separates_fixed_defects_from_avoidable_behaviour_and_own_findi
     assert own.startswith("Defects found by splitbrain (1)") and "[pysyncobj-lost-success]" in own
 
 
-def test_the_page_has_what_campaigns_found_in_current_versions() -> None:
+def test_the_recorded_campaigns_can_still_be_read() -> None:
     found = catalog.campaigns()
-    assert found and all(one.runs for one in found)
-    lines = pages.page([catalog.load(catalog.names()[0])]).splitlines()
-    for one in found:
-        counts = f"| {one.runs} | {one.passed} | {one.failed} | {one.unanswered} | {one.errors} |"
-        assert bool(one.finding) or not one.failed + one.errors, "each failure is explained"
-        assert any(one.finding in line for line in lines)
-        assert any(line.startswith(f"| {one.system} {one.version} {counts}") for line in lines)
+    assert found and all(campaign.runs for campaign in found)
 
 
 def test_every_finding_is_linked_and_has_a_valid_plan() -> None:
