@@ -37,6 +37,9 @@ TELL_S = 0.25
 
 SIDES = ("majority", "minority")
 
+_NO_CLAIM = {"availability": {"min": 0}}
+"""The expectation of a target that claims nothing. No run can violate it."""
+
 
 def measured(plan: Plan, runs_root: Path, tell: Callable[[tuple[str, float]], None]) -> dict[str, Any]:
     """Runs a plan and returns the target's metrics. Calls `tell((phase, elapsed seconds))` to report progress."""
@@ -100,7 +103,7 @@ def judged_on_something(plan: Plan) -> Plan:
     plan = widened(plan, target)
     if plan.expect or any(claim.speaks_for(plan.workload.name, plan.families) for claim in target.claims):
         return plan
-    return plan.model_copy(update={"expect": ["availability"]})
+    return plan.model_copy(update={"expect": [_NO_CLAIM]})
 
 
 def rank(column: Mapping[str, Any]) -> tuple[int, float]:
@@ -121,6 +124,7 @@ def columns(outcome: Outcome) -> dict[str, Any]:
         "options": contenders.shown_options(plan.target.options),
         "seed": plan.seed,
         "verdict": outcome.verdict.value,
+        "has_claims": plan.expect != [_NO_CLAIM],
         "run": str(outcome.folder.path),
         "workload": outcome.experiment.workload.name,
         "strongest_model": None,

@@ -72,7 +72,7 @@ def across(columns: Mapping[str, Column]) -> list[list[str]]:
         [words, *(cells.count(column, "figures", words) for column in columns.values())]
         for words in _named(columns, "figures")
     ]
-    return [*rows, ["its own claims", *(column["verdict"] for column in columns.values())]]
+    return [*rows, ["its own claims", *map(_claims, columns.values())]]
 
 
 def unmeasured(columns: Mapping[str, Column]) -> list[tuple[str, str, str]]:
@@ -110,7 +110,7 @@ def down(columns: Mapping[str, Column], *parts: str) -> list[list[str]]:
             *(one.answer(column) for one in _questions(columns) if one.part in parts),
             *(_turned_away(column, noun) for noun in refusals),
             *(cells.count(column, "figures", words) for words in figures),
-            column["verdict"],
+            _claims(column),
         ]
         for target, column in columns.items()
     ]
@@ -196,6 +196,10 @@ def _model(column: Column) -> str:
         return _none(column)
     unsure = "?" if column["undecided"] else ""
     return f"{column['strongest_model']}{unsure} ({column['workload']})"
+
+
+def _claims(column: Column) -> str:
+    return str(column["verdict"]) if column.get("has_claims", True) or column["problem"] else "no claims"
 
 
 def _violation(column: Column) -> str:

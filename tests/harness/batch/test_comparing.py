@@ -13,7 +13,7 @@ import pytest
 from splitbrain.harness.batch import tradeoff
 from splitbrain.harness.batch._comparing import cells, conditions, contenders
 from splitbrain.harness.batch._comparing.pooling import pooled
-from splitbrain.harness.batch.comparison import columns
+from splitbrain.harness.batch.comparison import columns, judged_on_something
 from splitbrain.harness.cli import _comparison_csv, cap_table
 from splitbrain.harness.contracts._arrivals import SPARE_PROCESS, UNSERVED
 from splitbrain.harness.contracts.errors import PlanError, UsageError
@@ -143,6 +143,12 @@ def test_the_page_the_markdown_and_the_csv_have_the_same_figures(three_runs: dic
     assert "read in east: 400 ms" in page.one("figure", id="figure-choice").text
     assert "70 ms" in page.one("figure", id="figure-layout").one("div", class_="canvas").text
     assert "It leaves out computation" in page.text
+
+
+def test_a_target_that_claims_nothing_neither_passes_nor_fails_its_claims() -> None:
+    plan = judged_on_something(Plan.build({"target": "quorum:n=5,r=1,w=1", "workload": "dns"}))
+    found = columns(Outcome(resolve(plan), RunFolder(Path("run")), [], [], {}, None))
+    assert cap_table.across({"thin": found})[-1] == ["its own claims", "no claims"]
 
 
 def test_a_label_stays_text_on_the_page(three_runs: dict[str, Any], tmp_path: Path) -> None:
