@@ -96,7 +96,7 @@ class Project:
         run = self.answer("run", "--plan", "plan.yaml")["run"]
         assert self.answer("verify", run)["conclusion"] == "still failing"
         self.build(system, "kill")
-        found = self.answer("verify", run, "--confidence", "0.9")
+        found = self.answer("verify", run, "web.yaml", "--confidence", "0.5")
         assert found["new"]["tried"], found
         return found
 
