@@ -53,8 +53,8 @@ def command(
     """Tell whether TARGET has fixed the failure of RUN.
 
     Measures how often variations of the shrunk plan fail on the old build, and stores that rate with the run. Then runs
-    the new build often enough to conclude. TARGET defaults to the run's target as it is now. If a change replaces the
-    old build, run this command or `explain` once before the change.
+    the new build often enough to conclude. TARGET defaults to the run's target as it is now, but an edited target file
+    must be named. If a change replaces the old build, run this command or `explain` once before the change.
 
     The exit code is 0 for "fixed", 1 for "still failing" or "failing in another way", and 3 for "not enough
     evidence".
@@ -72,6 +72,7 @@ def command(
     from splitbrain.harness.cli.attempts_progress import AttemptsProgress
     from splitbrain.harness.running.planning import plan_file
     from splitbrain.harness.running.planning.experiment import admit, resolve, secrets_of
+    from splitbrain.harness.running.planning.target_files import PROGRAM
     from splitbrain.harness.running.run import execute
     from splitbrain.harness.running.run_directory import RunFolder
 
@@ -86,6 +87,8 @@ def command(
         verification = Verification(folder, failure, build, confidence)
         if note := new_build.unrecorded_options(folder, plan, named, build):
             verification.notes.append(note)
+        if not target and PROGRAM in plan.target.options:
+            verification.notes.append("the target file is not read again; if you edit it, name it as TARGET")
         if used := [name for name in unset if name in secrets_of(build).names]:
             verification.notes.append(f"variables that are not set kept their values from the run: {', '.join(used)}")
         with (

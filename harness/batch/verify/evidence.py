@@ -48,7 +48,7 @@ def runs_needed(failed: int, runs: int, confidence: float, doubtful: int = 0) ->
 
 def _chance_of_at_most(count: int, mean: float, shape: float) -> float:
     """Returns the cumulative probability of a negative binomial distribution."""
-    term = total = (1 + mean / shape) ** -shape
+    term = total = math.pow(1 + mean / shape, -shape)
     for seen in range(count):
         term *= (shape + seen) / (seen + 1) * mean / (shape + mean)
         total += term

@@ -59,8 +59,14 @@ def timed(plan: Plan, spans: Sequence[Mapping[str, Any]]) -> Plan:
     }
     families = reacting.intersection(span["family"] for span in injected)
     nemeses = [_within_roles(part, injected, system) for part in plan.nemeses if part.name in families]
-    fields = {"nemeses": nemeses, "faults": list(times) if nemeses else [], "fault_times": {}, "time": round(end_s, 3)}
-    return trimming.within_load(plan.model_copy(update=fields | {"script": entries.with_ids(script)}))
+    fields: dict[str, Any] = {
+        "nemeses": nemeses,
+        "script": entries.with_ids(script),
+        "faults": list(times) if nemeses else [],
+        "fault_times": {},
+        "time": round(end_s, 3),
+    }
+    return trimming.within_load(plan.model_copy(update=fields))
 
 
 def variation(plan: Plan, number: int) -> Plan:
