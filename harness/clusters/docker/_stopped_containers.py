@@ -42,6 +42,7 @@ class ContainerProcesses:
                     self._names.setdefault(tuple(sorted(nodes)), {}).setdefault(caller, []).append(name)
         self._stopped: set[str] = set()
         self._hidden: set[_Group] = set()
+        self._filter_problem = ""  # why a filter could not be installed; no further one is tried
         self._node_locks = {name: asyncio.Lock() for name in system.names}
         self._network_lock = asyncio.Lock()
 
@@ -87,18 +88,17 @@ class ContainerProcesses:
         """Takes a node off the network. Returns a field for the evidence if this machine cannot filter packets."""
         others = [other for other in self._containers if other != node]
         async with self._network_lock:
-            if node in self._stopped or not others:
-                return {}
-            self._stopped.add(node)
-            try:
-                results = [*(await self._network.cut(f"stopped {node}", {node: others})).values()]
-                for group in self._names:
-                    if node in group and self._stopped.issuperset(group):
-                        results += await self._hide(group)
-            except ClusterError as problem:
-                return {"still_reachable": str(problem)}
-        failures = [result.why for result in results if result.status is Status.INDETERMINATE]
-        return {"still_reachable": failures[0]} if failures else {}
+            if others and node not in self._stopped and not self._filter_problem:
+                self._stopped.add(node)
+                try:
+                    results = [*(await self._network.cut(f"stopped {node}", {node: others})).values()]
+                    for group in self._names:
+                        if node in group and self._stopped.issuperset(group):
+                            results += await self._hide(group)
+                    self._filter_problem = _problem(results)
+                except ClusterError as problem:
+                    self._filter_problem = str(problem)
+        return {"still_reachable": self._filter_problem} if self._filter_problem else {}
 
     async def _hide(self, group: _Group) -> list[Evidence]:
         assert isinstance(self._network, DisruptsDependencies), "the docker cluster can make lookups fail"
@@ -108,14 +108,22 @@ class ContainerProcesses:
         return [*(await self._network.disrupt(_fault_on_names(group), links, lookups)).values()]
 
     async def _connect(self, node: str) -> None:
+        """Puts a node back on the network. Raises `ClusterError` if a filter stays in place."""
         async with self._network_lock:
             if node not in self._stopped:
                 return
-            await self._network.mend(f"stopped {node}")
-            for group in [group for group in self._hidden if node in group]:
-                await self._network.mend(_fault_on_names(group))
-                self._hidden.remove(group)
+            results = [*(await self._network.mend(f"stopped {node}")).values()]
+            groups = {group for group in self._hidden if node in group}
+            for group in sorted(groups):
+                results += (await self._network.mend(_fault_on_names(group))).values()
+            if (problem := _problem(results)) and not self._filter_problem:
+                raise ClusterError(f"cannot put {node} back on the network: {problem}")
+            self._hidden -= groups
             self._stopped.remove(node)
+
+
+def _problem(results: Sequence[Evidence]) -> str:
+    return next((result.why for result in results if result.status is Status.INDETERMINATE), "")
 
 
 def _fault_on_names(group: _Group) -> str:
