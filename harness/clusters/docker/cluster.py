@@ -42,7 +42,7 @@ from splitbrain.harness.clusters.linux.disks.capability import OF_A_VOLUME
 from splitbrain.harness.clusters.linux.identity import Identity
 from splitbrain.harness.clusters.linux.programs import programs
 from splitbrain.harness.clusters.linux.work import to_its_end
-from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Network
+from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Network, Processes
 from splitbrain.harness.contracts.errors import ClusterError, HarnessError, Unsupported, UsageError
 from splitbrain.harness.contracts.service import NodeService, Service, has_system, system_of
 from splitbrain.harness.contracts.system import Place, System
@@ -97,7 +97,7 @@ class DockerCluster(AgentCluster):
             self._faults = RootFaults(self._members, self.nodes, self._table, self._stop.is_set)
         else:
             self._faults = SidecarFaults(self.nodes, lease_s=self.lease_s)
-        self.processes = self._faults.processes
+        self.processes: Processes = self._faults.processes
         self.clocks = self._faults.clocks
         self.limits = self._faults.limits
         self.disks = self._faults.disks
