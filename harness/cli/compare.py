@@ -103,6 +103,9 @@ def _experiments(
             measuring = conditions.for_measuring(plan.model_copy(update={"seed": plans[0].seed}))
             experiments[label] = resolve(comparison.judged_on_something(measuring))
             admit(experiments[label])
+    if given["concurrency"] is None and "concurrency" not in planned:
+        spared = conditions.with_spare_clients(list(experiments.values()))
+        experiments = {label: resolve(plan) for label, plan in zip(labels, spared, strict=True)}
     if note := advice.before_run(experiments[labels[0]]):
         echo(f"note: {note}", err=True)
     return experiments

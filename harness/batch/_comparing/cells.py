@@ -129,5 +129,7 @@ def notes(targets: Mapping[str, Figures]) -> Iterator[str]:
         )
     yield from dict.fromkeys(limit for figures in targets.values() for limit in figures.get("limits", ()))
     for label, figures in targets.items():
+        if figures.get("undecided"):
+            yield f"{label}: {figures['strongest_model']} was neither confirmed nor refuted."
         if unconfirmed := figures.get("unconfirmed_faults"):
             yield f"{label}: the effect of {unconfirmed} of the faults is indeterminate; they are left out."

@@ -12,7 +12,7 @@ from splitbrain.harness.contracts._layout import Layout
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, load_end_ns, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.judging.answers import NO_NODE, OPEN, client_answers
+from splitbrain.harness.judging.answers import NO_NODE, client_answers
 from splitbrain.harness.judging.partition_sides import regime_at, regimes
 
 Latencies = dict[str, dict[str, float]]
@@ -77,26 +77,27 @@ class Requests:
     def _outcomes(self, faults: Sequence[FaultSpan]) -> dict[int, bool]:
         """Returns whether each request that was sent during one of the faults was served before that fault ended.
 
-        A request that was still waiting at the end is left out if such a wait also occurred without faults.
+        The last moments of a fault are left out, because even a request that is being served cannot finish in them.
         """
         answers = self._answers
         served: dict[int, bool] = {}
         for fault in faults:
             end_ns = min(fault.end_ns, self._end_ns)
-            for row in answers.between(fault.start_ns, end_ns):
-                if answers.completed_ns[row] != OPEN and answers.completed_ns[row] <= end_ns:
-                    served[row] = bool(answers.served[row])
-                elif end_ns - answers.invoked_ns[row] > self._usual_wait_ns:
-                    served.setdefault(row, False)
+            rows = answers.between(fault.start_ns, end_ns)
+            in_time = {row for row in rows if answers.served[row] and answers.completed_ns[row] <= end_ns}
+            margin_ns = min(max(self._calm_wait_ns, self._wait_ns(in_time)), (end_ns - fault.start_ns) // 2)
+            for row in answers.between(fault.start_ns, end_ns - margin_ns):
+                served[row] = served.get(row, False) or row in in_time
         return served
 
     @cached_property
-    def _usual_wait_ns(self) -> float:
-        """The longest wait of a healthy request. Without calm requests, those that succeeded during faults tell it."""
-        answers = self._answers
-        rows = self._calm or range(len(answers))
-        waits = sorted(answers.completed_ns[row] - answers.invoked_ns[row] for row in rows if answers.served[row])
-        return _percentiles(waits)["p99"] * 1e6 if waits else 0
+    def _calm_wait_ns(self) -> int:
+        return self._wait_ns(row for row in self._calm if self._answers.served[row])
+
+    def _wait_ns(self, rows: Iterable[int]) -> int:
+        """Returns the time within which nearly all the given requests were answered."""
+        waits = sorted(self._answers.completed_ns[row] - self._answers.invoked_ns[row] for row in rows)
+        return round(_percentiles(waits)["p99"] * 1e6) if waits else 0
 
     def _counted(self, served: Mapping[int, bool]) -> dict[str, Any]:
         by_f = defaultdict(list)

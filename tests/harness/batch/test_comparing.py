@@ -209,6 +209,12 @@ def test_contenders_share_a_workload_if_they_can(targets: list[str], workloads: 
     assert [plan.workload.name for plan in plans] == workloads
 
 
+def test_python_stores_get_a_client_for_every_request_that_may_hang() -> None:
+    plan = conditions.for_measuring(Plan.build({"target": "raft", "workload": {"name": "register", "rate": 100}}))
+    [spared] = conditions.with_spare_clients([resolve(plan)])
+    assert spared.concurrency == 205
+
+
 def test_a_target_with_registers_runs_read_write_as_registers() -> None:
     plan = resolve(Plan.build({"target": "crdt", "workload": {"name": "read-write", "rate": 5}})).plan
     assert plan.workload.plain() == {"name": "register", "rate": 5, "mix": {"read": 1, "write": 1}}
