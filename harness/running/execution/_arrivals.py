@@ -1,8 +1,8 @@
 """The generator of a load with fixed arrivals (see `harness.contracts._arrivals`).
 
-Time is divided into slots of 1 / rate seconds, and one request is due at a random moment of each slot. The clients take
-turns, in an order that the seed shuffles. A client therefore has `concurrency - 1` slots for each request. Independent
-arrivals, as in a Poisson process, would come in bursts that leave requests unserved even on a healthy system.
+Time is divided into slots of 1 / rate seconds, and one request is due at a random moment of each slot. Independent
+arrivals, as in a Poisson process, would come in bursts that leave requests unserved even on a healthy system. The
+regular clients take turns, in an order that the seed shuffles. The others take a request only if its client is busy.
 
 Each request has its own random stream, so no response can shift a later request.
 """
@@ -21,14 +21,19 @@ from splitbrain.harness.contracts.randomness import Streams
 _PAUSES_MAX = 8
 """The number of consecutive pauses of a workload that are skipped for one request. A rate limit makes only one."""
 
+_REGULARS_PER_NODE = 2
+"""Few clients have long sessions. Many would rarely return to a key, and so hide violations of session guarantees."""
+
 
 def fixed_arrivals(workload: Generator, *, rate: float, concurrency: int, nodes: int, streams: Streams) -> Generator:
     """Returns a generator that offers the operations of `workload` at fixed times, `rate` times a second.
 
     Client thread i belongs to node `i % nodes`. An unserved request is returned as its failed completion.
     """
-    turns = streams.stream("arrivals").sample(range(concurrency), concurrency)
-    return _NotStarted(_Timetable(1e9 / rate, turns, nodes, streams), workload)
+    is_even = concurrency % nodes == 0  # otherwise all take turns, so that each node's share suits its clients
+    regulars = min(concurrency, _REGULARS_PER_NODE * nodes) if is_even else concurrency
+    turns = streams.stream("arrivals").sample(range(regulars), regulars)
+    return _NotStarted(_Timetable(1e9 / rate, turns, concurrency, nodes, streams), workload)
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +42,7 @@ class _Timetable:
 
     slot_ns: float
     turns: Sequence[int]
+    concurrency: int
     nodes: int
     streams: Streams
 
@@ -46,7 +52,7 @@ class _Timetable:
     def threads(self, number: int) -> list[int]:
         """Returns the client whose turn it is, followed by the other clients of its node."""
         own = self.turns[number % len(self.turns)]
-        return [*range(own, len(self.turns), self.nodes), *range(own % self.nodes, own, self.nodes)]
+        return [own, *range(own % self.nodes, own, self.nodes), *range(own + self.nodes, self.concurrency, self.nodes)]
 
     def streams_now(self) -> Streams:
         """Returns the streams of the current seed. Streams that can branch would retain every generator."""
