@@ -155,7 +155,8 @@ def _first(runs: Sequence[Figures], field: str) -> str | None:
 
 
 def _median(numbers: list[float]) -> float:
-    return round(statistics.median(numbers), 3)
+    """Returns a value that a run had. A leader is in one region or in another, never between them."""
+    return statistics.median_low(numbers)
 
 
 def _range(numbers: list[float]) -> dict[str, float]:
