@@ -37,6 +37,9 @@ def choices(targets: Targets, consistent: Sequence[str], available: Sequence[str
         answer = _among(available, "both sides were served") or "No target served both sides of the partitions."
         costs = [f"{label}: {_harm(targets[label])}." for label in available]
         found.append(Choice("If clients must be served while they are cut off", answer, costs))
+        if others := [label for label in targets if label not in (*consistent, *available)]:
+            costs = [f"{label}: {_minority(targets[label])}{_harm(targets[label])}." for label in others]
+            found.append(Choice("In between", "These gave up some of each.", costs))
     return found
 
 
@@ -63,17 +66,21 @@ def _fastest(targets: Targets) -> Iterator[str]:
 def _outages(targets: Targets, labels: Sequence[str]) -> Iterator[str]:
     for region in cells.region_names(targets.values()):
         shares = [cells.at(targets[label], "regions", region, "cut_off", "share") for label in labels]
-        if known := [share for share in shares if share is not None]:
+        known = [share for share in shares if share is not None]
+        if known and max(known) < 1:
             served = f"at most {cells.points(max(known))} %" if any(known) else "none"
             yield f"While {region} was cut off, {served} of its requests were served."
 
 
+def _minority(figures: Mapping[str, Any]) -> str:
+    share = cells.at(figures, "availability", "minority")
+    return "" if share is None else f"{cells.points(share)} % served on the minority side; "
+
+
 def _harm(figures: Mapping[str, Any]) -> str:
-    stale, lost = cells.at(figures, "stale_reads", "share"), figures.get("lost_writes")
-    parts = [] if stale is None else [f"{cells.points(stale)} % of the reads were stale"]
-    if late_ms := figures.get("staleness_ms"):
-        parts.append(f"the stalest by {cells.duration(late_ms / 1e3)}")
-    if lost is not None:
-        parts.append(f"acknowledged writes lost: {lost:,}" if lost else "no lost write was found")
-    parts += [f"{words}: {number:,}" for words, number in (figures.get("figures") or {}).items() if number]
+    stale, late_ms = cells.at(figures, "stale_reads", "share"), figures.get("staleness_ms")
+    late = f", by up to {cells.duration(late_ms / 1e3)}" if late_ms else ""
+    parts = [f"{cells.points(stale)} % of the reads were stale{late}"] if stale else []
+    counts = {"acknowledged writes lost": figures.get("lost_writes"), **(figures.get("figures") or {})}
+    parts += [f"{words}: {number:,}" for words, number in counts.items() if number and words != "stale reads"]
     return "; ".join(parts) or f"it kept {figures.get('strongest_model') or 'no model'}"

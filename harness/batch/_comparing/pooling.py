@@ -155,8 +155,8 @@ def _first(runs: Sequence[Figures], field: str) -> str | None:
 
 
 def _median(numbers: list[float]) -> float:
-    """Returns a value that a run had. A leader is in one region or in another, never between them."""
-    return statistics.median_low(numbers)
+    """Returns a value that a run had, the worse of two. A leader is in one region or another, never between them."""
+    return statistics.median_high(numbers)
 
 
 def _range(numbers: list[float]) -> dict[str, float]:
