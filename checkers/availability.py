@@ -163,6 +163,9 @@ class Availability:
             whole_ns, certain_ns = time.observed_ns + time.hidden_ns, time.served_ns - time.guessed_ns
             if time.hidden_ns > _HIDDEN_MAX * whole_ns and self._falls_short(certain_ns / whole_ns):
                 return f"for {time.hidden_ns / whole_ns:.0%} of the {family or 'judged'} time, {_WAITING}"
+            unseen_ns = found.unseen_ns(family)
+            if unseen_ns and self._falls_short(certain_ns / (time.observed_ns + unseen_ns)):
+                return f"on some node, for most of a {family or 'judged'} window, {_WAITING}"
             if time.guessed_ns and self._falls_short(certain_ns / time.observed_ns):
                 certain = f"only {_percent(certain_ns / time.observed_ns)} is certain"
                 return f"{certain}, because the clients were waiting when the service returned; shorten the timeout"

@@ -47,7 +47,8 @@ class Survey:
     `judged` counts the operations that decide the verdict: those invoked during a fault, after the grace period, on the
     selected side of a partition. `sides` has the totals for each side. `windows` has the counts per side for each
     fault. `unanswered` lists the event indices of the first judged operations that were not answered.
-    `families` has the judged operations during each family of faults.
+    `families` has the judged operations during each family of faults. `nodes` has the judged time of each node in each
+    window, by the place of the window and the node's first request.
     """
 
     judged: Tally
@@ -57,6 +58,12 @@ class Survey:
     windows: Sequence[tuple[Window, Mapping[Side, Count]]]
     unanswered: list[int] = field(default_factory=list)
     families: Mapping[str, Count] = field(default_factory=dict)
+    nodes: dict[tuple[int, int], ServiceTime] = field(default_factory=dict)
+
+    def unseen_ns(self, family: str) -> float:
+        """Returns the hidden time of the nodes that were hidden for most of a window of `family`."""
+        times = (time for (window, _), time in self.nodes.items() if self.windows[window][0].family == family)
+        return sum(time.hidden_ns for time in times if time.hidden_ns > time.observed_ns)
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -105,8 +112,11 @@ def take(
     pieces = _pieces(answers, faults, windows, _graces(faults if excusing is None else excusing, after_ns))
     for piece in pieces:
         tallies = _by_side(answers, piece)
-        for where, time in _service_times(service, pieces, piece) if service else ():
+        for where, lane, time in _service_times(service, pieces, piece) if service else ():
             tallies[where][0].count.time.add(time)
+            if side in (None, where) and not piece.is_excused:
+                for window in piece.windows:
+                    found.nodes.setdefault((window, lane.rows[0]), ServiceTime()).add(time)
         for where, (tally, unanswered) in tallies.items():
             found.overall.add(tally)
             found.periods[piece.period].add(tally)
@@ -184,7 +194,9 @@ def _by_side(answers: Answers, piece: _Piece) -> dict[Side, tuple[Tally, list[in
     return found
 
 
-def _service_times(service: Service, pieces: Sequence[_Piece], piece: _Piece) -> Iterator[tuple[Side, ServiceTime]]:
+def _service_times(
+    service: Service, pieces: Sequence[_Piece], piece: _Piece
+) -> Iterator[tuple[Side, Lane, ServiceTime]]:
     def is_alike(lane: Lane, time_ns: int) -> bool:
         earlier = pieces[max(0, bisect_right(pieces, time_ns, key=attrgetter("start_ns")) - 1)]
         return not earlier.is_excused and earlier.side_of(lane.node) is piece.side_of(lane.node)
@@ -192,5 +204,5 @@ def _service_times(service: Service, pieces: Sequence[_Piece], piece: _Piece) ->
     end_ns = service.end_ns if piece.end_ns is None else piece.end_ns
     for side in Side:
         lanes = [lane for lane in service.lanes if piece.side_of(lane.node) is side]
-        for time in service.measure(lanes, piece.start_ns, end_ns, is_alike):
-            yield side, time
+        for lane, time in zip(lanes, service.measure(lanes, piece.start_ns, end_ns, is_alike), strict=True):
+            yield side, lane, time

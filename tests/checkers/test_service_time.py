@@ -138,3 +138,10 @@ def test_stores_that_refuse_and_stores_that_hang_have_the_same_figure(tmp_path: 
 def test_a_slow_answer_is_not_held_by_a_fault_that_happens_to_end() -> None:
     script = cut().steady(0, 14.8, NODES).op(14.8, "n1", took=0.3).steady(15.2, 20, NODES).phase("heal", 20)
     assert check(script, min=1).verdict is Verdict.PASS
+
+
+@pytest.mark.parametrize("options", [{"after": 2}, {"of": "read"}])
+def test_a_long_timeout_does_not_hide_one_node_that_hangs(options: dict[str, Any]) -> None:
+    script = Script().cut("partition-1", 2, 12, [NODES[:4], NODES[4:]])
+    load(script, lambda asked: asked.node == "n5" and 2 <= asked.at < 12, timeout=30, seconds=13, seed=3)
+    assert check(script, min=0.95, **options).verdict is not Verdict.PASS
