@@ -106,12 +106,15 @@ class Service:
         self.last_request_ns = answers.invoked_ns[load[-1]] if load else 0
         self.served = bytearray(answers.served)
         self.counts = bytearray(of is None or answers.fs[f] == of for f in answers.f)
+        self._unclear: set[int] = set()
         doubtful = []
         for row, wait in waits_at_heals(answers, [lane.rows for lane in self.lanes], faults):
             if wait is Wait.HELD:
                 self.served[row] = False
             elif wait is Wait.UNCLEAR or not in_flight:
                 doubtful.append(row)
+            if wait is Wait.UNCLEAR:
+                self._unclear.add(row)
         for row in doubtful:
             if self.served[row]:  # otherwise, another fault held it
                 self.counts[row] = False
@@ -172,7 +175,7 @@ class Service:
                 share = sum(known) / len(known)
                 time.guess_served(share * hung_ns / 2)
                 hung_ns = 0 if share else busy_ns
-            elif not all(self.served[row] for row in rows):
+            elif any(not self.served[row] or row in self._unclear for row in rows):
                 time.hidden_ns += busy_ns
                 duration_ns -= busy_ns
             if share is None:

@@ -145,3 +145,18 @@ def test_a_long_timeout_does_not_hide_one_node_that_hangs(options: dict[str, Any
     script = Script().cut("partition-1", 2, 12, [NODES[:4], NODES[4:]])
     load(script, lambda asked: asked.node == "n5" and 2 <= asked.at < 12, timeout=30, seconds=13, seed=3)
     assert check(script, min=0.95, **options).verdict is not Verdict.PASS
+
+
+@pytest.mark.parametrize("style", STYLES)
+def test_requests_that_wait_for_the_end_of_short_faults_earn_no_pass(style: str) -> None:
+    script = Script()
+    for number in range(1, 4):
+        script.cut(f"partition-{number}", 2 * number, 2 * number + 1, SIDES)
+    load(
+        script,
+        lambda asked: asked.node in SIDES[1] and asked.at >= 2 and 0.2 <= asked.at % 2 < 1.01,
+        style=style,
+        seconds=8,
+        rate=200,
+    )
+    assert check(script, min=0.95).verdict is not Verdict.PASS
