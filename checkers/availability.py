@@ -184,6 +184,8 @@ class Availability:
         mild = [fault for fault in faults if is_mild(fault) and fault.status is not Status.SKIPPED]
         severe = [fault for fault in faults if not is_mild(fault)]
         overlapped = [window for window in windows if any(fault.id == window.fault for fault in severe)]
+        if mild and overlapped and (without_mild := survey(overlapped)).judged.count.share is None:
+            return self._nothing(without_mild, overlapped)
         if self.after_s and mild and overlapped and self._violated(survey(overlapped, excusing=severe)) is not None:
             families = ", ".join(sorted({fault.family for fault in mild}))
             return f"an outage is excused only by the grace period of {families} faults: test without them"

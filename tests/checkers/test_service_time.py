@@ -160,3 +160,10 @@ def test_requests_that_wait_for_the_end_of_short_faults_earn_no_pass(style: str)
         rate=200,
     )
     assert check(script, min=0.95).verdict is not Verdict.PASS
+
+
+def test_a_harmless_fault_is_no_evidence_for_a_fault_that_was_never_judged() -> None:
+    script = load(cut(6.5).fault("clock-1", 1, 4.5, ["n1"]), lambda asked: 5 <= asked.at < 9, style="refuses")
+    result = check(script, min=0.95, after=2)
+    assert result.verdict is Verdict.INCONCLUSIVE
+    assert "in 1 partition window, later than 2 s" in result.why
