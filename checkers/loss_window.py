@@ -60,7 +60,7 @@ class LossWindow:
         faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
         result = self._check(history, faults, budget)
         mild = sorted({fault.family for fault in faults if is_mild(fault)})
-        if result.verdict is not Verdict.PASS or not mild or self._is_traceable:
+        if result.verdict is not Verdict.PASS or not mild:
             return result
         without_mild = self._check(history, [fault for fault in faults if not is_mild(fault)], budget)
         if without_mild.verdict is not Verdict.FAIL:

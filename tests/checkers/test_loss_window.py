@@ -77,3 +77,9 @@ def test_a_loss_that_cannot_be_traced_is_not_excused_by_a_mild_fault() -> None:
     script = Script().op(0, f="add", value=1).op(4, f="add", value=2).fault("clock-1", 4.5, 5, ["n1"])
     script.fault("power-1", 8, 9, ["n1"]).phase("final", 10).op(11, value=1)
     assert check(script, of="counter-final").verdict is Verdict.INCONCLUSIVE
+
+
+def test_a_mild_fault_that_lasts_beyond_the_loss_earns_no_pass() -> None:
+    script = Script().op(0, f="add", value=0).op(4, f="add", value=1).fault("clock-1", 4.5, 9.5, ["n1"], worker=1)
+    script.op(6, value=[0, 1]).fault("power-1", 8, 9, ["n1"]).phase("final", 10).op(11, value=[0])
+    assert check(script).verdict is Verdict.INCONCLUSIVE
