@@ -56,9 +56,19 @@ class Asked:
         for node in self.answers.nodes:
             rows, answered_ns = self.until_answered(node, healed_ns)
             if within_ns is None and answered_ns is None:
-                yield Unconfirmed(f"{node} was not seen to answer again; lengthen the load", is_excused=not rows)
+                if not rows and self._hung_at(node, healed_ns):
+                    yield Unconfirmed(f"{node} was not asked again while its clients waited; shorten the timeout")
+                else:
+                    yield Unconfirmed(f"{node} was not seen to answer again; lengthen the load", is_excused=not rows)
             elif within_ns is not None and (answered_ns or NEVER_NS) > healed_ns + within_ns:
                 yield self._late(node, rows, healed_ns, healed_ns + within_ns)
+
+    def _hung_at(self, node: str, healed_ns: int) -> bool:
+        """Returns whether the last request to a node was waiting at a heal during the load, and was never answered."""
+        rows, answers = self._rows[node], self.answers
+        if not rows or healed_ns >= self.load_end_ns or answers.served[rows[-1]]:
+            return False
+        return answers.completed_ns[rows[-1]] == OPEN or answers.completed_ns[rows[-1]] > healed_ns
 
     def _late(self, node: str, rows: Sequence[int], healed_ns: int, deadline_ns: int) -> Unconfirmed:
         if self.interference.next_away_ns(node, healed_ns) <= deadline_ns:

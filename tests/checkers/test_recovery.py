@@ -13,6 +13,7 @@ from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
+from tests.checkers.closed_load import load
 from tests.histories import FAIL, INFO, Script, ns, skipped
 
 NODES = ["n1", "n2", "n3"]
@@ -225,3 +226,10 @@ def test_writes_that_recover_later_than_reads_are_reported_and_can_be_judged() -
     assert check(script, within=1, of="write").why.startswith("after kill-1 was healed, node n1 answered a write only")
     assert check(script, within=1, of="read").verdict is Verdict.PASS
     assert check(script, of="wirte").why == "no wirte operation was invoked; the history has read, write"
+
+
+@pytest.mark.parametrize(("timeout", "verdict"), [(0.2, Verdict.FAIL), (30, Verdict.INCONCLUSIVE)])
+def test_a_long_timeout_does_not_hide_writes_that_hang_for_good(timeout: float, verdict: Verdict) -> None:
+    script = Script().fault("kill-1", 1, 1.5, ["n3"]).fault("kill-2", 4, 6, ["n3"])
+    load(script, lambda asked: asked.at >= 4 and (asked.node, asked.f) == ("n3", "write"), timeout=timeout, nodes=NODES)
+    assert check(script.phase("final", 50).steady(50, 50.1, NODES), of="write").verdict is verdict
