@@ -23,6 +23,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Annotated
 
 from splitbrain.checkers._liveness.deadlines import with_leeway
+from splitbrain.checkers._liveness.held_requests import LONG_WAIT_NS
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.faults import phases, spans
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -76,10 +77,11 @@ class Convergence:
         for invoked, completed in _reads_after(history, heal.index, self.read):
             key = found.setdefault(invoked.key, _Key(invoked.key))
             key.take(invoked, completed, final=invoked.index > final.index)
-        limit_ns = None if self.within_s is None else heal.time + round(self.within_s * 1e9)
+        limit_ns: int | None = None
         seen_by_ns: Mapping[str, int] | None = None
         if self.within_s is not None:
             healed_ns = max([heal.time, *(fault.healed_at_ns or 0 for fault in spans(history))])
+            limit_ns = healed_ns + round(self.within_s * 1e9)
             seen_by_ns = _ends_of_rounds(found.values(), healed_ns, round(self.within_s * 1e9))
         findings = [_judged(key, heal.time, limit_ns, seen_by_ns) for key in found.values()]
         return self._result(findings)
@@ -119,6 +121,11 @@ class _Read:
     node: str
     value: str
     final: bool
+
+    @property
+    def made_ns(self) -> int:
+        """The time for which the read speaks. A read that waited long may return what arrived in the meantime."""
+        return max(self.invoked_ns, self.completed_ns - LONG_WAIT_NS)
 
 
 @dataclass(slots=True)
@@ -161,8 +168,8 @@ def _ends_of_rounds(keys: Iterable[_Key], healed_ns: int, within_ns: int) -> dic
     ends_ns: dict[str, int] = {}
     for read in sorted((read for key in keys for read in key.reads), key=lambda read: read.index):
         end_ns = ends_ns.setdefault(read.node, healed_ns + within_ns)
-        if read.invoked_ns <= end_ns + leeway_ns:
-            ends_ns[read.node] = max(end_ns, read.invoked_ns)
+        if read.made_ns <= end_ns + leeway_ns:
+            ends_ns[read.node] = max(end_ns, read.made_ns)
     return ends_ns
 
 
@@ -185,7 +192,7 @@ def _judged(key: _Key, heal_ns: int, limit_ns: int | None, seen_by_ns: Mapping[s
         early = f"{', '.join(disagreeing)} still differed, but was last read before the time limit"
         return _Finding(late_s, unjudged=f"key {key.key}: {early}")
     if seen_by_ns is not None:
-        in_time = {read.node: read.value for read in reads if read.invoked_ns <= seen_by_ns[read.node]}
+        in_time = {read.node: read.value for read in reads if read.made_ns <= seen_by_ns[read.node]}
         if unseen := sorted(node for node in last if in_time.get(node) != value):
             advice = "no read was answered near the deadline"
             return _Finding(

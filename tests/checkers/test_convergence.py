@@ -177,3 +177,13 @@ def test_a_round_of_reads_that_began_in_time_counts_while_it_makes_progress(paus
     for place, key in enumerate("xabcdefg"):
         finally_(script, {"n1": 7, "n2": 7}, at=65.1 + place * pause, key=key)
     assert check(script, within=5).verdict is verdict
+
+
+def test_the_time_that_a_heal_takes_is_not_part_of_the_limit() -> None:
+    script = healed().fault("kill-1", 50, 60, ["n2"], took=4)
+    assert check(finally_(script, {"n1": 1, "n2": None}), within=5).verdict is Verdict.INCONCLUSIVE
+
+
+def test_a_read_that_waited_beyond_the_deadline_shows_no_agreement_in_time() -> None:
+    script = healed().op(66, "n1", value=1).op(66, "n2", value=1, took=25)
+    assert check(script, within=7).verdict is Verdict.INCONCLUSIVE
