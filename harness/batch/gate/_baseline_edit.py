@@ -23,14 +23,14 @@ def edited(text: str, standing: Sequence[Entry | None], added: Sequence[Entry]) 
         for start, end, replacement in sorted(edits, reverse=True):
             text = text[:start] + replacement + text[end:]
         result = yaml.safe_load(text)
-    except yaml.YAMLError:
+    except (yaml.YAMLError, ValueError):  # such as an expiry that a merge key supplies
         return None
     wanted = [entry for entry in [*standing, *added] if entry is not None]
-    return text if _identities(result["accepted"]) == _identities(wanted) else None
+    return text if isinstance(result, dict) and _identities(result.get("accepted")) == _identities(wanted) else None
 
 
-def _identities(entries: Sequence[Entry] | None) -> list[tuple[str, ...]] | None:
-    if entries is None:
+def _identities(entries: object) -> list[tuple[str, ...]] | None:
+    if not isinstance(entries, list) or not all(isinstance(entry, Mapping) for entry in entries):
         return None
     return [tuple(str(entry.get(name)) for name in ("claim", "anomaly", "expires")) for entry in entries]
 

@@ -125,3 +125,19 @@ def test_an_update_of_any_layout_has_the_right_entries(
     assert updated.startswith("# Reviewed")
     expected = [(entry.claim, entry.anomaly) for entry in standing[:kept]] + found
     assert [(entry.claim, entry.anomaly) for entry in written(tmp_path, updated)] == expected
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "accepted:\n- &a {claim: a, anomaly: x, reason: r, expires: 2099-01-01}\n"
+        "- {<<: *a, claim: b}\n- {<<: *a, claim: c}\n",
+        "accepted:\n" + "".join(f"  -\n    claim: {claim}\n    anomaly: x\n    reason: r\n" for claim in "abc"),
+        "accepted:\r" + "".join(f"  - claim: {claim}\r    anomaly: x\r    reason: r\r" for claim in "abc"),
+    ],
+    ids=["merge keys", "dashes on their own lines", "carriage returns"],
+)
+def test_a_layout_that_cannot_be_edited_is_written_anew(tmp_path: Path, text: str) -> None:
+    standing = written(tmp_path, text)
+    updated = renewed(standing, [("new", "G0")], standing[2:], TODAY, text)
+    assert [entry.claim for entry in written(tmp_path, updated)] == ["a", "b", "new"]
