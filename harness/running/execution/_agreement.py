@@ -23,7 +23,8 @@ class Agreement:
     """Compares the rehearsals of the final reads.
 
     Agreement says something only if every node is a replica that clients read. Otherwise, a write may still be on its
-    way in a queue or in a node that nobody asks.
+    way in a queue or in a node that nobody asks. The replicas must also show the last write to each key, because they
+    could otherwise all be lagging.
     """
 
     def __init__(self, experiment: Experiment) -> None:
@@ -40,7 +41,7 @@ class Agreement:
         """Notes the rehearsal that begins at `first_row`, and returns whether the replicas have agreed long enough."""
         answers = self._common_answers(history, first_row)
         now_ns = history[len(history) - 1].time
-        if answers is None or answers != self._answers:
+        if answers is None or answers != self._answers or not _shows_last_writes(history, first_row):
             self._answers, self._since_ns = answers, now_ns
             return False
         return now_ns - self._since_ns >= self._steady_ns
@@ -59,6 +60,24 @@ class Agreement:
             answered_by.setdefault(request, set()).add(op.node)
         is_unanimous = bool(answers) and all(nodes == self._replicas for nodes in answered_by.values())
         return answers if is_unanimous else None
+
+
+def _shows_last_writes(history: History, first_row: int) -> bool:
+    """Returns whether every read since `first_row` has the value of the last acknowledged write to its key."""
+    last_written: dict[Any, Any] = {}
+    unread: set[Any] = set()
+    for row in range(len(history)):
+        op = history[row]
+        if op.type is not Type.OK or op.process is None or op.process < 0:
+            continue
+        if op.f != "read":
+            last_written[op.key] = op.value
+            unread.add(op.key)
+        elif row >= first_row and op.key in last_written:
+            if last_written[op.key] not in (op.value if isinstance(op.value, list) else [op.value]):
+                return False
+            unread.discard(op.key)
+    return not unread
 
 
 def _canonical(value: Any) -> str:

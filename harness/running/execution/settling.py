@@ -4,8 +4,8 @@ The final reads are rehearsed in the "settle" phase, where they are ordinary ope
 rehearsal is answered without an error, and would violate no claim if it were final. A checker whose verdict depends on
 the final reads says so with the attribute `judges_final_reads`. Without such a claim, one answer is enough.
 
-A system that has lost a write never settles. The rehearsals therefore also end once all replicas have given the same
-answers for a while, because no replica is then left that could be slow.
+A system that has lost a write never settles. The rehearsals therefore also end once all replicas show the last
+writes and have given the same answers for a while, because no replica is then left that could be slow.
 """
 
 from __future__ import annotations

@@ -98,8 +98,13 @@ def test_a_replica_that_never_catches_up_fails_when_the_bound_has_passed(tmp_pat
     assert settling_s(outcome) == pytest.approx(60, abs=0.1)
 
 
+def test_replicas_that_all_lag_have_not_lost_a_write(tmp_path: Path) -> None:
+    outcome = run(tmp_path, "lags", 20, nemeses=[{"name": "kill", "targets": "all"}])
+    assert claim(outcome, "kept").verdict is Verdict.PASS, claim(outcome, "kept").why
+
+
 def test_a_write_that_every_replica_lacks_is_lost_without_waiting_for_the_bound(tmp_path: Path) -> None:
-    outcome = run(tmp_path, "drops", 0.5)
+    outcome = run(tmp_path, "drops", 0.5, time=3)
     assert {anomaly.type for anomaly in claim(outcome, "kept").anomalies} == {"lost"}
     assert 10 < settling_s(outcome) < 20
 
