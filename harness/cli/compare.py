@@ -64,7 +64,9 @@ def compare(
         page = plugins.load("outputs", "compare")(measured, runs_root)
     caption = _caption(plans, used)
     if as_json:
-        echo(json.dumps({"targets": measured, "seed": used[0], "seeds": used, "report": page and str(page)}))
+        folders = {label: [run["run"] for run in of_target] for label, of_target in runs.items()}
+        about = {"seed": used[0], "seeds": used, "runs": folders, "report": page and str(page)}
+        echo(json.dumps({"targets": measured, **about}))
     else:
         _show(measured, caption, page)
     if markdown_file is not None:

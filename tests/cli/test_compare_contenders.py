@@ -45,7 +45,8 @@ def test_a_plan_compares_two_settings_of_its_target_with_several_seeds(splitbrai
     assert weak["strongest_model"] != "linearizable" and weak["stale_reads"]["stale"] > 0
     assert strong["regions"]["east"]["latency_ms"]["write"]["p50"] == pytest.approx(200, rel=0.05)
     assert [target["regions"]["east"]["cut_off"]["share"] for target in (strong, weak)] == [0, 1]
-    assert requests(tmp_path / strong["runs"][1]["run"]) == requests(tmp_path / weak["runs"][1]["run"])
+    sent_to_strong, sent_to_weak = (requests(tmp_path / folders[1]) for folders in compared["runs"].values())
+    assert sent_to_strong == sent_to_weak
     assert "local,east,cut_off.share,1.0,1.0,1.0" in (tmp_path / "table.csv").read_text()
 
 

@@ -55,7 +55,7 @@ def pooled(label: str, runs: Sequence[Figures]) -> dict[str, Any]:
     }
 
 
-_OF_EACH_RUN = ("seed", "run", "verdict", "problem", "strongest_model", "violation", "converged", *NUMERIC)
+_OF_EACH_RUN = ("seed", "verdict", "problem", "strongest_model", "violation", "converged", *NUMERIC)
 
 
 def _numbers(runs: Sequence[Figures]) -> dict[str, Any]:
@@ -115,7 +115,7 @@ def _model(runs: Sequence[Figures]) -> dict[str, Any]:
         "doubts": {name: why for run in runs for name, why in run["doubts"].items()},
         "strongest_model": strongest,
         "undecided": next(filter(None, doubts), None) if is_undecided else None,
-        "violation": violating and {**violating["violation"], "seed": violating["seed"], "run": violating["run"]},
+        "violation": violating and {**violating["violation"], "seed": violating["seed"]},
     }
 
 

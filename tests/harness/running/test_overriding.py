@@ -172,3 +172,10 @@ def test_a_claims_file_takes_words_and_keeps_the_options_of_a_claims_plan() -> N
 def test_the_selftest_takes_words() -> None:
     [target] = selftest.subjects(["quorum:n=5,r=1,w=1"]).values()
     assert [claim.id for claim in target.claims] == ["quorum-stale"]
+
+
+@pytest.mark.splitbrain("quorum:n=5,r=1,w=1", workload={"name": "read-write", "keys": 2}, seed=1)
+def test_a_test_that_names_its_markers_target_keeps_the_options(run_test: Any) -> None:
+    partitions = [{"name": "partition", "interval": "1s"}]
+    found = run_test(target="quorum", nemeses=partitions, time="3s", settle="1s", expect=[{"not": "linearizable"}])
+    assert [judged.verdict.value for judged in found.judged] == ["pass"]
