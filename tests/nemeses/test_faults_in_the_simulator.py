@@ -483,7 +483,7 @@ def test_every_behaviour_is_drawn_and_has_its_amount() -> None:
     ("make", "options", "why"),
     [
         (Kill, {"interval": "soon"}, "kill: interval: 'soon' is not a duration"),
-        (Kill, {"interval": 0}, "kill: interval must be between 0.01 s and 86400 s"),
+        (Kill, {"interval": 0}, "kill: interval must be between 0.01 s and 604800 s"),
         (Kill, {"targets": "none"}, "kill: targets must be one or more of"),
         (Pause, {"targets": [1]}, "pause: targets must be one or more of"),
         (Clock, {"max": 0}, "clock: max must be between"),

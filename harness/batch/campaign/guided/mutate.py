@@ -10,7 +10,7 @@ from splitbrain.harness.batch.campaign.guided.observations import FAULTS_MAX, De
 from splitbrain.harness.batch.campaign.random_plan import draw_or_try
 from splitbrain.harness.batch.campaign.search_space import SearchSpace, nodes_min
 from splitbrain.harness.contracts.faults import family_of
-from splitbrain.harness.running.planning.plan import FaultTime, Plan
+from splitbrain.harness.running.planning.plan import FaultTime, Plan, PluginSpec
 
 CHANGES_MAX = 4
 
@@ -89,7 +89,15 @@ def vary(menu: SearchSpace, parent: Parent, other: Parent, load: int, random: Ra
         id: FaultTime(at=at_ms / 1000, lasts=lasts_ms / 1000)
         for id, at_ms, lasts_ms in sorted(faults, key=lambda fault: (fault[1], fault[0]))[:FAULTS_MAX]
     }
-    return plan.model_copy(update={"fault_times": times}), varied
+    return _without_script(plan).model_copy(update={"fault_times": times}), varied
+
+
+def _without_script(plan: Plan) -> Plan:
+    """Gives each family of a plan's script a nemesis with the options of its first entry."""
+    nemeses = {part.name: part for part in plan.nemeses}
+    for entry in plan.script:
+        nemeses.setdefault(entry.family, PluginSpec(name=entry.family, options=entry.options))
+    return plan.model_copy(update={"nemeses": list(nemeses.values()), "script": []})
 
 
 def made_of(menu: SearchSpace, varied: Derivation) -> Plan:
