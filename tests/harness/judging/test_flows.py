@@ -47,7 +47,9 @@ def test_what_breaks_one_flow_does_not_break_the_other() -> None:
     assert verdict(script, {"availability": {"flow": "browse"}}).verdict is Verdict.PASS
     broken = verdict(script, {"availability": {"flow": "checkout"}})
     assert broken.verdict is Verdict.FAIL and broken.why.startswith("checkout: 0 % available")
-    assert verdict(script, {"availability": {"min": 0.5}}).why.startswith("50.12 % available"), "without a flow, of both"
+    assert verdict(script, {"availability": {"min": 0.5}}).why.startswith("50.12 % available"), (
+        "without a flow, of both"
+    )
     assert broken.expect == {"availability": {"flow": "checkout"}}
 
 
