@@ -18,6 +18,8 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import ASSERTIONS, DEFAULT_CLAIMS, EXIT_CODES, assertions, commands
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule import measuring
+from splitbrain.harness.judging._pass_rule.planned import Planned
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning.experiment import claims_of
 from splitbrain.harness.running.results import default_claims
@@ -72,9 +74,12 @@ def amended(
     checker = claim.expect.name
     outages = [_hang(history, subject) if checker == EXIT_CODES else ""]
     outages += [f"{other.id}: {other.why}" for other in objecting if other.coverage.get("outage")]
+    served = measuring.of_run(history, (), Planned())  # a claim such as `no-crash` also passes without service
+    outages += [served.missing() if served.is_outage else ""]
     if why := next(filter(None, outages), ""):
         return replace(verdict, verdict=Verdict.INCONCLUSIVE, why=why, coverage={**verdict.coverage, "outage": True})
     gaps = [_unproven(history, checker, subject), *(f"{other.id}: {other.why}" for other in objecting)]
+    gaps += ["" if served.ok_ops else served.missing()]
     if verdict.verdict is Verdict.PASS and (why := next(filter(None, gaps), "")):
         return replace(verdict, verdict=Verdict.INCONCLUSIVE, why=why)
     return verdict

@@ -26,6 +26,7 @@ from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.running.planning import command_line, plan_file
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run_directory import RunFolder
+from tests.histories import INFO, OK, Script
 
 FAILURE = KnownFailure("linearizable", "linearizable")
 SCRIPT = [{"at": "500ms", "lasts": "1s", "partition": {"targets": ["n1"]}}]
@@ -113,6 +114,17 @@ def test_a_run_that_violates_another_claim_is_no_pass(tmp_path: Path) -> None:
     regression = plan.model_copy(update={"expect": ["linearizable"]})
     judged, _ = run_and_judge(regression, ["converges"], tmp_path, Keep.NONE, subjects=[""]).judged
     assert judged.verdict is Verdict.FAIL and judged.sightings[0].message.startswith("linearizable was violated")
+
+
+@pytest.mark.parametrize("serves_again", [True, False])
+def test_a_crash_that_became_a_hang_is_not_fixed(serves_again: bool) -> None:
+    script = Script().op(0.5).fault("kill-1", 1, 2, ["n1"]).phase("final", 4).op(5, type=OK if serves_again else INFO)
+    passed = ClaimVerdict("no-crash", "no-crash", Verdict.PASS, "", {})
+    claim = Claim.of("no-crash", "no-crash", workload="register", nemeses=["kill"])
+    found = objections.amended(passed, claim, "", script.history(), [])
+    assert (found.verdict is Verdict.PASS) is serves_again
+    assert found.coverage.get("outage", False) is not serves_again
+    assert objections.amended(passed, claim, "", Script().op(1, type=INFO).history(), []).verdict is not Verdict.PASS
 
 
 KILLED = {"type": "killed", "text": "timeout"}
