@@ -93,6 +93,13 @@ def _unproven(history: History, checker: str, subject: str) -> str:
     return ""
 
 
+def requiring_assertion(verdict: ClaimVerdict, message: str, history: History) -> ClaimVerdict:
+    """Withholds a pass unless an assertion was reached. Without a catalogue, a missed assertion leaves no trace."""
+    if verdict.verdict is not Verdict.PASS or any(one.hit and one.message == message for one in assertions(history)):
+        return verdict
+    return replace(verdict, verdict=Verdict.INCONCLUSIVE, why=f"the assertion {message!r} was not reached")
+
+
 def _hang(history: History, name: str) -> str:
     """Describes an execution of a test command that hung, if there is one. Without a `name`, any command counts."""
     faults = [span for span in spans(history) if span.applied]

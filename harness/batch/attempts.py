@@ -103,6 +103,8 @@ def _with_objections(outcome: Outcome, failure: KnownFailure, others: Sequence[A
     own, *errors = outcome.claims
     objecting = objections.of_other_claims(outcome, others)
     own = objections.amended(own, outcome.experiment.claims[0], failure.subject, outcome.history, objecting)
+    if failure.must_be_reached:
+        own = objections.requiring_assertion(own, failure.subject, outcome.history)
     return replace(outcome, claims=[own, *errors, *objecting])
 
 

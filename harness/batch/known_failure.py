@@ -23,6 +23,7 @@ class KnownFailure:
     One claim may cover many assertions or test commands, which fail for different reasons. `subject` then names the one
     that failed. The type of the anomaly is ignored, because one defect often shows as several types. `events` are those
     of the stored run that prove the violation. `cause` narrows the failure to one of `harness.batch.causes`.
+    `must_be_reached` is true if the subject is an `always` assertion.
     """
 
     claim: str
@@ -30,6 +31,7 @@ class KnownFailure:
     subject: str = ""
     events: tuple[int, ...] = ()
     cause: str = ""
+    must_be_reached: bool = False
 
     @classmethod
     def of(cls, folder: RunFolder, claim: str | None, verb: str, subject: str = "") -> KnownFailure:
@@ -54,7 +56,9 @@ class KnownFailure:
     def _of_claim(cls, claim: Mapping[str, Any], subject: str) -> KnownFailure:
         found = [(subject_of(one.get("details") or {}), one.get("ops") or ()) for one in claim.get("anomalies") or ()]
         subject, events = next((one for one in found if one[0] == subject), found[0] if found else ("", ()))
-        return cls(claim["id"], claim["expect"], subject, tuple(map(int, events)))
+        known = (claim.get("stats") or {}).get("assertions") or ()
+        is_required = any((one["kind"], one["message"]) == ("always", subject) for one in known)
+        return cls(claim["id"], claim["expect"], subject, tuple(map(int, events)), must_be_reached=is_required)
 
     def in_run(self, folder: RunFolder) -> KnownFailure:
         """Returns this failure as a shrunk run shows it. Such a run names its only claim after the checker."""

@@ -1,0 +1,36 @@
+"""An `always` assertion that had failed must be reached, also if the SDK sends no catalogue."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from splitbrain.harness.batch import _objections as objections
+from splitbrain.harness.batch.known_failure import KnownFailure
+from splitbrain.harness.contracts.observations import ASSERTION
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running.run_directory import RunFolder
+from tests.histories import Script
+
+
+@pytest.mark.parametrize("kind", ["always", "always-or-unreachable", "unreachable"])
+def test_only_an_always_assertion_must_be_reached(tmp_path: Path, kind: str) -> None:
+    folder = RunFolder.create(tmp_path, "store", 1)
+    claim = {"id": "assertions", "expect": "assertions", "verdict": "fail"}
+    found = {
+        "anomalies": [{"details": {"message": "recovers"}}],
+        "stats": {"assertions": [{"kind": kind, "message": "recovers"}]},
+    }
+    folder.verdict.write_text(json.dumps({"claims": [claim | found]}))
+    assert KnownFailure.of(folder, None, "verify").must_be_reached is (kind == "always")
+
+
+@pytest.mark.parametrize(("reached", "verdict"), [("recovers", Verdict.PASS), ("starts", Verdict.INCONCLUSIVE)])
+def test_another_assertion_does_not_stand_in(reached: str, verdict: Verdict) -> None:
+    value = {"kind": "always", "message": reached, "hit": True, "condition": True}
+    history = Script().nemesis(1, ASSERTION, value, done=1).history()
+    passed = ClaimVerdict("assertions", "assertions", Verdict.PASS, "", {})
+    assert objections.requiring_assertion(passed, "recovers", history).verdict is verdict
