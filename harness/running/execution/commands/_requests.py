@@ -39,11 +39,11 @@ async def observed(network: object, senders: Collection[str], now_ns: int) -> di
         if node in senders and age_ns < now_ns + _PERIOD_NS:
             sent[_ms(now_ns - age_ns)] += sent_count
             served[_ms(now_ns - age_ns)] += served_count
-    if not sent and not _must_use_tcp(senders, reach):
-        return None
     for node, age_ns, count in reach.get("unconnected", ()):
         if node in senders and age_ns < now_ns + _PERIOD_NS:
             unconnected[_ms(now_ns - age_ns)] += count
+    if not sent and not unconnected and not _must_use_tcp(senders, reach):
+        return None
     times = sorted({*sent, *unconnected}) or [0]
     return {
         "at_ms": times,
