@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 _NEVER = -1
 
+REQUEST = "request of a test command"
+
 
 @dataclass(slots=True)
 class Latest:
@@ -67,23 +69,32 @@ def of_commands(history: History) -> dict[str, Latest]:
     selected = _selected(history)
     found: dict[str, Latest] = {}
     requests = Latest()
+    final_ns = []
     for invoked, completed in _as_clients(history):
         is_ok = completed is not None and completed.type is Type.OK
         found.setdefault(f"test command {_kind(invoked, selected)}", Latest()).add(invoked.time, is_ok)
         if is_ok and invoked.key in selected.get("final", ()):  # the requests of final commands are not counted
-            requests.add(invoked.time, True)
+            final_ns.append(invoked.time)
     for sent_ns, sent, served in command_requests(history):
         if sent:
             requests.add(sent_ns, served > 0)
-    return found | {"request of a test command": requests}
+    final = phases(history).get("final")
+    # Requests that were seen after the system had settled say more than the exit code of a final command.
+    if final_ns and (final is None or requests.tried_ns < final.time):
+        requests.add(max(final_ns), True)
+    return found | {REQUEST: requests}
 
 
 def lapsed(latest: Mapping[str, Latest], faults: Sequence[FaultSpan]) -> dict[str, str]:
-    """Returns the kinds that were tried after a fault ended, and never succeeded since, each with that fault."""
+    """Returns the kinds that were tried after a fault ended, and never succeeded since, each with that fault.
+
+    Nothing repeats the requests of a command that runs once, so they also lapse if the last one failed during a fault.
+    """
     found: dict[str, str] = {}
     for fault in _survivable(faults):
         for kind, last in latest.items():
-            if last.served_ns < fault.end_ns <= last.tried_ns:
+            gave_up = kind == REQUEST and last.served_ns < last.tried_ns and fault.may_hold_at(last.tried_ns)
+            if gave_up or last.served_ns < fault.end_ns <= last.tried_ns:
                 found.setdefault(kind, fault.id)
     return found
 

@@ -19,6 +19,7 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.judging._pass_rule.outcomes import REQUEST
 
 if TYPE_CHECKING:
     from splitbrain.harness.judging.coverage import Coverage, FamilyCoverage
@@ -120,7 +121,9 @@ def _unserved(sent: int, unconnected: int, since: str) -> Gap:
 
 def _worked_again(tested: Coverage) -> Iterator[Gap]:
     for kind, fault in tested.lapsed.items():
-        yield Gap(f"no {kind} succeeded after {fault}{_error(tested, kind)}", _CHECK_RECOVERY)
+        is_untried = kind == REQUEST and not tested.is_outage
+        advice = "make the tests outlast the faults, or add a `final` command" if is_untried else _CHECK_RECOVERY
+        yield Gap(f"no {kind} succeeded after {fault}{_error(tested, kind)}", advice)
 
 
 def _error(tested: Coverage, kind: str | None) -> str:

@@ -88,6 +88,16 @@ def test_every_command_must_succeed_once() -> None:
     assert why_not(command(script, 2, "counts")) == ""
 
 
+@pytest.mark.parametrize(("failed_at_ms", "passes"), [(6500, True), (10_500, False)])
+def test_a_final_command_does_not_hide_requests_that_still_fail(failed_at_ms: int, passes: bool) -> None:
+    script = Script().fault("kill-1", 1, 2, ["db"]).fault("kill-2", 5, 6, ["db"]).phase("final", 10)
+    for at, name in ((3, "get"), (failed_at_ms / 1000, "get"), (13, "check")):
+        command(script, at, name)
+    mark(script, 0, "commands", {"final": ["check"]})
+    mark(script, 12, "requests", {"at_ms": [3000, failed_at_ms], "sent": [1, 1], "served": [1, 0]})
+    assert (why_not(script, "kill") == "") is passes
+
+
 def test_the_commands_of_a_template_stand_for_each_other() -> None:
     script = command(command(Script(), 0, "main/a"), 0, "main/b", {"type": "killed"})
     assert why_not(mark(script, 0, "commands", {"interchangeable": ["main/a", "main/b"]})) == ""
@@ -105,6 +115,14 @@ def test_commands_must_be_served(counts: tuple[int, int, int], told: str) -> Non
     value = {name: [count] for name, count in zip(("sent", "served", "unconnected"), counts, strict=True)}
     why = why_not(mark(command(Script(), 0, "tests"), 2, "requests", {"at_ms": [500], **value}))
     assert told in why and bool(why) == bool(told)
+
+
+@pytest.mark.parametrize("is_served", [True, False])
+def test_a_command_that_gives_up_during_a_fault_shows_no_recovery(is_served: bool) -> None:
+    script = Script().fault("kill-1", 1, 2, ["db"]).fault("kill-2", 5, 6, ["db"])
+    script.op(0, "tests", OK, f="command", key="suite", took=7)
+    mark(script, 9, "requests", {"at_ms": [3000, 5500], "sent": [1, 1], "served": [1, int(is_served)]})
+    assert ("no request of a test command succeeded after kill-2" in why_not(script, "kill")) is not is_served
 
 
 def test_an_operator_command_that_never_works_is_named_with_its_error() -> None:
