@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from itertools import compress
 from typing import Any
 
-from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status
+from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, family_of
 from splitbrain.harness.contracts.observations import COMMAND
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging._pass_rule import rule
@@ -41,7 +41,7 @@ class FamilyCoverage:
     `unconnected` counts those of them that failed to connect.
 
     `failed_commands` has the error of each operator command that ran and never succeeded. `remaining` lists the nodes
-    that a rolling series did not reach.
+    that a rolling series did not reach. `unreached` lists the faults of the script that never began.
     """
 
     applied: int
@@ -54,6 +54,7 @@ class FamilyCoverage:
     unconnected: int = 0
     failed_commands: Mapping[str, str] = field(default_factory=dict)
     remaining: Sequence[str] = ()
+    unreached: Sequence[str] = ()
 
     def to_json(self) -> dict[str, int]:
         return {
@@ -129,13 +130,15 @@ def coverage(
     covered = {}
     for family in families:
         own = [span for span in spans if span.family == family]
+        begun = {span.id for span in own}
         first_ns = min((span.start_ns for span in own if span.applied), default=sys.maxsize)
         covered[family] = replace(
             _family(answers, own, planned),
             requests=_requests_since(first_ns, requests),
             unconnected=sum(count for at_ns, count in unconnected if at_ns >= first_ns),
             failed_commands=_failed_commands(own),
-            remaining=() if planned.lists_faults else _remaining(own),
+            remaining=() if family in planned.listed else _remaining(own),
+            unreached=[id for id in planned.scripted if family_of(id) == family and id not in begun],
         )
     return Coverage(
         len(answers),

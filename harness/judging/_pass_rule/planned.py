@@ -16,8 +16,11 @@ class Planned:
     roles: Collection[Sequence[str]] = ()
     """The nodes of each role."""
 
-    lists_faults: bool = False
-    """Whether the plan lists its faults one by one. A rolling series then ends where the list does."""
+    listed: Collection[str] = ()
+    """The families whose faults the plan lists one by one. A rolling series then ends where the list does."""
 
     marks_end: bool = False
     """Whether the history is that of a whole run, whose last phase is `end`."""
+
+    scripted: Collection[str] = ()
+    """The IDs of the faults that the plan's script is to inject."""

@@ -82,6 +82,9 @@ def _faults_happened(name: str, family: FamilyCoverage) -> Iterator[Gap]:
         return
     for command, why in family.failed_commands.items():
         yield Gap(f"the {name} command {command} never succeeded ({why})", "correct the command, or leave it out")
+    if family.unreached:
+        advice = "raise --time, make the tests last as long, or shorten the earlier faults"
+        yield Gap(f"the load ended before {', '.join(family.unreached)} of the script could begin", advice)
     if family.remaining:
         yield Gap(f"the {name} did not reach {', '.join(family.remaining)}", _MORE_FAULTS)
     if not family.ops:

@@ -47,6 +47,7 @@ from splitbrain.harness.running.planning import (
     unmasked,
 )
 from splitbrain.harness.running.planning._script import nemeses as planned_nemeses
+from splitbrain.harness.running.planning._script.entries import by_id
 from splitbrain.harness.running.planning.confidential import Confidential
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.planning.successor import successor_of
@@ -98,8 +99,9 @@ class Experiment:
     @property
     def planned(self) -> Planned:
         """The facts of the plan that the rule for a pass needs."""
-        lists_faults = bool(self.plan.faults or self.plan.fault_times or self.plan.script)
-        return Planned(list(self.system.roles.values()), lists_faults, marks_end=True)
+        listed = self.plan.families if self.plan.faults else set(map(family_of, self.plan.timed_faults))
+        scripted = [id for id in by_id(self.plan.script) if not self.plan.faults or id in self.plan.faults]
+        return Planned(list(self.system.roles.values()), listed, marks_end=True, scripted=scripted)
 
     @property
     def confidential(self) -> Confidential:

@@ -136,7 +136,8 @@ def test_an_operator_command_that_never_works_is_named_with_its_error() -> None:
 def test_an_upgrade_must_reach_every_node_unless_the_plan_lists_its_steps() -> None:
     script = fault(Script().steady(0, 9, ["web1"]), "upgrade-1", 1, {"remaining": ["web2", "db"]})
     assert "the upgrade did not reach web2, db. To change that, raise --time" in why_not(script, "upgrade")
-    assert why_not(script, "upgrade", planned=Planned(lists_faults=True)) == ""
+    assert why_not(script, "upgrade", planned=Planned(listed=["upgrade"])) == ""
+    assert "did not reach" in why_not(script, "upgrade", planned=Planned(listed=["kill"]))
     assert why_not(fault(script, "upgrade-2", 3, {"remaining": []}), "upgrade") == ""
 
 
@@ -144,3 +145,10 @@ def test_a_run_that_was_cut_short_does_not_pass() -> None:
     script, whole_run = Script().phase("load", 0).op(1), Planned(marks_end=True)
     assert "the run ended before its final checks" in why_not(script, planned=whole_run)
     assert why_not(script.phase("end", 2), planned=whole_run) == ""
+
+
+def test_every_entry_of_a_script_must_begin() -> None:
+    script = Script().fault("kill-1", 1, 2, ["db"]).op(3)
+    assert why_not(script, "kill", planned=Planned(scripted=["kill-1"])) == ""
+    why = why_not(script, "kill", planned=Planned(scripted=["kill-1", "kill-2"]))
+    assert "ended before kill-2 of the script" in why
