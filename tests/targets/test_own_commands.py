@@ -122,6 +122,14 @@ def test_a_setup_that_never_completes_is_an_error(tmp_path: Path, db: str, probl
 
 
 @needs_supervisor
+def test_sdk_output_that_is_renamed_into_place_is_noticed(tmp_path: Path) -> None:
+    draft = SETUP.replace("sdk.jsonl", "draft")
+    db = f"{draft}sleep 1; cd $ANTITHESIS_OUTPUT_DIR; mv draft sdk.jsonl; exec sleep 1000"
+    target = system({"templates": "v1"}, db="./db", test_timeout="3s")
+    assert run(tmp_path, target, {"db": db, "v1/main/singleton_driver_load": "true"}).verdict is Verdict.PASS
+
+
+@needs_supervisor
 def test_a_power_loss_loses_no_assertion(tmp_path: Path) -> None:
     """A line without its line break is read only at the end of the run, and so after the power loss."""
     unfinished = always("false").replace("echo", "printf %s").replace("<b>holds</b>", "unread")

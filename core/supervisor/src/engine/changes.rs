@@ -7,10 +7,10 @@
 //! - `sdk`: a program has written to a file of the Antithesis SDKs. The next such line comes only after the command
 //!   `sdk` has collected the names of the files.
 use super::control::COMMAND;
-use super::disk::OpenFile;
 use super::Engine;
 use serde_json::{json, Value};
 use std::collections::BTreeSet;
+use std::path::Path;
 
 #[derive(Default)]
 pub struct Changes {
@@ -44,16 +44,16 @@ impl Engine {
         }
     }
 
-    /// Announces a write by a program on `node`, if `file` belongs to the SDKs.
-    pub(super) fn announce_write(&mut self, node: usize, file: &OpenFile) {
-        let is_in_sdk_directory = file.path.parent().is_some_and(|directory| directory.ends_with("sdk"));
+    /// Announces a write or a rename by a program on `node`, if `file` belongs to the SDKs.
+    pub(super) fn announce_write(&mut self, node: usize, file: &Path) {
+        let is_in_sdk_directory = file.parent().is_some_and(|directory| directory.ends_with("sdk"));
         if !is_in_sdk_directory || self.is_outside(node) {
             return;
         }
         if self.changes.sdk_files.is_empty() {
             self.announce("sdk");
         }
-        let name = file.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
         self.changes.sdk_files.insert((node, name));
     }
 

@@ -177,6 +177,7 @@ impl Engine {
             engine.files.inodes.of(&data).times.changed = Some(now);
             engine.touch(&from.directory, now);
             engine.touch(&to.directory, now);
+            engine.announce_write(c.node, &to.path());
             if let Some(replaced) = replaced.as_ref().filter(|_| left.is_none()) {
                 engine.lost_name(c.node, replaced);
             }

@@ -94,7 +94,7 @@ impl Engine {
             return Ok(Kernel);
         }
         self.count_bytes(c.node, write.length.min(COUNT_MAX));
-        self.announce_write(c.node, file);
+        self.announce_write(c.node, &file.path);
         let Some(now) = file.is_on_disk.then(|| self.inspect(c, write.descriptor, file)).flatten() else {
             self.files.inodes.modified(file.id, self.file_time(c.node));
             return Ok(Kernel);
