@@ -16,7 +16,7 @@ from splitbrain.harness.contracts import observations
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.observations import ASSERTION, ASSERTIONS, SDK, markers, violates
 from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.contracts.option_signatures import FLAG, Takes, declared
+from splitbrain.harness.contracts.option_signatures import FLAG, Kind, Takes, declared
 from splitbrain.harness.contracts.verdict import Verdict
 
 if TYPE_CHECKING:
@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 LISTED_MAX = 1000
 DETAILS_CHARS_SHOWN = 300
 
+_MESSAGE = Kind("the message of an assertion", lambda value: isinstance(value, str))
+
 
 class Assertions:
     """Assertions in the system's own code: no invariant is false, and no code that is marked unreachable runs.
@@ -32,11 +34,15 @@ class Assertions:
     Args:
         require_hits: whether a gate is inconclusive if none of its runs hits some `always`, `sometimes` or `reachable`
             assertion. A single run is inconclusive only if it reaches none of them.
+        must_reach: the message of an assertion that each run must reach, or it is inconclusive.
     """
 
     @declared(ASSERTIONS)
-    def __init__(self, *, require_hits: Annotated[bool, Takes(FLAG)] = True) -> None:
+    def __init__(
+        self, *, require_hits: Annotated[bool, Takes(FLAG)] = True, must_reach: Annotated[str, Takes(_MESSAGE)] = ""
+    ) -> None:
         self.require_hits = require_hits
+        self.must_reach = must_reach
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks the assertions recorded in the history. `stats["assertions"]` lists them, violated ones first."""
@@ -65,6 +71,9 @@ class Assertions:
             return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, why)
         if self.require_hits and messages and not reached and any(one.kind == "always" for one in known):
             why = "the SDK declared assertions, but none was reached: give the system a load that reaches them"
+            return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, why)
+        if self.must_reach and not any(assertion.hit and assertion.message == self.must_reach for assertion in known):
+            why = f"the assertion {self.must_reach!r} was not reached"
             return Result(Verdict.INCONCLUSIVE, ASSERTIONS, (), stats, why)
         why = f"{count(reached, 'assertion')} held" + (f"; {missed:,} not hit in this run" if missed else "")
         return Result(Verdict.PASS, ASSERTIONS, (), stats, why)

@@ -13,6 +13,7 @@ import yaml
 from splitbrain.harness.batch.gate import claims_file
 from splitbrain.harness.batch.known_failure import KnownFailure
 from splitbrain.harness.contracts import files
+from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import SplitbrainError, UsageError
 from splitbrain.harness.running.planning import documents, secret_references, target_files
 from splitbrain.harness.running.planning._script.layout import plan_text
@@ -40,7 +41,8 @@ def add(file: Path, failure: KnownFailure, plan: Plan, target: Any, seeds: int) 
         word = os.path.join(os.curdir, os.path.relpath(word, file.parent))  # noqa: PTH118 - Path drops the "./"
         target = written(word, options)
     stored = Path(_FOLDER, f"{id}.yaml")
-    claim = {"id": id, "target": secret_references.pinned(target, {}), "plan": str(stored), "expect": failure.expect}
+    claim = {"id": id, "target": secret_references.pinned(target, {}), "plan": str(stored)}
+    claim["expect"] = _expectation(failure)
     claim |= {"subject": failure.subject} if failure.subject else {}
     claim["seeds"] = seeds
     (file.parent / _FOLDER).mkdir(parents=True, exist_ok=True)
@@ -56,6 +58,13 @@ def add(file: Path, failure: KnownFailure, plan: Plan, target: Any, seeds: int) 
     finally:
         draft.unlink(missing_ok=True)
     return id
+
+
+def _expectation(failure: KnownFailure) -> Any:
+    if not failure.must_be_reached:
+        return failure.expect
+    expect = Expectation.parse(failure.expect)
+    return {expect.name: {**expect.options, "must_reach": failure.subject}}
 
 
 def _text(failure: KnownFailure, plan: Plan) -> str:

@@ -7,11 +7,16 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.checkers.assertions import Assertions
 from splitbrain.harness.batch import _objections as objections
+from splitbrain.harness.batch.gate import claims_file
 from splitbrain.harness.batch.known_failure import KnownFailure
+from splitbrain.harness.batch.verify import regression
+from splitbrain.harness.contracts.checker import Budget
 from splitbrain.harness.contracts.observations import ASSERTION
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
+from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.histories import Script
 
@@ -32,5 +37,13 @@ def test_only_an_always_assertion_must_be_reached(tmp_path: Path, kind: str) -> 
 def test_another_assertion_does_not_stand_in(reached: str, verdict: Verdict) -> None:
     value = {"kind": "always", "message": reached, "hit": True, "condition": True}
     history = Script().nemesis(1, ASSERTION, value, done=1).history()
+    assert Assertions(must_reach="recovers").check(history, budget=Budget()).verdict is verdict
     passed = ClaimVerdict("assertions", "assertions", Verdict.PASS, "", {})
     assert objections.requiring_assertion(passed, "recovers", history).verdict is verdict
+
+
+def test_the_regression_test_needs_the_assertion_too(tmp_path: Path) -> None:
+    failure = KnownFailure("assertions", "assertions", "recovers", must_be_reached=True)
+    regression.add(tmp_path / "claims.yaml", failure, Plan.build({"target": "raft"}), "raft", seeds=2)
+    [case] = claims_file.load(tmp_path / "claims.yaml")
+    assert case.expect.options == {"must_reach": "recovers"}
