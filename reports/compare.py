@@ -330,6 +330,8 @@ def sentence(row: ComparisonRow) -> str:
         return f"{target} could not be measured: {show(row.problem, 400) or 'nothing was recorded'}"
     if row.violation_type is None:
         kept = f"stayed {show(row.strongest_model, 80)}" if row.strongest_model else "showed no violation"
+        if row.undecided:
+            kept = f"may be {show(row.strongest_model, 80)} (undecided: {show(row.undecided, 200)})"
         return f"{target} {kept}." if minority is None else f"{target} {kept}, and {answered}."
     costs = [f"returned reads up to {row.staleness_ms:,.0f} ms stale"] if row.staleness_ms else []
     costs += [f"lost {count(row.lost_writes, 'acknowledged write')}"] if row.lost_writes else []

@@ -137,6 +137,7 @@ def columns(outcome: Outcome) -> dict[str, Any]:
         "availability_by_f": {side: {} for side in SIDES},
         "latency_ms": {period: {"p50": None, "p99": None} for period in PERIODS},
         "latency_ms_by_f": {},
+        "served": {},
         "regions": {},
         "stale_reads": None,
         "converged": None,
@@ -170,15 +171,28 @@ def columns(outcome: Outcome) -> dict[str, Any]:
         "regions": requests.by_region(outcome.experiment.layout),
         "stale_reads": measure.stale_reads(),
         "unconfirmed_faults": conditions.unconfirmed(spans(outcome.history)),
+        "served": requests.served(),
         "converged": measure.converged(),
         **{name: number for name, (number, _) in numbers.items()},
         "refusals": refusals,
         "figures": figures,
     }
+    if never := requests.never_served():
+        measured |= _untested(measured, f"no {' and no '.join(never)} was served")
     measured["unmeasured"] = {name: why for name, (number, why) in numbers.items() if number is None} | dict(
         _unmeasured(measured)
     )
     return measured | {"summary": tradeoff.sentence(plan.target.name, measured)}
+
+
+def _untested(column: Mapping[str, Any], why: str) -> dict[str, Any]:
+    """Returns the fields that leave undecided every model that passed. A store that takes no write violates none."""
+    passed = [name for name, verdict in column["models"].items() if verdict == Verdict.PASS.value]
+    return {
+        "models": column["models"] | dict.fromkeys(passed, Verdict.INCONCLUSIVE.value),
+        "doubts": column["doubts"] | dict.fromkeys(passed, why),
+        "undecided": why if column["strongest_model"] in passed else column["undecided"],
+    }
 
 
 def _availability(experiment: Experiment, measure: Measure, requests: Requests) -> dict[str, Any]:

@@ -30,7 +30,11 @@ def choices(targets: Targets, consistent: Sequence[str], available: Sequence[str
         Choice(
             "If the data must stay consistent",
             _among(consistent, "no run showed a violation") or "No target stayed linearizable or serializable.",
-            [*_fastest({label: targets[label] for label in consistent}), *_outages(targets, consistent)],
+            [
+                *_unserved(targets, consistent),
+                *_fastest({label: targets[label] for label in consistent}),
+                *_outages(targets, consistent),
+            ],
         )
     ]
     if any(cells.at(figures, "availability", "minority") is not None for figures in targets.values()):
@@ -48,6 +52,10 @@ def _among(labels: Sequence[str], reason: str) -> str:
         return ""
     *others, last = labels
     return f"Choose {', '.join(others)}{' or ' if others else ''}{last}: {reason}."
+
+
+def _unserved(targets: Targets, labels: Sequence[str]) -> Iterator[str]:
+    return filter(None, (cells.unserved_when_calm(label, targets[label]) for label in labels))
 
 
 def _fastest(targets: Targets) -> Iterator[str]:

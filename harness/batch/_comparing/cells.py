@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from splitbrain.harness.batch._comparing.regions import operation_order
+from splitbrain.harness.batch._comparing.regions import ASKED_MIN, operation_order
 
 Figures = Mapping[str, Any]
 
@@ -119,6 +119,19 @@ def operations(targets: Iterable[Figures]) -> list[str]:
     return sorted({f for figures in targets for f in figures.get("latency_ms_by_f") or ()}, key=operation_order)
 
 
+def unserved_when_calm(label: str, figures: Figures) -> str:
+    """Says which operations mostly failed without faults, so that their median latency describes the exceptions."""
+    regions = figures.get("regions") or {}
+    places = {f" in {name}": at(region, "calm") for name, region in regions.items()}
+    shares = [
+        f"{points(of_f['share'])} % of the {f} requests{place}"
+        for place, counts in (places or {"": at(figures, "served", "calm")}).items()
+        for f, of_f in (at(counts, "by_f") or {}).items()
+        if of_f["asked"] >= ASKED_MIN and 2 * of_f["served"] < of_f["asked"]
+    ]
+    return f"Even without faults, {label} served only {', '.join(shares)}." if shares else ""
+
+
 def notes(targets: Mapping[str, Figures]) -> Iterator[str]:
     """Yields what a reader must know about the figures."""
     runs = max((len(figures.get("seeds", ())) for figures in targets.values()), default=0)
@@ -129,6 +142,8 @@ def notes(targets: Mapping[str, Figures]) -> Iterator[str]:
         )
     yield from dict.fromkeys(limit for figures in targets.values() for limit in figures.get("limits", ()))
     for label, figures in targets.items():
+        if unserved := unserved_when_calm(label, figures):
+            yield f"{unserved} Latencies leave out the others."
         if figures.get("undecided"):
             yield f"{label}: {figures['strongest_model']} was neither confirmed nor refuted."
         if unconfirmed := figures.get("unconfirmed_faults"):

@@ -30,6 +30,7 @@ NUMERIC = (
     "lost_writes",
     "refusals",
     "figures",
+    "served",
     "regions",
 )
 """The fields that hold measurements."""
@@ -70,17 +71,20 @@ def _numbers(runs: Sequence[Figures]) -> dict[str, Any]:
         **{field: _weighted(runs, field) for field in ("availability", "availability_by_f")},
         "stale_reads": _with_share(of("stale_reads", sum), "stale", "reads"),
         "converged": all(converged) if converged else None,
+        "served": {period: _served([run["served"][period] for run in runs]) for period in runs[0]["served"]},
         "regions": {name: _region([run["regions"][name] for run in runs]) for name in runs[0]["regions"]},
     }
 
 
 def _region(runs: Sequence[Figures]) -> dict[str, Any]:
     region = dict(runs[0]) | {"latency_ms": _each([run["latency_ms"] for run in runs], _median)}
-    for period in ("during_faults", "cut_off"):
-        counts = _each([run[period] for run in runs], sum)
-        by_f = {f: _with_share(of_f, "served", "asked") for f, of_f in counts["by_f"].items()}
-        region[period] = _with_share(counts, "served", "asked") | {"by_f": by_f}
-    return region
+    return region | {period: _served([run[period] for run in runs]) for period in ("calm", "during_faults", "cut_off")}
+
+
+def _served(runs: Sequence[Figures]) -> Any:
+    counts = _each(runs, sum)
+    by_f = {f: _with_share(of_f, "served", "asked") for f, of_f in counts["by_f"].items()}
+    return _with_share(counts, "served", "asked") | {"by_f": by_f}
 
 
 def _weighted(runs: Sequence[Figures], field: str) -> dict[str, Any]:

@@ -18,6 +18,9 @@ from splitbrain.harness.judging.partition_sides import regime_at, regimes
 Latencies = dict[str, dict[str, float]]
 """The percentiles `p50` and `p99` of each kind of operation, in milliseconds."""
 
+ASKED_MIN = 10
+"""The fewest requests that show a failure to serve. Fewer may all have met one election or one conflict."""
+
 
 class Requests:
     """The requests of a run's load. With fixed arrivals, each stands for the same amount of time."""
@@ -40,6 +43,16 @@ class Requests:
                 taken_ns[answers.fs[answers.f[row]]].append(answers.completed_ns[row] - answers.invoked_ns[row])
         return {f: _percentiles(sorted(taken_ns[f])) for f in sorted(taken_ns, key=operation_order)}
 
+    def served(self) -> dict[str, dict[str, Any]]:
+        """Returns the field `served` of a target's figures, which counts the requests of all clients."""
+        return {"calm": self._served_when_calm(self._calm)}
+
+    def never_served(self) -> list[str]:
+        """Returns the kinds of operation of which the load sent enough to judge, and had none served."""
+        answers = self._answers
+        counts = self._counted({row: bool(answers.served[row]) for row in answers.between(0, self._end_ns)})
+        return [f for f, of_f in counts["by_f"].items() if of_f["asked"] >= ASKED_MIN and not of_f["served"]]
+
     def by_region(self, layout: Layout) -> dict[str, dict[str, Any]]:
         """Returns the field `regions` of a target's figures."""
         everyone = {node for nodes in layout.regions.values() for node in nodes}
@@ -53,6 +66,7 @@ class Requests:
                     if origin == region
                 },
                 "latency_ms": self.latencies(nodes),
+                "calm": self._served_when_calm(self._on(nodes, self._calm)),
                 "during_faults": self._served(nodes, applied),
                 "cut_off": self._served(nodes, [fault for fault in applied if _cuts_off(fault, nodes, everyone)]),
             }
@@ -69,6 +83,9 @@ class Requests:
 
         served = self._outcomes([fault for fault in self._faults if fault.applied and fault.has(Effect.CUTS)])
         return self._counted({row: was_served for row, was_served in served.items() if is_on_side(row)})
+
+    def _served_when_calm(self, rows: Iterable[int]) -> dict[str, Any]:
+        return self._counted({row: bool(self._answers.served[row]) for row in rows})
 
     def _served(self, nodes: Collection[str], faults: Sequence[FaultSpan]) -> dict[str, Any]:
         served = self._outcomes(faults)

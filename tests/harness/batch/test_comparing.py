@@ -226,3 +226,29 @@ def test_programs_are_measured_without_stalls_unless_the_plan_asks(asked: dict[s
     plan = conditions.for_measuring(Plan.build({"target": "etcd", "cluster": {"name": "sim", **asked}}))
     assert (plan.arrivals, plan.cluster.options["stall_reads"]) == ("fixed", stall_reads)
     assert any("thread stalls" in limit for limit in conditions.limits(resolve(plan))) == bool(asked)
+
+
+def refusing_writes(*nodes: str) -> Script:
+    """The given nodes refuse every write, although no fault is active."""
+    script = Script().phase("load", 0).phase("heal", 30).phase("final", 35)
+    for number in range(10):
+        for place, node in enumerate(("n1", "n2")):
+            at = 1 + 2 * number + place
+            script.op(at, node, FAIL, f="write", value=at) if node in nodes else script.op(
+                at, node, f="write", value=at
+            )
+    return script.op(0.5, "n1", value=None)
+
+
+def test_a_store_that_serves_no_write_is_not_recommended(tmp_path: Path) -> None:
+    found = pooled("a", [figures(refusing_writes("n1", "n2"), seed) for seed in (1, 2)])
+    assert (found["strongest_model"], found["undecided"]) == ("linearizable", "no write was served")
+    assert found["served"]["calm"]["by_f"]["write"] == {"asked": 40, "served": 0, "share": 0}
+    assert "Choose a" not in parse(comparison([ComparisonRow.of("a", found, tmp_path)])).text
+
+
+def test_a_region_that_is_not_served_without_faults_is_pointed_out(tmp_path: Path) -> None:
+    found = pooled("a", [figures(refusing_writes("n1"))])
+    warning = "Even without faults, a served only 0.0 % of the write requests in east."
+    assert warning in cap_table.markdown({"a": found}, "caption")
+    assert warning in parse(comparison([ComparisonRow.of("a", found, tmp_path)])).one("section", id="choice").text
