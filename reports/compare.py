@@ -247,7 +247,8 @@ def _choice(rows: Sequence[ComparisonRow]) -> dict[str, Any]:
     unharmed = [row for row in rows if not any(row.figures.values())]  # a model may cover only one flow of a workload
     consistent = [row.target for row in unharmed if row.strongest_model in CONSISTENT and not row.undecided]
     available = [row.target for row in rows if row.serves_both_sides]
-    layout: Mapping[str, Any] = next((figures["regions"] for figures in measured.values() if figures["regions"]), {})
+    layouts = [figures["regions"] for figures in measured.values()]
+    layout: Mapping[str, Any] = max(layouts, key=_regions_cut_off, default={})
     return {
         "cells": cells,
         "measured": measured,
@@ -258,6 +259,11 @@ def _choice(rows: Sequence[ComparisonRow]) -> dict[str, Any]:
         "seeds": max((figures.get("seeds", ()) for figures in measured.values()), key=len, default=()),
         "notes": list(cells.notes(measured)),
     }
+
+
+def _regions_cut_off(regions: Mapping[str, Any]) -> int:
+    """Counts the regions that a target saw cut off. A partition without evidence of its effect cuts off none."""
+    return sum(bool(region["cut_off"]["asked"]) for region in regions.values())
 
 
 def side_by_side(runs: Sequence[RunData]) -> tuple[Backdrop | None, list[tuple[RunData, list[figures.Figure]]]]:
@@ -326,7 +332,7 @@ def sentence(row: ComparisonRow) -> str:
     minority = row.available_minority
     target = row.run.subject if row.run and row.run.target == row.target else show(row.target, 80)
     answered = f"answered {percent(minority)} of operations on the minority side during partitions"
-    if row.run is None:
+    if row.run is None or row.measured.get("models", {}) is None:
         return f"{target} could not be measured: {show(row.problem, 400) or 'nothing was recorded'}"
     if row.violation_type is None:
         kept = f"stayed {show(row.strongest_model, 80)}" if row.strongest_model else "showed no violation"

@@ -226,7 +226,8 @@ def _unmeasured(column: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
         yield "stale_reads", f"no checker of the workload {column['workload']} measures it"
     for side in SIDES:
         if column["availability"][side] is None:
-            yield f"availability.{side}", f"no operation was invoked on the {side} side of a partition"
+            partition = "a partition whose effect was confirmed" if column["unconfirmed_faults"] else "a partition"
+            yield f"availability.{side}", f"no operation was invoked on the {side} side of {partition}"
     for period in PERIODS:
         if column["latency_ms"][period]["p50"] is None:
             when = "while a fault was active" if period == "faults" else "while no fault was active"

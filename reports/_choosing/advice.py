@@ -41,10 +41,20 @@ def choices(targets: Targets, consistent: Sequence[str], available: Sequence[str
         answer = _among(available, "both sides were served") or "No target served both sides of the partitions."
         costs = [f"{label}: {_harm(targets[label])}." for label in available]
         found.append(Choice("If clients must be served while they are cut off", answer, costs))
-        if others := [label for label in targets if label not in (*consistent, *available)]:
-            costs = [f"{label}: {_minority(targets[label])}{_harm(targets[label])}." for label in others]
+        others = [label for label in targets if label not in (*consistent, *available)]
+        if judged := [label for label in others if not _doubt(targets[label])]:
+            costs = [f"{label}: {_minority(targets[label])}{_harm(targets[label])}." for label in judged]
             found.append(Choice("In between", "These gave up some of each.", costs))
+        if doubts := [f"{label}: {_doubt(targets[label])}." for label in others if label not in judged]:
+            found.append(Choice("Undecided", "The runs do not show what these give up.", doubts))
     return found
+
+
+def _doubt(figures: Mapping[str, Any]) -> str:
+    """Returns why the runs cannot show that a target gave up both consistency and availability, if they cannot."""
+    if cells.at(figures, "availability", "minority") is None:
+        return str(cells.at(figures, "unmeasured", "availability.minority") or "the minority side was not measured")
+    return str(figures["undecided"]) if figures.get("undecided") and not figures.get("violation") else ""
 
 
 def _among(labels: Sequence[str], reason: str) -> str:

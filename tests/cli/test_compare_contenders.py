@@ -65,6 +65,13 @@ def test_a_wrong_contender_is_refused_with_its_line(
     assert message in refused(splitbrain(*words, "--plan", "plan.yaml"), 2)
 
 
+def test_a_target_that_never_became_ready_is_not_said_to_show_no_violation(splitbrain: Splitbrain) -> None:
+    (splitbrain.folder / "plan.yaml").write_text(BRIEF.replace("100ms", "10s"))
+    assert splitbrain("compare", "raft:election_ms=300", "--plan", "plan.yaml", "--seed", "1").returncode == 4
+    [page] = splitbrain.folder.glob("*/compare-*.html")
+    assert "could not be measured" in page.read_text() and "showed no violation" not in page.read_text()
+
+
 def test_the_committed_comparison_of_databases_is_valid(splitbrain: Splitbrain) -> None:
     assert splitbrain.json("lint", str(EXAMPLES / "databases.yaml"))["mistakes"] == []
 

@@ -252,3 +252,16 @@ def test_a_region_that_is_not_served_without_faults_is_pointed_out(tmp_path: Pat
     warning = "Even without faults, a served only 0.0 % of the write requests in east."
     assert warning in cap_table.markdown({"a": found}, "caption")
     assert warning in parse(comparison([ComparisonRow.of("a", found, tmp_path)])).one("section", id="choice").text
+
+
+def test_a_target_whose_partition_has_no_evidence_did_not_give_up_availability(tmp_path: Path) -> None:
+    script = Script().phase("load", 0).cut("partition-1", 10, 20, [["n1"], ["n2", "n3"]], dropped=0).phase("heal", 30)
+    script.op(1, f="write", value=1).op(2, f="write", value=2).op(12, "n2", value=1).phase("final", 35)
+    targets = {"silent": figures(script), "raft": figures(cut_off())}
+    page = parse(
+        comparison([ComparisonRow.of(label, pooled(label, [run]), tmp_path) for label, run in targets.items()])
+    )
+    advice = page.one("section", id="choice").text
+    assert "gave up some of each" not in advice
+    assert "silent: no operation was invoked on the minority side of a partition whose effect was confirmed" in advice
+    assert "never cut off" not in page.all("div", class_="regional")[0].text
