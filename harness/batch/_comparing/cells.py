@@ -144,6 +144,9 @@ def notes(targets: Mapping[str, Figures]) -> Iterator[str]:
     for label, figures in targets.items():
         if unserved := unserved_when_calm(label, figures):
             yield f"{unserved} Latencies leave out the others."
+        has_shares = figures.get("regions") or at(figures, "availability", "minority") is not None
+        if not has_shares and at(figures, "served", "during_faults", "asked"):
+            yield f"{label} served {share(figures, 'served', 'during_faults', 'share')} of the requests during faults."
         if figures.get("undecided"):
             yield f"{label}: {figures['strongest_model']} was neither confirmed nor refuted."
         if unconfirmed := figures.get("unconfirmed_faults"):

@@ -45,7 +45,8 @@ class Requests:
 
     def served(self) -> dict[str, dict[str, Any]]:
         """Returns the field `served` of a target's figures, which counts the requests of all clients."""
-        return {"calm": self._served_when_calm(self._calm)}
+        during_faults = self._outcomes([fault for fault in self._faults if fault.applied])
+        return {"calm": self._served_when_calm(self._calm), "during_faults": self._counted(during_faults)}
 
     def never_served(self) -> list[str]:
         """Returns the kinds of operation of which the load sent enough to judge, and had none served."""

@@ -265,3 +265,10 @@ def test_a_target_whose_partition_has_no_evidence_did_not_give_up_availability(t
     assert "gave up some of each" not in advice
     assert "silent: no operation was invoked on the minority side of a partition whose effect was confirmed" in advice
     assert "never cut off" not in page.all("div", class_="regional")[0].text
+
+
+def test_an_outage_is_shown_without_regions_and_partitions() -> None:
+    script = Script().phase("load", 0).fault("kill-1", 10, 20, ["n1"]).phase("heal", 30).phase("final", 35)
+    script.op(11, "n2", value=None).op(12, "n2", INFO).op(13, "n2", FAIL).op(14, "n2", FAIL)
+    found = pooled("a", [figures(script, regions={})])
+    assert "a served 25.0 % of the requests during faults." in cap_table.markdown({"a": found}, "caption")
