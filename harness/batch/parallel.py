@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Generator, Iterable, Mapping
+from contextlib import closing
 from dataclasses import dataclass
 from typing import Any
 
@@ -74,13 +75,22 @@ def spread(
     """
     tasks = list(tasks)
     results: dict[str, Any] = {task.name: None for task in tasks}
+    with closing(_spreading(tasks, workers, hear)) as finished:
+        for name, result in finished:
+            results[name] = result
+            ended(name)
+    return results
+
+
+def _spreading(
+    tasks: Iterable[Task], workers: int, hear: Callable[[str, Any], None]
+) -> Generator[tuple[str, Any], None, None]:
+    """Yields the name and the result of each task as it ends. Takes a task from `tasks` only when it can start."""
     with WorkerPool(workers, cleanup_s=CLEANUP_S, hear=hear) as pool:
         for done in pool.results(_starter(tasks, pool)):
             if done.failure is not None:
                 raise HarnessError(f"{done.tag}: {_why(done)}") from done.failure
-            results[done.tag] = done.result
-            ended(done.tag)
-    return results
+            yield done.tag, done.result
 
 
 def _starter(tasks: Iterable[Task], pool: WorkerPool) -> Callable[[], bool]:

@@ -27,6 +27,7 @@ def text(targets: Mapping[str, Mapping[str, Any]]) -> str:
 
 def _rows(figures: Mapping[str, Any]) -> Iterator[tuple[Any, ...]]:
     yield "", "seeds", len(figures["seeds"]), None, None
+    yield "", "seeds_planned", figures.get("seeds_planned"), None, None
     for name in _WORDS:
         yield "", name, figures[name], None, None
     yield "", "violation.type", cells.at(figures, "violation", "type"), None, None

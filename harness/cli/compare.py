@@ -9,8 +9,8 @@ from typing import Any
 
 from splitbrain.harness.batch import comparison, parallel
 from splitbrain.harness.batch._comparing import cells, conditions, contenders, pooling
-from splitbrain.harness.cli import _comparison_csv, cap_table, plan_from_options, show
-from splitbrain.harness.cli.live import Live, Overview
+from splitbrain.harness.cli import _comparison_csv, _comparison_runs, cap_table, plan_from_options, show
+from splitbrain.harness.cli._batch_options import limit_s
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import UsageError
@@ -18,7 +18,6 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running import advice
 from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
 from splitbrain.harness.running.planning.plan import Plan
-from splitbrain.harness.running.run import execute
 
 _SIMULATED_SEEDS = 3
 """The default number of seeds in the simulator: the fewest whose median is not one of the extremes."""
@@ -38,12 +37,15 @@ def compare(
     as_json: bool,
     csv_file: Path | None = None,
     seeds: int | None = None,
+    budget: str | None = None,
+    cpu_budget: str | None = None,
     **given: Any,
 ) -> int:
     """Compares the targets and returns the exit code.
 
     `every` selects all targets that can be simulated. `given` holds the command's plan options.
     """
+    budgets_s = limit_s(budget), limit_s(cpu_budget)
     listed = contenders.listed_in(plan_file)
     if every and targets:
         raise UsageError("compare takes the names of targets, or --all, not both")
@@ -54,9 +56,11 @@ def compare(
     plans = [experiment.plan for experiment in experiments.values()]
     has_seed = given["seed"] is not None or "seed" in plan_from_options._planned(plan_file)
     count = seeds or listed.seeds or (_SIMULATED_SEEDS if plans[0].cluster.name == "sim" and not has_seed else 1)
-    used = [(plans[0].seed + number) % (1 << 63) for number in range(count)]
-    runs = _measure(experiments, used, runs_root, jobs or parallel.processors())
-    measured = {label: pooling.pooled(label, of_target) for label, of_target in runs.items()}
+    wanted = [(plans[0].seed + number) % (1 << 63) for number in range(count)]
+    by_label = dict(zip(experiments, plans, strict=True))
+    runs = _comparison_runs.measure(by_label, wanted, runs_root, jobs or parallel.processors(), *budgets_s)
+    used = wanted[: min(map(len, runs.values()))]
+    measured = {label: pooling.pooled(label, of_target) | {"seeds_planned": count} for label, of_target in runs.items()}
     if every:
         measured = dict(sorted(measured.items(), key=lambda item: comparison.rank(item[1])))
     page = None
@@ -122,38 +126,6 @@ def _verdict(column: Mapping[str, Any]) -> Verdict:
         return Verdict.ERROR
     answered = any(latency["p50"] is not None for latency in column["latency_ms"].values())
     return Verdict.PASS if answered else Verdict.INCONCLUSIVE
-
-
-def _measure(
-    experiments: Mapping[str, Experiment], seeds: Sequence[int], runs_root: Path, jobs: int
-) -> dict[str, list[dict[str, Any]]]:
-    """Measures each target with each seed. Simulated runs execute in parallel, and real-time runs one at a time."""
-    plans = {
-        (label, seed): experiment.plan.model_copy(update={"seed": seed})
-        for seed in seeds
-        for label, experiment in experiments.items()
-    }
-    is_simulated = all(plan.cluster.name == "sim" for plan in plans.values())
-    if is_simulated and (len(seeds) > 1 or (jobs > 1 and len(plans) > 1)):
-        tasks = [
-            parallel.Task(
-                label if len(seeds) == 1 else f"{label}, seed {seed}",
-                comparison.measured if seed == seeds[0] else comparison._measured_again,
-                (plan, runs_root),
-            )
-            for (label, seed), plan in plans.items()
-        ]
-        with Overview([task.name for task in tasks]) as overview:
-            results = list(parallel.spread(tasks, jobs, overview.hear, overview.done).values())
-    else:
-        results = [_measured_here(plan, runs_root) for plan in plans.values()]
-    by_run = dict(zip(plans, results, strict=True))
-    return {label: [by_run[label, seed] for seed in seeds] for label in experiments}
-
-
-def _measured_here(plan: Plan, runs_root: Path) -> dict[str, Any]:
-    with Live(plan) as live:
-        return comparison.columns(execute(resolve(plan), runs_root, live))
 
 
 def _caption(plans: Sequence[Plan], seeds: Sequence[int]) -> str:

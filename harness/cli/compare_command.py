@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from splitbrain.harness.cli._batch_options import batch_options
 from splitbrain.harness.cli.completion import names
 from splitbrain.harness.cli.options import json_option, plan_options, runs_option
 
@@ -20,9 +21,7 @@ from splitbrain.harness.cli.options import json_option, plan_options, runs_optio
     type=click.IntRange(1, 1000),
     help="Number of runs of each target, with consecutive seeds.  [default: 3 in the simulator without --seed, else 1]",
 )
-@click.option(
-    "--jobs", type=click.IntRange(1), help="Number of simulated runs in parallel.  [default: number of cores]"
-)
+@batch_options(scope="Every target still runs the first seed, and each seed that has begun.")
 @click.option(
     "--markdown",
     "markdown_file",

@@ -9,6 +9,7 @@ from splitbrain.harness.batch.published.reproduce import Reproduction, SeedResul
 from splitbrain.harness.cli import (
     bugs_command,
     campaign_command,
+    compare_command,
     explain_command,
     findings_command,
     gate_command,
@@ -20,7 +21,12 @@ from splitbrain.harness.contracts.verdict import Verdict
 from tests.cli.conftest import Splitbrain
 
 MODULES = (campaign_command, explain_command, findings_command, gate_command, selftest_command, shrink_command)
-COMMANDS = [*(module.command for module in MODULES), verify_command.command, bugs_command.reproduce_command]
+COMMANDS = [
+    *(module.command for module in MODULES),
+    verify_command.command,
+    compare_command.command,
+    bugs_command.reproduce_command,
+]
 
 
 @pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command.name)
@@ -39,6 +45,16 @@ def test_a_selftest_that_has_spent_its_cpu_budget_is_inconclusive(splitbrain: Sp
     words = ("--repeat", "0", "--clean-seeds", "3", "--jobs", "1", "--cpu-budget", "1ms")
     found = splitbrain.json("selftest", "crdt", *words)
     assert found["exit_code"] == 3 and "in 1 runs" in found["told"] and "the budget ran out" in found["told"]
+
+
+@pytest.mark.parametrize("budget", ["--budget", "--cpu-budget"])
+def test_a_comparison_that_a_budget_cuts_short_has_the_same_seeds_for_all(splitbrain: Splitbrain, budget: str) -> None:
+    words = ("--nodes", "3", "--time", "1s", "--settle", "0s", "--seed", "4", "--seeds", "50", "--jobs", "1")
+    found = splitbrain.json("compare", "quorum", "multi-leader", *words, budget, "1ms", "--markdown", "table.md")
+    assert found["seeds"] == [4]
+    assert [(target["seeds"], target["seeds_planned"]) for target in found["targets"].values()] == 2 * [([4], 50)]
+    for file in ("table.md", found["report"]):
+        assert "The budget ended after 1 of 50 seeds." in (splitbrain.folder / file).read_text()
 
 
 def test_a_bug_that_a_budget_left_no_time_to_find_is_not_missed() -> None:

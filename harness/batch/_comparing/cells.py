@@ -135,6 +135,9 @@ def unserved_when_calm(label: str, figures: Figures) -> str:
 def notes(targets: Mapping[str, Figures]) -> Iterator[str]:
     """Yields what a reader must know about the figures."""
     runs = max((len(figures.get("seeds", ())) for figures in targets.values()), default=0)
+    planned = max((figures.get("seeds_planned", runs) for figures in targets.values()), default=0)
+    if runs < planned:
+        yield f"The budget ended after {runs} of {planned} seeds. Every target ran with the same seeds."
     if runs > 1:
         yield (
             f"Each target ran with {runs} seeds. Counts are totals, times are worst cases, and latencies are medians "
