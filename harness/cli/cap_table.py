@@ -184,7 +184,7 @@ def write_markdown(file: Path, columns: Mapping[str, Column], caption: str) -> N
     files.write(file, text)
 
 
-_MARKUP = re.compile(r"([\\`*_{}\[\]<>|#&])")
+_MARKUP = re.compile(r"([\\`*_{}\[\]<>|#&~$])")
 
 
 def _cell(text: str) -> str:

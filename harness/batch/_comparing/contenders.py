@@ -9,6 +9,7 @@ seeds: 10
 
 from __future__ import annotations
 
+import unicodedata
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -47,6 +48,8 @@ class Contender:
             label = options.pop("label", None)
             if label is not None and (not isinstance(label, str | int | float) or not str(label).strip()):
                 raise ValueError(f"expected text as the label, read {label!r:.80}")
+            if label is not None and any(unicodedata.category(letter) == "Cc" for letter in str(label).strip()):
+                raise ValueError(f"expected a label without control characters, read {label!r:.80}")
         except (ValueError, UsageError) as problem:
             raise document.error(str(problem), location) if document else UsageError(str(problem)) from None
         return cls(name, options, None if label is None else str(label).strip(), document, location)

@@ -151,6 +151,10 @@ def test_a_target_that_claims_nothing_neither_passes_nor_fails_its_claims() -> N
     assert cap_table.across({"thin": found})[-1] == ["its own claims", "no claims"]
 
 
+def test_a_label_stays_text_in_markdown(three_runs: dict[str, Any]) -> None:
+    assert r"| \~\~old\~\~ \$5 to \$9 |" in cap_table.markdown({"~~old~~ $5 to $9": three_runs}, "caption")
+
+
 def test_a_label_stays_text_on_the_page(three_runs: dict[str, Any], tmp_path: Path) -> None:
     def elements(label: str) -> list[str]:
         return [element.name for element in parse(comparison([ComparisonRow.of(label, three_runs, tmp_path)]))]
@@ -187,6 +191,7 @@ def test_a_label_cannot_be_given_twice() -> None:
         ("contenders:\n- raft\n- 7", ":3: expected a name"),
         ("contenders:\n- raft\n- quorum:r", ":3: invalid target 'quorum:r'"),
         ("contenders:\n- {name: raft, label: [a]}", ":2: expected text as the label"),
+        ('contenders:\n- {name: raft, label: "a\\e[31m"}', ":2: expected a label without control characters"),
         ("contenders: [raft]\nseeds: 0", ":2: seeds: expected a number from 1 to 1000, read 0"),
     ],
 )
