@@ -124,6 +124,12 @@ def test_a_region_stands_for_its_nodes(written: dict[str, Any], expanded: dict[s
     assert with_nodes(nemesis, experiment.layout, experiment.system).options == expanded
 
 
+@pytest.mark.parametrize("options", [{"targets": ["londn"]}, {"grudges": {"virginia": ["londn"]}}, {"spare": "londn"}])
+def test_a_misspelt_region_gets_a_suggestion(options: dict[str, Any]) -> None:
+    with pytest.raises(UsageError, match="there is no region, role or node 'londn': did you mean london"):
+        resolve(plan_of(nemeses=[{"name": "partition", **options}]))
+
+
 def test_a_region_as_a_target_leaves_out_spared_nodes_and_other_roles() -> None:
     layout = _regions.layout_of(regions_of(east=["db1"], west=["db2", "api"]), SHOP, needs_round_trips=False)
 

@@ -8,6 +8,7 @@ from typing import Any
 from splitbrain.harness.contracts._layout import Layout
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults.description import installed_description
+from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.running.planning._regions import GROUPS
 from splitbrain.harness.running.planning.plan import PluginSpec
@@ -32,6 +33,12 @@ def with_nodes(nemesis: PluginSpec, layout: Layout, system: System) -> PluginSpe
 
 
 def _expanded(family: str, options: Mapping[str, Any], layout: Layout, system: System) -> dict[str, Any]:
+    for option in ("targets", "grudges", *_LISTS_OF_NODES):
+        for word in _words(options.get(option)):
+            is_known = word in layout.regions or word in GROUPS or system.select([word])
+            if not is_known and (hint := did_you_mean(word, layout.regions)):
+                regions = f"the regions are {listed(layout.regions)}"
+                raise UsageError(f"{family}: {option}: there is no region, role or node {word!r}: {hint}{regions}")
     expanded = dict(options)
     for name in _LISTS_OF_NODES:
         if name in options:
@@ -48,6 +55,15 @@ def _expanded(family: str, options: Mapping[str, Any], layout: Layout, system: S
         is_list = isinstance(grudges, list)
         expanded["grudges"] = [_grudge(grudge, exposed) for grudge in grudges] if is_list else _grudge(grudges, exposed)
     return expanded
+
+
+def _words(value: Any) -> list[str]:
+    """Returns the names in an option, at any depth."""
+    if isinstance(value, Mapping):
+        return _words([*value, *value.values()])
+    if isinstance(value, list | tuple):
+        return [word for item in value for word in _words(item)]
+    return [value] if isinstance(value, str) else []
 
 
 def _exposed(family: str, options: Mapping[str, Any], layout: Layout, system: System) -> Layout:
