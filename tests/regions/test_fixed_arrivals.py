@@ -77,8 +77,10 @@ def test_unserved_requests_violate_no_claim_of_a_correct_store(tmp_path: Path, w
     [
         ({"workload": {"name": "register", "rate": 2}}, 10),
         ({"workload": {"name": "register", "rate": 20}}, 45),
-        ({}, 50),
-        ({"regions": THREE_REGIONS}, 155),
+        ({}, 405),
+        ({"timeout": "1m"}, 1000),
+        ({"cluster": "process"}, 50),
+        ({"cluster": "process", "regions": THREE_REGIONS}, 155),
         ({"regions": THREE_REGIONS, "concurrency": 10}, 10),
         ({"regions": THREE_REGIONS, "arrivals": "adaptive"}, 10),
     ],

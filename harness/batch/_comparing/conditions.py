@@ -9,15 +9,12 @@ from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import FaultSpan, Status
 from splitbrain.harness.contracts.target import Target
-from splitbrain.harness.running.planning._fixed_load import fixed_rate
+from splitbrain.harness.running.planning._fixed_load import FREE_CLIENTS_MAX, fixed_rate
 from splitbrain.harness.running.planning._narrower_workloads import can_run
 from splitbrain.harness.running.planning.experiment import Experiment, cluster_class, first_workload, make
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 _WITHOUT_CAS = "read-write"
-
-_SPARE_CLIENTS_MAX = 1000
-"""Enough for the default rate with a timeout of 5 s. A workload keeps state for each client and key."""
 
 
 def check_target(plan: Plan) -> None:
@@ -63,17 +60,24 @@ def with_spare_clients(experiments: Sequence[Experiment]) -> list[Plan]:
     """Returns the plans with so many clients that requests which hang never keep another from being sent.
 
     Only the clients of simulated Python stores cost nothing while they wait; real servers limit their connections.
+    Beside a real server, a Python store gets no more clients than that server.
     """
     plans = [experiment.plan for experiment in experiments]
-    if any(issubclass(experiment.cluster_class, SupervisedCluster) for experiment in experiments):
-        return plans
+    if servers := [each.plan for each in experiments if issubclass(each.cluster_class, SupervisedCluster)]:
+        limit = max(plan.concurrency for plan in servers)
+        return [_with_at_most(limit, experiment) for experiment in experiments]
     return [_with_spare_clients(experiment) for experiment in experiments] if plans[0].cluster.name == "sim" else plans
+
+
+def _with_at_most(clients: int, experiment: Experiment) -> Plan:
+    plan, nodes = experiment.plan, len(experiment.system.serving)
+    return plan.model_copy(update={"concurrency": min(plan.concurrency, math.ceil(clients / nodes) * nodes)})
 
 
 def _with_spare_clients(experiment: Experiment) -> Plan:
     plan, nodes = experiment.plan, len(experiment.system.serving)
     waiting = (fixed_rate(plan, experiment.workload) or 0) * plan.timeout
-    per_node = min(math.ceil(waiting / nodes) + 1, _SPARE_CLIENTS_MAX // nodes)
+    per_node = min(math.ceil(waiting / nodes) + 1, FREE_CLIENTS_MAX // nodes)
     return plan.model_copy(update={"concurrency": max(plan.concurrency, per_node * nodes)})
 
 

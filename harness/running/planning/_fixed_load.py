@@ -16,6 +16,9 @@ _ROUND_TRIPS = 4
 _PATIENT_CLIENTS_MAX = 50
 """The most clients that are kept for requests that hang. Each holds a connection, and repeats the final reads."""
 
+FREE_CLIENTS_MAX = 1000
+"""The same limit for simulated Python stores. It is enough for the default rate with a timeout of 5 s."""
+
 
 def fixed_rate(plan: Plan, workload: Workload) -> float | None:
     """Returns the requests per second of a plan with fixed arrivals, or None for any other plan. Raises `UsageError`.
@@ -33,12 +36,13 @@ def fixed_rate(plan: Plan, workload: Workload) -> float | None:
     return rate
 
 
-def clients_needed(plan: Plan, rate: float, layout: Layout, nodes: int) -> int:
+def clients_needed(plan: Plan, rate: float, layout: Layout, nodes: int, *, are_free: bool) -> int:
     """Returns the default number of clients: so many that a request is unserved only if earlier ones hang.
 
-    Each of the `nodes` that serve clients gets the same number, and thus the same share of the requests.
+    Each of the `nodes` that serve clients gets the same number, and thus the same share of the requests. `are_free`
+    says that a waiting client costs the system nothing.
     """
     for_distance = rate * min(plan.timeout, _ROUND_TRIPS * layout.longest_round_trip_s) + 1
-    for_timeouts = min(rate * plan.timeout + 1, _PATIENT_CLIENTS_MAX)
+    for_timeouts = min(rate * plan.timeout + 1, FREE_CLIENTS_MAX if are_free else _PATIENT_CLIENTS_MAX)
     wanted = max(plan.concurrency, for_distance, for_timeouts)
     return min(math.ceil(wanted / nodes), CONCURRENCY_MAX // nodes) * nodes

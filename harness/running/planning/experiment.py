@@ -20,7 +20,7 @@ from splitbrain.harness.contracts import options, plugins
 from splitbrain.harness.contracts._layout import DelaysLinks, FollowsLayout, Layout
 from splitbrain.harness.contracts.checker import Budget, ReadsLogs
 from splitbrain.harness.contracts.claims import Claim
-from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, HasKinds
+from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, HasKinds, SupervisedCluster
 from splitbrain.harness.contracts.command_suite import HasCommandSuite
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults import family_of
@@ -165,7 +165,7 @@ def resolve(plan: Plan) -> Experiment:
                 f"{field}: {fault} does not match any nemesis of this plan; its nemeses are {listed(plan.families)}"
             )
     with _about("workload"):
-        plan, workload = _with_workload(plan, layout, system)
+        plan, workload = _with_workload(plan, layout, system, found)
     if plan.workload.name not in target.workloads:
         with _about("workload", "target"):
             raise Unsupported(
@@ -215,13 +215,14 @@ def _layout(plan: Plan, system: System, cluster: type[Cluster]) -> Layout:
     return layout
 
 
-def _with_workload(plan: Plan, layout: Layout, system: System) -> tuple[Plan, Workload]:
+def _with_workload(plan: Plan, layout: Layout, system: System, cluster: type[Cluster]) -> tuple[Plan, Workload]:
     """Creates the workload. Fixed arrivals get the clients that they need, unless the plan sets their number."""
     workload: Workload = make("workloads", plan.workload, concurrency=plan.concurrency)
     rate = _fixed_load.fixed_rate(plan, workload)
     if rate is None or "concurrency" in plan.model_fields_set:
         return plan, workload
-    concurrency = _fixed_load.clients_needed(plan, rate, layout, len(system.serving))
+    are_free = plan.cluster.name == "sim" and not issubclass(cluster, SupervisedCluster)
+    concurrency = _fixed_load.clients_needed(plan, rate, layout, len(system.serving), are_free=are_free)
     workload = make("workloads", plan.workload, concurrency=concurrency)
     return plan.model_copy(update={"concurrency": concurrency}), workload
 

@@ -277,3 +277,9 @@ def test_an_outage_is_shown_without_regions_and_partitions() -> None:
     script.op(11, "n2", value=None).op(12, "n2", INFO).op(13, "n2", FAIL).op(14, "n2", FAIL)
     found = pooled("a", [figures(script, regions={})])
     assert "a served 25.0 % of the requests during faults." in cap_table.markdown({"a": found}, "caption")
+
+
+@needs_supervisor
+def test_a_python_store_gets_no_more_clients_than_a_program_beside_it() -> None:
+    plans = [conditions.for_measuring(Plan.build({"target": target})) for target in ("raft", "etcd")]
+    assert [plan.concurrency for plan in conditions.with_spare_clients(list(map(resolve, plans)))] == [50, 50]
