@@ -57,7 +57,9 @@ x-splitbrain:
 CHECK = """set -ex
 test "$(cat /shared/word /host/word)" = "original
 changed"
-case $(getent hosts alias) in 198.19.253.7*) ;; *) exit 1 ;; esac
+# The name of a service does not resolve while a fault has stopped it.
+for attempt in 1 2 3 4 5 6 7 8 9 10; do address=$(getent hosts alias) && break || sleep 0.2; done
+case $address in 198.19.253.7*) ;; *) exit 1 ;; esac
 test ! -e /tmp/starts
 sleep 0.3
 """

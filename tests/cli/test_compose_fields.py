@@ -52,7 +52,7 @@ x-splitbrain:
     - {node: db, name: db, when: final, command: bash /probe.sh db}
     - {node: exporter, name: exporter, when: final, command: bash /probe.sh exporter}
     - {node: job, name: job, when: final, command: bash /probe.sh job}
-    - {node: job, name: load, command: sleep 0.2}
+    - {node: db, name: load, command: sleep 0.2}
 """
 
 PROBE = r"""

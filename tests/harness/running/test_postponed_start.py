@@ -25,8 +25,8 @@ signal.pause()
 @pytest.mark.system
 @needs_supervisor
 def test_a_start_that_a_full_disk_prevented_is_no_error(tmp_path: Path) -> None:
-    roles = {"db": {"command": [sys.executable, "-SI", "-c", SERVER], "port": 80}, "tests": {"idle": True}}
-    (tmp_path / "db.yaml").write_text(json.dumps({"roles": roles, "test": [{"command": "sleep 0.1", "node": "tests"}]}))
+    roles = {"db": {"command": [sys.executable, "-SI", "-c", SERVER], "port": 80}}
+    (tmp_path / "db.yaml").write_text(json.dumps({"roles": roles, "test": [{"command": "sleep 0.1", "node": "db"}]}))
     outcome = splitbrain.run(
         str(tmp_path / "db.yaml"),
         runs=tmp_path,
