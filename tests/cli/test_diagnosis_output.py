@@ -80,6 +80,16 @@ def test_each_way_of_waiting_for_a_vanished_server_is_named(splitbrain: Splitbra
 
 
 @pytest.mark.system
+def test_a_wait_for_an_address_that_no_node_has_names_the_address(splitbrain: Splitbrain, tmp_path: Path) -> None:
+    connect = [sys.executable, "-ISc", "import socket; socket.create_connection(('10.0.0.99', 7000))"]
+    target = {"roles": {"app": {"idle": True}}, "test": [{"command": connect, "node": "app"}]}
+    (tmp_path / "app.yaml").write_text(json.dumps(target))
+    splitbrain("run", "app.yaml", "--time", "2s", "--settle", "0s", "--seed", "1", "--concurrency", "1")
+    [run] = tmp_path.glob("runs/*/*")
+    assert "waited for a connection to 10.0.0.99:7000" in splitbrain("logs", str(run), "--kind", "wait").stdout
+
+
+@pytest.mark.system
 def test_a_lost_write_is_explained_and_its_messages_are_drawn(splitbrain: Splitbrain, tmp_path: Path) -> None:
     splitbrain("new", "target", "kv")
     server = tmp_path / "kv" / "server.py"

@@ -171,11 +171,15 @@ impl Engine {
             };
             json!([wall_ns(*time), name])
         };
+        let peer = match wait.silence.peer_node {
+            Ok(node) => self.world.nodes[node].name.clone(),
+            Err(address) => address.to_string(),
+        };
         json!({
             "node": self.world.nodes[process.node].name,
             "pid": process.inner_id,
             "command": wait.command,
-            "peer": self.world.nodes[wait.silence.peer_node].name,
+            "peer": peer,
             "port": wait.silence.port,
             "is_caller": wait.silence.is_caller,
             "awaited": awaited,

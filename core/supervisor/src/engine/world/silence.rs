@@ -3,6 +3,7 @@ use super::object::{Kind, IN, OUT};
 use super::stream::{Stage, Stream};
 use super::World;
 use libc::{IPPROTO_TCP, SOL_SOCKET, SO_KEEPALIVE, TCP_KEEPIDLE};
+use std::net::Ipv4Addr;
 
 /// The event that would end a wait on a socket.
 #[derive(Clone, Copy, PartialEq)]
@@ -32,7 +33,8 @@ pub enum Peer {
 pub struct Silence {
     pub awaited: Awaited,
     pub peer: Peer,
-    pub peer_node: usize,
+    /// The node at the other end, or the remote address if no node within reach has it.
+    pub peer_node: Result<usize, Ipv4Addr>,
     /// Whether this end opened the connection.
     pub is_caller: bool,
     /// The port on which the connection was accepted.
@@ -77,7 +79,7 @@ impl World {
         Some(Silence {
             awaited,
             peer: self.peer_of(socket, stream),
-            peer_node: stream.tcp.remote_node,
+            peer_node: if stream.tcp.has_no_route { Err(stream.remote.0.into()) } else { Ok(stream.tcp.remote_node) },
             is_caller,
             port: if is_caller { stream.remote.1 } else { stream.socket.local.1 },
             last_activity: stream.tcp.last_heard.max(stream.tcp.connect_began.unwrap_or(0)),

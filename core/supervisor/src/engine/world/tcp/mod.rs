@@ -22,6 +22,8 @@ const NO_SUCH_HOST: u64 = 3 * SECOND;
 #[derive(Default)]
 pub struct Connection {
     pub remote_node: usize,
+    /// Whether no node within reach has the remote address. `remote_node` is then the socket's own node.
+    pub(super) has_no_route: bool,
     /// True until the program has been told that this connection attempt succeeded. A repeated `connect` reports the
     /// success by returning 0.
     pub connect_is_open: bool,
@@ -78,8 +80,14 @@ impl World {
         let flow = (remote_node != node).then_some(Flow { link: (node, remote_node), port: to.1, client: socket });
         let stream = self.stream(socket).ok_or(ENOTSOCK)?;
         (stream.stage, stream.socket.local, stream.remote) = (Stage::Connecting, (ip, port), to);
-        stream.tcp =
-            Connection { remote_node, flow, connect_is_open: true, connect_began: Some(now), ..Connection::default() };
+        stream.tcp = Connection {
+            remote_node,
+            has_no_route: route.is_err(),
+            flow,
+            connect_is_open: true,
+            connect_began: Some(now),
+            ..Connection::default()
+        };
         match route {
             _ if self.is_supervisor(to) => {
                 let control = self.add(Kind::Control { client: socket, text: vec![], is_hub: false }, true);
