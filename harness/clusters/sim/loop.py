@@ -204,7 +204,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             " use an async client or --cluster docker"
         )
 
-    async def shutdown_default_executor(self) -> None:
+    async def shutdown_default_executor(self, timeout: float | None = None) -> None:
         return
 
 

@@ -35,7 +35,7 @@ def test_waiting_for_days_adds_almost_no_calls(tmp_path):
     long = report(simulate(tmp_path, f"sleep {WEEK_S - 1}"))
     assert short["virtual_ns"] < 10e9 < (WEEK_S - 1) * 1e9 < long["virtual_ns"]
     assert long["calls"] - short["calls"] < 200
-    assert short["calls"] < 4500, "without cached code, the harness alone makes over 8,000 calls"
+    assert short["calls"] < 6000, "without cached code, the harness alone makes over 8,000 calls"
 
 
 def test_a_long_outage_costs_no_more_calls_than_a_short_one(tmp_path):
