@@ -17,8 +17,8 @@ class _Codec(NamedTuple):
 
 def _from_base64(text: bytes) -> bytes:
     """Decodes standard or URL-safe Base64. Line breaks and missing padding are accepted."""
-    text = b"".join(text.split())
-    return base64.b64decode(text + b"=" * (-len(text) % 4), altchars=b"-_", validate=True)
+    standard = b"".join(text.split()).replace(b"-", b"+").replace(b"_", b"/")
+    return base64.b64decode(standard + b"=" * (-len(standard) % 4), validate=True)
 
 
 ENCODINGS: Mapping[str, _Codec] = {
