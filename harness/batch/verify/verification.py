@@ -34,6 +34,9 @@ _SHRINKING_SHARE, _OLD_BUILD_SHARE = 0.25, 0.5
 
 _TRIES, _PILOT = 100, 6
 
+_FULL_LENGTH_TRIES = 3
+"""A correct build may lack the coverage for a pass in one run, but rarely in all of these."""
+
 _RECURRENCE = 0.99
 """The probability with which an old build should show its failure when its rate is measured again."""
 
@@ -84,7 +87,25 @@ class Verification:
             self._note_new(attempt)
             is_hopeless = is_futile(self.passed, self.tried) or self._doubtful >= FAILURES_ENOUGH
             if self.verdict is not Verdict.INCONCLUSIVE or self.obstacle or is_hopeless:
+                break
+        if self.verdict is Verdict.PASS:
+            self._try_full_length(pool, self.old.plan_of(self.build))
+
+    def _try_full_length(self, pool: Attempts, plan: Plan) -> None:
+        """Requires a pass that lasts as long as the recorded run, since a shrunk plan may end before a new crash."""
+        recorded_s = plan_file.to_repeat(self.folder).time
+        if recorded_s <= plan.time:
+            return
+        self.obstacle = "no variation that lasts as long as the recorded run has passed"
+        lengthened = plan.model_copy(update={"time": recorded_s})
+        for number in range(_FULL_LENGTH_TRIES):
+            [attempt] = pool.of([variation(lengthened, number)])
+            if attempt.passed:
+                self.obstacle = ""
                 return
+            if attempt.failed or attempt.violated is not None or attempt.is_outage:
+                break
+        self._note_new(attempt)
 
     def _note_new(self, attempt: Attempt) -> None:
         self.tried += 1
@@ -182,7 +203,8 @@ class Verification:
     def verdict(self) -> Verdict:
         if self.failing:
             return Verdict.FAIL
-        return Verdict.PASS if self.passed >= (self.needed or math.inf) else Verdict.INCONCLUSIVE
+        has_enough = self.passed >= (self.needed or math.inf)
+        return Verdict.PASS if has_enough and not self.obstacle else Verdict.INCONCLUSIVE
 
     @property
     def conclusion(self) -> str:

@@ -54,14 +54,32 @@ class Pool:
             yield Attempt(plan, **RESULTS[next(self._results)])
 
 
-def verified(tmp_path: Path, results: str, cpu_budget_s: float = 500, **rate: int) -> Verification:
+def verified(
+    tmp_path: Path, results: str, cpu_budget_s: float = 500, recorded: Plan = PLAN, **rate: int
+) -> Verification:
     folder = RunFolder.create(tmp_path, "raft", 1)
-    plan_file.write(folder, PLAN)
+    plan_file.write(folder, recorded)
     stored = failure_rate.FailureRate.of(FAILURE, PLAN).model_copy(update={"tried": 12, "failed": 12, **rate})
     (folder.path / failure_rate.FILE).write_text(stored.model_dump_json())
     verification = Verification(folder, FAILURE, PLAN, 0.95)
     verification.run(Pool(results), 3600, cpu_budget_s)  # type: ignore[arg-type]
     return verification
+
+
+@pytest.mark.parametrize(
+    ("at_full_length", "conclusion"),
+    [
+        ("pass", "fixed"),
+        ("undecided pass", "fixed"),
+        ("fail", "still failing"),
+        ("crash", "failing in another way"),
+        ("hang", "not enough evidence"),
+        ("undecided undecided undecided", "not enough evidence"),
+    ],
+)
+def test_a_shrunk_plan_must_also_pass_with_the_recorded_time(tmp_path: Path, at_full_length: str, conclusion: str):
+    recorded = PLAN.model_copy(update={"time": 30})
+    assert verified(tmp_path, "pass " * 11 + at_full_length, recorded=recorded).conclusion == conclusion
 
 
 @pytest.mark.parametrize(
