@@ -190,6 +190,8 @@ def _verdict(claim: Claim, checker: Checker, check: _Check, tested: Coverage) ->
     if flow := claim.expect.options.get(flows.OPTION):
         why = f"{flow}: {why}"
     covered = tested.to_json(answered=needs_service)
+    if result.stats.get("outage") is True:  # the checker saw that the system did not work again
+        covered["outage"] = True
     return ClaimVerdict(
         claim.id, claim.expect.to_json(), verdict, why, covered, result.anomalies, result.stats, check.traceback
     )

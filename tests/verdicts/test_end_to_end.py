@@ -22,6 +22,7 @@ SAMPLE = {
     ("read-only", "http", "run"),
     ("only-401", "repeated", "run"),
     ("crash-loop", "once", "run"),
+    ("crash-loop", "once", "gate"),
     ("dead", "once", "run"),
     ("skips-tests", "once", "gate"),
     ("skips-tests", "once", "campaign"),
