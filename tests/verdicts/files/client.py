@@ -4,6 +4,9 @@ import json
 import socket
 import sys
 
+TIMEOUT_S = 10
+"""With less, a campaign's clients give up while they queue for the single-threaded server, which stays busy."""
+
 
 class Client:
     def __init__(self, host, port):
@@ -16,7 +19,7 @@ class Client:
         self._ask(f"PUT /kv/{key}", value)
 
     def _ask(self, request, body):
-        with socket.create_connection(self.address, 1) as server:
+        with socket.create_connection(self.address, TIMEOUT_S) as server:
             server.sendall(f"{request} HTTP/1.0\r\n\r\n{body}".encode())
             head, _, body = server.recv(999).decode().partition("\r\n\r\n")
         if head[9:12] not in ("200", "404"):
