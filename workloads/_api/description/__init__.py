@@ -1,0 +1,1 @@
+"""Reads Swagger 2.0 and OpenAPI 3 descriptions, and generates values for their schemas."""

@@ -1,0 +1,90 @@
+"""Templates: JSON values and paths with placeholders.
+
+| placeholder | value |
+| --- | --- |
+| `<n>` | A unique number of six digits, as text |
+| `<integer>` | The same number, as a JSON number |
+| `<letters>`, `<LETTERS>` | The same number, with the letters a to j as digits |
+| `<server>` | The address and port of a node of the service |
+| `<sent.name>`, `<got.id>` | A value of the request that created the item, or of the response |
+| `<got-location>` | The last segment of that response's `Location` header |
+| `<repo.got.id>` | Such a value of the parent `repo` |
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from typing import Any
+from urllib.parse import quote
+
+NUMBERS = range(100_000, 1_000_000)
+"""The unique numbers. All have six digits, so that every value of a template has the same length."""
+
+PLACEHOLDER = re.compile(
+    r"<(?P<name>(?P<number>n|integer|letters|LETTERS)|server"
+    r"|(?:(?P<parent>[\w-]+)\.)??(?P<value>(?:sent|got)(?:\.[^<>]+)?|got-location))>"
+)
+
+_DIGITS = "0123456789"
+_ALPHABETS = {"n": _DIGITS, "integer": _DIGITS, "letters": "abcdefghij", "LETTERS": "ABCDEFGHIJ"}
+
+Lookup = Callable[[re.Match[str]], Any]
+
+
+def spelled(placeholder: str, number: int) -> str | int:
+    """Returns the value of a placeholder for the unique number."""
+    if placeholder == "integer":
+        return number
+    return str(number).translate(str.maketrans(_DIGITS, _ALPHABETS[placeholder]))
+
+
+def fill(template: Any, lookup: Lookup) -> Any:
+    """Replaces the placeholders of a JSON value. A string that is a single placeholder gets the type of its value."""
+    if isinstance(template, dict):
+        return {name: fill(part, lookup) for name, part in template.items()}
+    if isinstance(template, list):
+        return [fill(part, lookup) for part in template]
+    if not isinstance(template, str):
+        return template
+    if whole := PLACEHOLDER.fullmatch(template):
+        return lookup(whole)
+    return PLACEHOLDER.sub(lambda placeholder: str(lookup(placeholder)), template)
+
+
+def fill_path(template: str, lookup: Lookup) -> str:
+    """Replaces the placeholders of a path. The values are percent-encoded, so they cannot add segments or a query."""
+    return PLACEHOLDER.sub(lambda placeholder: quote(str(lookup(placeholder)), safe=""), template)
+
+
+def placeholders(template: Any) -> Iterator[re.Match[str]]:
+    """Yields the placeholders of a JSON value."""
+    if isinstance(template, str):
+        yield from PLACEHOLDER.finditer(template)
+    elif isinstance(template, dict | list):
+        for part in template.values() if isinstance(template, dict) else template:
+            yield from placeholders(part)
+
+
+def is_unique(template: Any) -> bool:
+    """Returns whether the value of a template depends on the unique number."""
+    return any(placeholder["number"] for placeholder in placeholders(template))
+
+
+def number_in(template: Any, value: Any) -> int | None:
+    """Returns the unique number for which `template` gives `value`, or None if there is no such number."""
+    if not isinstance(template, str) or not isinstance(value, str | int):
+        return None
+    pattern, position, alphabet = "", 0, None
+    for placeholder in PLACEHOLDER.finditer(template):
+        pattern += re.escape(template[position : placeholder.start()])
+        position = placeholder.end()
+        if placeholder["number"] and not alphabet:
+            alphabet = _ALPHABETS[placeholder["number"]]
+            pattern += f"([{alphabet}]{{6}})"
+        else:
+            pattern += ".*"
+    found = re.fullmatch(pattern + re.escape(template[position:]), str(value))
+    if not found or not alphabet:
+        return None
+    return int(found[1].translate(str.maketrans(alphabet, _DIGITS)))

@@ -1,0 +1,1 @@
+"""Finds out by experiment how to use the resources of an API."""

@@ -1,0 +1,55 @@
+"""HTTP requests and responses, independent of the client that carries them."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Any
+
+JSON = "application/json"
+NO_ANSWER = 0
+"""The status of a request that got no response. The content of such a `Response` says why."""
+
+
+@dataclass(frozen=True)
+class Request:
+    """A request to the service. `path` begins with a slash, is percent-encoded, and includes the query.
+
+    `body` is a JSON value, or None for a request without a body.
+    """
+
+    method: str
+    path: str
+    body: Any = None
+    media_type: str = JSON
+
+    def __str__(self) -> str:
+        line = f"{self.method} {self.path}"
+        return line if self.body is None else f"{line} {json.dumps(self.body)}"
+
+
+@dataclass(frozen=True)
+class Response:
+    """A response of the service. The names in `headers` are in lower case."""
+
+    status: int
+    content: bytes = b""
+    headers: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def ok(self) -> bool:
+        return 200 <= self.status < 300
+
+    @cached_property
+    def body(self) -> Any:
+        """The content as a JSON value, or as text if it is not JSON."""
+        try:
+            return json.loads(self.content)
+        except (ValueError, RecursionError):
+            return self.content.decode(errors="replace")
+
+
+Send = Callable[[Request], Awaitable[Response]]
+"""Sends a request exactly once. Returns the status `NO_ANSWER` instead of raising an error of the network."""
