@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.old_names import today
+from splitbrain._compat.imports import today
 
 RELEASED = Path(__file__).parent / "released"
 COMMITS = ("c25e20b", "6371a7f", "aecc8a2", "a717559")

@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import splitbrain
-from splitbrain.old_names import today
+from splitbrain._compat.imports import today
 from tests import released_names
 
 ROOT = Path(__file__).parents[1]
@@ -56,7 +56,8 @@ def test_new_code_is_private_unless_the_manual_documents_it() -> None:
 def test_names_are_imported_when_they_are_used(tmp_path: Path) -> None:
     code = (
         "import sys, splitbrain\n"
-        "assert [name for name in sys.modules if name.startswith('splitbrain.')] == ['splitbrain.old_names']\n"
+        "loaded = [name for name in sys.modules if name.startswith('splitbrain.')]\n"
+        "assert [name for name in loaded if '_compat.imports' not in name] == ['splitbrain._compat']\n"
         "from splitbrain import Node\n"
         "assert 'pydantic' not in sys.modules\n"
         "for wrong in ('nothing', '_private'):\n"

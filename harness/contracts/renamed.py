@@ -1,6 +1,6 @@
 """Decorators that keep the former names of arguments and attributes working.
 
-`splitbrain.old_names` does the same for modules, functions and classes.
+`splitbrain._compat.imports` does the same for modules, functions and classes.
 """
 
 from __future__ import annotations

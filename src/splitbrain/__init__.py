@@ -9,7 +9,7 @@ this file is also copied to nodes, where only the standard library is available.
 from functools import cache
 from importlib import import_module
 
-from splitbrain.old_names import install as _install_old_names
+from splitbrain._compat.imports import install as _install_old_names
 
 __version__ = "0.3.0"
 

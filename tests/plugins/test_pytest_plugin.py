@@ -154,7 +154,7 @@ def test_fixtures_and_marker_make_tests_in_python(tmp_path: Path, run_pytest: Py
 def test_a_pytest_that_needs_nothing_of_it_imports_nothing_of_it(tmp_path: Path, run_pytest: Pytest) -> None:
     (tmp_path / "test_other.py").write_text(
         "import sys\n\ndef test_it():\n    loaded = {name for name in sys.modules if name.startswith('splitbrain')}\n"
-        "    loaded.remove('splitbrain.old_names')  # the package itself imports this\n"
+        "    loaded = {name for name in loaded if '_compat' not in name}  # the package itself imports its finder\n"
         "    assert loaded == {'splitbrain', 'splitbrain.harness', 'splitbrain.harness.pytest_plugin'}\n"
     )
     done = run_pytest()

@@ -177,11 +177,11 @@ def test_options_reach_the_node() -> None:
 def test_a_store_imports_nothing_but_the_node_runtime_and_the_standard_library(module: str) -> None:
     script = (
         f"import sys, {module}\n"
-        "own = ('splitbrain', 'splitbrain.old_names', 'splitbrain.harness', 'splitbrain.targets',\n"
+        "own = ('splitbrain', 'splitbrain.harness', 'splitbrain.targets',\n"
         "    'splitbrain.targets.bundled')\n"
         "std = sys.stdlib_module_names | {'__main__', '_missing_stdlib_info'}\n"  # part of Python 3.15, but unlisted
         "foreign = sorted(name for name in sys.modules if name.split('.')[0] not in std\n"
-        "    and name not in own and not name.startswith(('splitbrain.harness.node',\n"
+        "    and name not in own and not name.startswith(('splitbrain.harness.node', 'splitbrain._compat',\n"
         "    'splitbrain.targets.bundled.servers')))\n"
         "print(foreign)\n"
     )

@@ -10,10 +10,10 @@ from importlib import resources
 from importlib.util import find_spec
 from pathlib import Path
 
-from splitbrain import old_names
+from splitbrain._compat import imports as old_names
 from splitbrain.harness.contracts.errors import ClusterError
 
-RUNTIME = ("splitbrain/old_names", "splitbrain/harness/node")
+RUNTIME = ("splitbrain/_compat/imports", "splitbrain/harness/node")
 MAX_BYTES = 64 * 1024 * 1024
 
 

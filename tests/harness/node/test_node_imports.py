@@ -18,8 +18,9 @@ sys.path.insert(0, {sources!r})
 from splitbrain.harness.node import __main__, connection, maelstrom, relay
 ours = {{name for name in sys.modules if name.split(".")[0] == "splitbrain"}}
 strange = {{name.split(".")[0] for name in sys.modules}} - known
-above = {{"splitbrain", "splitbrain.old_names", "splitbrain.harness"}}
-print(sorted(strange), sorted(name for name in ours - above if not name.startswith("splitbrain.harness.node")))
+runtime = ("splitbrain.harness.node", "splitbrain._compat")
+above = {{"splitbrain", "splitbrain.harness"}}
+print(sorted(strange), sorted(name for name in ours - above if not name.startswith(runtime)))
 """
 
 

@@ -11,7 +11,10 @@ import splitbrain
 _PACKAGE = Path(splitbrain.__file__).parent
 _HARNESS = _PACKAGE / "harness"
 
-OUTSIDE = ("__init__.py", "__init__.pyi", "old_names.py")
+_OLD_NAMES = tuple(
+    f"_compat/{name}.py" for name in ("__init__", "imports/__init__", "imports/moved", "imports/renamed")
+)
+OUTSIDE = ("__init__.py", "__init__.pyi", *_OLD_NAMES)
 _MODELS = ("cluster", "dependencies", "operation", "service", "system", "target", "versions")
 CONTRACTS = tuple(f"{name}.py" for name in ("__init__", "errors", "plugins", "renamed", "suggestions", *_MODELS))
 CLUSTERS = ("__init__.py", "damage.py")

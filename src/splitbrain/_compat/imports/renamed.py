@@ -1,0 +1,146 @@
+"""The functions, classes and constants of earlier releases that have another name or module now."""
+
+RENAMED: dict[str, dict[str, str]] = {
+    "harness.running.planning.stored_tests": {"MaelstromSet": "_compat.checkers:MaelstromSet"},
+    "harness.clusters.supervised.commands": {
+        "POLL_S_MIN": "_compat.constants:COMMAND_POLL_S_MIN",
+        "POLL_S_MAX": "_compat.constants:COMMAND_POLL_S_MAX",
+        "POLL_SHARE": "_compat.constants:COMMAND_POLL_SHARE",
+    },
+    "harness.batch.shrink.tries": {"failed": "_compat.shrinking:failed_faults"},
+    "targets.compose.fields": {
+        "host_path": "targets.compose.normalizing:host_path",
+        "mount": "targets.compose.normalizing:mount",
+        "pairs": "targets.compose.normalizing:pairs",
+    },
+    "targets.compose.merging": {"resolved": "_compat.compose:with_extends_resolved"},
+    "targets.compose.planning": {"TEMPLATES": "targets.program.suite:TEMPLATES"},
+    "targets.compose.project": {"interpolated": "targets.compose.environment:interpolated"},
+    "harness.clusters.supervised.configuration": {"MODULES_CHARS": "_compat.constants:MODULES_CHARS"},
+    "harness.running.supervised.inner_harness": {"BEGIN_S": "_compat.constants:BEGIN_S"},
+    "harness.batch.campaign.scheduled_plan": {"GRUDGE_NODES": "_compat.constants:GRUDGE_NODES"},
+    "harness.batch.campaign.random_plan": {
+        "RECOVERIES": "harness.batch.campaign.schedules:RECOVERIES",
+        "STAYS": "_compat.constants:STAYS",
+        "STANDARD_FAULTS": "_compat.constants:STANDARD_FAULTS",
+        "STANDARD_SHARE": "_compat.constants:STANDARD_SHARE",
+        "TIMES_S": "_compat.constants:TIMES_S",
+    },
+    "checkers.counter_bounds": {"INT64_MAX": "_compat.constants:INT64_MAX", "whole": "_compat.checkers:whole"},
+    "checkers.linearizable": {
+        "ANOMALIES_MAX": "checkers.core_results:ANOMALIES_MAX",
+        "PERMITS_MAX": "checkers.data_types:PERMITS_MAX",
+        "UNCONFIRMED": "checkers.core_results:UNCONFIRMED",
+        "UNDECIDED_MAX": "checkers.core_results:UNDECIDED_MAX",
+        "json_text": "checkers.values:json_text",
+        "linearizable": "checkers.core_results:linearizable",
+    },
+    "checkers.log_files": {"TOLD_MAX": "checkers.log_files:MATCHES_MAX"},
+    "checkers.rw_register": {"AXIOMATIC": "_compat.constants:AXIOMATIC"},
+    "harness.batch.campaign.findings": {"Promise": "harness.batch.campaign.findings:ClaimSummary"},
+    "harness.batch.campaign.guided.message_counts": {
+        "Heard": "harness.batch.campaign.guided.message_counts:MessageCounts"
+    },
+    "harness.batch.campaign.guided.observations": {
+        "Seen": "harness.batch.campaign.guided.observations:Observations",
+        "Varied": "harness.batch.campaign.guided.observations:Derivation",
+    },
+    "harness.batch.campaign.runner": {
+        "Begun": "harness.batch.campaign.runner:StartedRun",
+        "conduct": "harness.batch.campaign.runner:run_campaign",
+    },
+    "harness.batch.campaign.search_space": {
+        "Menu": "harness.batch.campaign.search_space:SearchSpace",
+        "NODES_MIN": "_compat.constants:NODES_MIN",
+        "STAYS": "_compat.constants:STAYS",
+    },
+    "harness.batch.comparison": {"best_workload": "harness.running.planning.experiment:first_workload"},
+    "harness.batch.gate.case_status": {"Standing": "harness.batch.gate.case_status:CaseStatus"},
+    "harness.batch.gate.gate_scheduler": {"conduct": "harness.batch.gate.gate_scheduler:run_cases"},
+    "harness.batch.gate.judged_run": {
+        "Sighting": "harness.batch.gate.judged_run:Violation",
+        "Trial": "harness.batch.gate.judged_run:JudgedRun",
+        "conduct": "harness.batch.gate.judged_run:run_and_judge",
+    },
+    "harness.batch.published.reproduce": {
+        "Reproduced": "harness.batch.published.reproduce:Reproduction",
+        "Tried": "harness.batch.published.reproduce:SeedResult",
+    },
+    "harness.batch.ray_worker": {"OtherParts": "harness.batch.ray_worker:VersionMismatch"},
+    "harness.batch.selftest": {
+        "Clean": "harness.batch.selftest:CleanRun",
+        "Found": "harness.batch.selftest:Detection",
+        "Hunt": "harness.batch.selftest:BugSearch",
+        "conduct": "harness.batch.parallel:perform",
+    },
+    "harness.batch.worker_processes": {"Workers": "harness.batch.worker_processes:WorkerPool"},
+    "harness.cli.campaign_command": {"RUNS": "harness.cli.options:CAMPAIGN_RUNS"},
+    "harness.cli.options": {
+        "machines_from": "harness.cli.plan_from_options:machines_from",
+        "options_of": "harness.cli.plan_from_options:options_of",
+        "plan_from": "harness.cli.plan_from_options:plan_from",
+    },
+    "harness.clusters.docker.cluster": {"T": "harness.clusters.linux.cluster:T"},
+    "harness.clusters.docker.root_faults": {"Hands": "harness.clusters.docker.root_faults:RootFaults"},
+    "harness.clusters.docker.sidecar_faults": {"Sidecars": "harness.clusters.docker.sidecar_faults:SidecarFaults"},
+    "harness.clusters.linux.agent.bundle": {"CLUSTERS": "_compat.constants:CLUSTERS"},
+    "harness.clusters.linux.agent.restore": {"Undo": "harness.clusters.linux.agent.restore:Restore"},
+    "harness.clusters.process.cluster": {
+        "ProcessCluster": "harness.clusters.process.plugin:ProcessCluster",
+        "T": "harness.clusters.linux.cluster:T",
+    },
+    "harness.cli.new_target": {"JOB": "harness.cli.ci_job:JOB"},
+    "harness.contracts.cluster": {"HoldsHarness": "harness.contracts.cluster:SupervisedCluster"},
+    "harness.judging.answers": {"NOBODY": "harness.judging.answers:NO_NODE"},
+    "harness.pytest_plugin.collect": {"Broken": "harness.pytest_plugin.collect:ClaimFailed"},
+    "harness.running.execution.active_faults": {"Toll": "harness.contracts.nemesis:FaultImpact"},
+    "harness.running.execution.interpreter": {"Journal": "harness.running.execution.interpreter:OperationRecorder"},
+    "harness.running.execution.interpreter.scheduler": {
+        "Journal": "harness.running.execution.interpreter.scheduler:OperationRecorder"
+    },
+    "harness.running.execution.lifecycle": {"conduct": "harness.running.execution.lifecycle:run_on_cluster"},
+    "harness.running.execution.live_checks": {"told": "harness.running.execution.live_checks:summary"},
+    "harness.running.execution.faults.schedule": {
+        "Schedule": "_compat.faults:Schedule",
+        "FaultInjector": "harness.running.execution.faults.injector:FaultInjector",
+        "Healing": "harness.running.execution.faults.injector:Healing",
+        "NemesisWorker": "harness.running.execution.faults.injector:FaultInjector",
+        "PATIENCE_INTERVALS": "harness.running.execution.faults.timing:PATIENCE_INTERVALS",
+        "PATIENCE_S_MAX": "harness.running.execution.faults.timing:PATIENCE_S_MAX",
+        "healing": "harness.running.execution.faults.injector:healing",
+    },
+    "harness.running.planning.confidential": {"Journal": "harness.running.planning.confidential:RedactingRecorder"},
+    "harness.running.planning.plan": {"Part": "harness.running.planning.plan:PluginSpec"},
+    "harness.running.replay.message_log": {"Overhearing": "harness.running.replay.replayers:Overhearing"},
+    "harness.running.replay.violation_messages": {"same": "harness.running.replay.replayers:same"},
+    "harness.batch.campaign.schedules": {"GRUDGES": "nemeses.partition:DEFAULT", "VICTIMS": "nemeses.stopping:VICTIMS"},
+    "harness.contracts.faults": {
+        "CUTS": "_compat.constants:CUTS",
+        "RESTARTS": "_compat.constants:RESTARTS",
+        "STOPS": "_compat.constants:STOPS",
+    },
+    "harness.contracts.faults.effect_check": {
+        "CUTS": "_compat.constants:CUTS",
+        "RESTARTS": "_compat.constants:RESTARTS",
+        "SCARCITIES": "_compat.constants:SCARCITIES",
+        "SHAPES": "_compat.constants:SHAPES",
+        "STOPS": "_compat.constants:STOPS",
+        "why_never_bit": "_compat.faults:why_never_bit",
+    },
+    "harness.running.execution.faults.failover": {"fails_over": "_compat.faults:fails_over"},
+    "harness.running.execution.faults.handover": {"hands_over": "_compat.faults:hands_over"},
+    "harness.running.execution.faults.rotation": {"rotates": "_compat.faults:rotates"},
+    "harness.running.execution.faults.injector": {
+        "PATIENCE_INTERVALS": "harness.running.execution.faults.timing:PATIENCE_INTERVALS",
+        "PATIENCE_S_MAX": "harness.running.execution.faults.timing:PATIENCE_S_MAX",
+    },
+    "reports.clocks": {"FAMILY": "_compat.constants:CLOCK_FAMILY"},
+    "targets.program.described": {"NOT_CLAIMED": "_compat.constants:NOT_CLAIMED"},
+    "targets.program.target": {"NOT_CLAIMED": "_compat.constants:NOT_CLAIMED"},
+    "reports.markdown": {"CHARS_MAX": "_compat.constants:CHARS_MAX"},
+    "reports.serve.respond": {"told": "reports.serve.respond:problem_page"},
+}
+"""The renamed attributes of each module, as `{current module: {old attribute: "module:attribute"}}`.
+
+Module names omit the prefix `splitbrain.`.
+"""
