@@ -20,10 +20,11 @@ from splitbrain.harness.contracts.option_signatures import Option
 from splitbrain.harness.contracts.units import duration_s, size_bytes
 from splitbrain.harness.judging import flows, lenient
 from splitbrain.harness.judging.lenient import Concessions
-from splitbrain.harness.running.planning import models, unmasked
+from splitbrain.harness.running.planning import models
 from splitbrain.harness.running.planning import plan as plans
+from splitbrain.harness.running.planning._secrets import unmasked
+from splitbrain.harness.running.planning._secrets.masks import Masks
 from splitbrain.harness.running.planning.experiment import resolve, secrets_of
-from splitbrain.harness.running.planning.masks import Masks
 from splitbrain.harness.running.planning.models import checker_for, independent
 from splitbrain.harness.running.run import conclude
 from splitbrain.harness.running.run_directory import RunFolder

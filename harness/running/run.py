@@ -32,7 +32,8 @@ from splitbrain.harness.running.execution.live_checks import Stop
 from splitbrain.harness.running.execution.quotas import shorten_logs
 from splitbrain.harness.running.execution.streaming import Watched, ending, watching
 from splitbrain.harness.running.execution.watchdog import crashes
-from splitbrain.harness.running.planning import plan_file, unmasked
+from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._secrets import unmasked
 from splitbrain.harness.running.planning.experiment import Experiment, admit
 from splitbrain.harness.running.replay import violation_messages
 from splitbrain.harness.running.results import default_claims, likely_mistakes, node_errors

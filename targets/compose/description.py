@@ -10,9 +10,10 @@ from typing import Any
 from pydantic import ValidationError
 
 from splitbrain.harness.contracts.suggestions import listed, no_such
-from splitbrain.harness.running.planning import documents, target_files, withholding
+from splitbrain.harness.running.planning import documents, target_files
+from splitbrain.harness.running.planning._secrets import withholding
+from splitbrain.harness.running.planning._secrets.literal_secrets import withheld
 from splitbrain.harness.running.planning.documents import Document
-from splitbrain.harness.running.planning.literal_secrets import withheld
 from splitbrain.targets.compose import (
     planning,
     provenance,

@@ -21,7 +21,7 @@ from splitbrain.harness.contracts.system import (
 )
 from splitbrain.harness.contracts.target import Daemon
 from splitbrain.harness.images.archives import DIGEST
-from splitbrain.harness.running.planning.confidential import LITERAL_BRACE
+from splitbrain.harness.running.planning._secrets.confidential import LITERAL_BRACE
 from splitbrain.targets.compose.fields import NAME
 
 ServiceName = Annotated[str, Field(pattern=f"^{NAME.pattern}$")]

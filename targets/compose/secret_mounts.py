@@ -6,9 +6,9 @@ import os
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from splitbrain.harness.running.planning import secret_paths
+from splitbrain.harness.running.planning._secrets import secret_paths
+from splitbrain.harness.running.planning._secrets.literal_secrets import is_secret_name
 from splitbrain.harness.running.planning.file_records import is_below
-from splitbrain.harness.running.planning.literal_secrets import is_secret_name
 from splitbrain.targets.compose import provenance
 from splitbrain.targets.compose.planned import PlannedService
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
-from splitbrain.harness.running.planning.confidential import LITERAL_BRACE, REFERENCE
+from splitbrain.harness.running.planning._secrets.confidential import LITERAL_BRACE, REFERENCE
 from splitbrain.harness.running.planning.documents import Location
 from splitbrain.targets.program import encodings
 

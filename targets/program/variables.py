@@ -1,7 +1,7 @@
 """References from a target file to splitbrain's own environment variables: `${NAME}` and `${NAME:-default}`.
 
 A reference stays in the plan and is resolved for each run, because any value may be a secret
-(`harness.running.planning.confidential`). Only a default, a number of nodes, a port and a file name are substituted
+(`harness.running.planning._secrets.confidential`). Only a default, a number of nodes, a port and a file name are substituted
 when the file is read, and thus become part of the plan.
 """
 
@@ -11,7 +11,7 @@ import os
 import re
 from pathlib import Path
 
-from splitbrain.harness.running.planning.literal_secrets import CHARS_MIN, is_secret_name
+from splitbrain.harness.running.planning._secrets.literal_secrets import CHARS_MIN, is_secret_name
 from splitbrain.targets.program.templates import VARIABLES
 
 _REFERENCE = re.compile(r"\$\{([A-Za-z_]\w*)(?::-([^{}]*))?\}", re.ASCII)

@@ -46,7 +46,7 @@ from splitbrain.harness.running.execution.settling import settling
 from splitbrain.harness.running.execution.startup import Startup
 from splitbrain.harness.running.execution.streaming import Watched
 from splitbrain.harness.running.execution.watchdog import WATCHDOG, Watchdog
-from splitbrain.harness.running.planning.confidential import RedactingRecorder
+from splitbrain.harness.running.planning._secrets.confidential import RedactingRecorder
 from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from splitbrain.harness.running.planning import secret_references as references
+from splitbrain.harness.running.planning._secrets import secret_references as references
 
 GIVEN = "given"
 """The target option that holds them. A run ignores it."""

@@ -44,14 +44,14 @@ from splitbrain.harness.running.planning import (
     large_values,
     nemesis_packages,
     target_files,
-    unmasked,
 )
 from splitbrain.harness.running.planning._script import nemeses as planned_nemeses
 from splitbrain.harness.running.planning._script.entries import by_id
-from splitbrain.harness.running.planning.confidential import Confidential
+from splitbrain.harness.running.planning._secrets import unmasked
+from splitbrain.harness.running.planning._secrets.confidential import Confidential
+from splitbrain.harness.running.planning._secrets.withholding import SECRETS
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.planning.successor import successor_of
-from splitbrain.harness.running.planning.withholding import SECRETS
 
 LOCAL = "local"
 """The name of the cluster that runs only Maelstrom nodes. Such nodes communicate on standard input and output."""

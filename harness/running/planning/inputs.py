@@ -13,7 +13,7 @@ from pydantic import AfterValidator, BaseModel, ConfigDict, Field, ValidationErr
 
 from splitbrain.harness import __version__
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running.planning import secret_store
+from splitbrain.harness.running.planning._secrets import secret_store
 from splitbrain.harness.running.run_directory import RunFolder
 
 REVISION = 4

@@ -32,9 +32,10 @@ from splitbrain.harness.contracts.quotas import Quotas
 from splitbrain.harness.contracts.units import format_size, size_bytes
 from splitbrain.harness.downloads.package import Package
 from splitbrain.harness.running.planning import _overriding as overriding
-from splitbrain.harness.running.planning import _regions, documents, secret_references, target_files, target_paths
+from splitbrain.harness.running.planning import _regions, documents, target_files, target_paths
 from splitbrain.harness.running.planning._durations import Duration as Duration
 from splitbrain.harness.running.planning._script import entries, layout
+from splitbrain.harness.running.planning._secrets import secret_references
 from splitbrain.harness.running.planning._spellings import name_and_options as name_and_options
 from splitbrain.harness.running.planning.plugin_types import CLUSTER, EXPECTATION, NEMESIS, TARGET, WORKLOAD
 

@@ -30,10 +30,11 @@ from splitbrain.harness.contracts.scalars import Numeral, Record
 from splitbrain.harness.contracts.target import optional
 from splitbrain.harness.running.planning import _given_options as given_options
 from splitbrain.harness.running.planning import _spellings as spellings
-from splitbrain.harness.running.planning import documents, target_paths, withholding
-from splitbrain.harness.running.planning.confidential import Confidential
+from splitbrain.harness.running.planning import documents, target_paths
+from splitbrain.harness.running.planning._secrets import withholding
+from splitbrain.harness.running.planning._secrets.confidential import Confidential
+from splitbrain.harness.running.planning._secrets.literal_secrets import withheld
 from splitbrain.harness.running.planning.documents import Document, Location
-from splitbrain.harness.running.planning.literal_secrets import withheld
 
 PROGRAM = "program"
 """The name of the target option that describes a program directly in the plan."""

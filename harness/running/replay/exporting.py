@@ -18,10 +18,11 @@ from typing import Any
 
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
 from splitbrain.harness.contracts.suggestions import no_such
-from splitbrain.harness.running.planning import file_records, literal_secrets, masks
+from splitbrain.harness.running.planning import file_records
 from splitbrain.harness.running.planning import plan as plans
-from splitbrain.harness.running.planning import secret_references as references
-from splitbrain.harness.running.planning.confidential import Confidential
+from splitbrain.harness.running.planning._secrets import literal_secrets, masks
+from splitbrain.harness.running.planning._secrets import secret_references as references
+from splitbrain.harness.running.planning._secrets.confidential import Confidential
 from splitbrain.harness.running.planning.experiment import secrets_of
 from splitbrain.harness.running.planning.file_records import is_below
 from splitbrain.harness.running.planning.inputs import File, Inputs

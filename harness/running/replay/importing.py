@@ -24,7 +24,8 @@ from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
 from splitbrain.harness.clusters.supervised.view import TEMPORARY, TOP
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
-from splitbrain.harness.running.planning import file_records, secret_store
+from splitbrain.harness.running.planning import file_records
+from splitbrain.harness.running.planning._secrets import secret_store
 from splitbrain.harness.running.planning.file_records import is_below
 from splitbrain.harness.running.planning.inputs import File, Inputs
 from splitbrain.harness.running.replay import restoring

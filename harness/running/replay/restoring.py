@@ -8,7 +8,7 @@ from pathlib import Path
 
 from splitbrain.harness.contracts.errors import RecordingError
 from splitbrain.harness.running.planning import plan as plans
-from splitbrain.harness.running.planning import secret_references as references
+from splitbrain.harness.running.planning._secrets import secret_references as references
 from splitbrain.harness.running.planning.experiment import secrets_of
 from splitbrain.harness.running.planning.inputs import File, Inputs
 from splitbrain.harness.running.run_directory import RunFolder

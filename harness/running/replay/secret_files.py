@@ -8,9 +8,9 @@ import re
 import stat
 from pathlib import Path
 
-from splitbrain.harness.running.planning import literal_secrets, secret_paths
-from splitbrain.harness.running.planning import secret_references as references
-from splitbrain.harness.running.planning.confidential import Confidential
+from splitbrain.harness.running.planning._secrets import literal_secrets, secret_paths
+from splitbrain.harness.running.planning._secrets import secret_references as references
+from splitbrain.harness.running.planning._secrets.confidential import Confidential
 from splitbrain.harness.running.planning.inputs import File
 
 SCANNED_BYTES = 1 << 20

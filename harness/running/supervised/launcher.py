@@ -30,9 +30,9 @@ from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.execution.live_checks import Stop
 from splitbrain.harness.running.execution.probes import bound_s
 from splitbrain.harness.running.planning import target_paths
+from splitbrain.harness.running.planning._secrets.masks import rewrite
 from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.inputs import Inputs
-from splitbrain.harness.running.planning.masks import rewrite
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised import _cached_code, events, inner_harness, recorded_layout

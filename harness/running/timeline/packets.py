@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.clusters.supervised.nodes import HARNESS
-from splitbrain.harness.running.planning.masks import Masks
+from splitbrain.harness.running.planning._secrets.masks import Masks
 from splitbrain.harness.running.timeline._retention import Retention
 
 CLIENT = "client"

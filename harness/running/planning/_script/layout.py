@@ -7,7 +7,7 @@ from typing import Any
 
 import yaml
 
-from splitbrain.harness.running.planning import secret_references
+from splitbrain.harness.running.planning._secrets import secret_references
 
 
 class _Line(dict[str, Any]):

@@ -109,7 +109,9 @@ RENAMED: dict[str, dict[str, str]] = {
         "PATIENCE_S_MAX": "harness.running.execution.faults.timing:PATIENCE_S_MAX",
         "healing": "harness.running.execution.faults.injector:healing",
     },
-    "harness.running.planning.confidential": {"Journal": "harness.running.planning.confidential:RedactingRecorder"},
+    "harness.running.planning._secrets.confidential": {
+        "Journal": "harness.running.planning._secrets.confidential:RedactingRecorder"
+    },
     "harness.running.planning.plan": {"Part": "harness.running.planning.plan:PluginSpec"},
     "harness.running.replay.message_log": {"Overhearing": "harness.running.replay.replayers:Overhearing"},
     "harness.running.replay.violation_messages": {"same": "harness.running.replay.replayers:same"},

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.harness.running.planning.masks import Masks
+from splitbrain.harness.running.planning._secrets.masks import Masks
 from splitbrain.harness.running.timeline import exchanges, packets, pcapng
 from splitbrain.harness.running.timeline.entries import Entry, printable_text
 from splitbrain.harness.running.timeline.search import looks_like_error, matcher

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.running.planning import secret_paths
-from splitbrain.harness.running.planning import secret_references as references
+from splitbrain.harness.running.planning._secrets import secret_paths
+from splitbrain.harness.running.planning._secrets import secret_references as references
 
 SECRETS = "secrets"
 """The target option that lists the secrets which the nodes can see, but which the description does not contain."""

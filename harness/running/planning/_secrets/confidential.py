@@ -17,10 +17,10 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running.planning import literal_secrets, secret_store
-from splitbrain.harness.running.planning import secret_references as references
-from splitbrain.harness.running.planning.literal_secrets import CHARS_MIN as CHARS_MIN
-from splitbrain.harness.running.planning.masks import Masks, regular_files, rewrite
+from splitbrain.harness.running.planning._secrets import literal_secrets, secret_store
+from splitbrain.harness.running.planning._secrets import secret_references as references
+from splitbrain.harness.running.planning._secrets.literal_secrets import CHARS_MIN as CHARS_MIN
+from splitbrain.harness.running.planning._secrets.masks import Masks, regular_files, rewrite
 
 REFERENCE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*)\}")
 """Matches a reference to an environment variable."""

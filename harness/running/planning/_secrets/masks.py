@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts._prefixes import common_prefix_length
-from splitbrain.harness.running.planning import literal_secrets
-from splitbrain.harness.running.planning._escapes import FORMS
-from splitbrain.harness.running.planning.secret_references import map_texts
+from splitbrain.harness.running.planning._secrets import literal_secrets
+from splitbrain.harness.running.planning._secrets.escapes import FORMS
+from splitbrain.harness.running.planning._secrets.secret_references import map_texts
 
 _WORD = re.compile(r"[A-Za-z][a-z]{,11}|[A-Z]{,12}|[0-9]{,12}|.{,7}", re.DOTALL)
 """Matches a value that can be part of other words by chance. Such a value is masked only where it stands alone."""

@@ -25,7 +25,8 @@ from urllib.parse import quote, unquote
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.running.planning import documents, literal_secrets, secret_store
+from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._secrets import literal_secrets, secret_store
 
 PATTERN = re.compile(
     rf"\$\{{(?P<source>[A-Za-z_][A-Za-z0-9_]*|{literal_secrets.REFERENCE_NAME})(?:@(?P<pin>{secret_store.KEY}))?"

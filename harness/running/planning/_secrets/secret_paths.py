@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from itertools import islice
 from pathlib import Path
 
-from splitbrain.harness.running.planning.literal_secrets import is_secret_name
+from splitbrain.harness.running.planning._secrets.literal_secrets import is_secret_name
 
 FILES_MAX = 20_000
 """The maximum number of files to examine in one directory tree."""

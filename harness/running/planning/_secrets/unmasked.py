@@ -18,7 +18,7 @@ from splitbrain.harness.contracts.errors import RecordingError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.judging.judge import ClaimVerdict
-from splitbrain.harness.running.planning.masks import Masks, blocks, regular_files, rewrite
+from splitbrain.harness.running.planning._secrets.masks import Masks, blocks, regular_files, rewrite
 
 _Verdict = TypeVar("_Verdict", ClaimVerdict, Result)
 
