@@ -11,8 +11,8 @@ from splitbrain.harness.contracts.observations import EXIT, markers
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.judging.start_errors import FailedStart, failed_starts
-from splitbrain.harness.running.execution.log_excerpt import excerpt
-from splitbrain.harness.running.execution.watchdog import crashes
+from splitbrain.harness.running.execution._observing.log_excerpt import excerpt
+from splitbrain.harness.running.execution._observing.watchdog import crashes
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History

@@ -38,7 +38,7 @@ from splitbrain.harness.contracts.option_signatures import DURATION, OPERATION, 
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.answers import NO_NODE, Answers, client_answers
-from splitbrain.harness.running.execution.watchdog import crashes
+from splitbrain.harness.running.execution._observing.watchdog import crashes
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History

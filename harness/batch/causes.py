@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from splitbrain.harness.batch.error_lines import is_error
-from splitbrain.harness.running.execution._log_text import is_varying
-from splitbrain.harness.running.execution.log_excerpt import excerpt
+from splitbrain.harness.running.execution._observing.log_excerpt import excerpt
+from splitbrain.harness.running.execution._observing.log_text import is_varying
 
 _CAUSES_MAX = 8
 _WORDS_MAX = 14

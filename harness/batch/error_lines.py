@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from splitbrain.harness.batch.log_patterns import Line, pattern
-from splitbrain.harness.running.execution._log_text import Severity, severity, without_colours
+from splitbrain.harness.running.execution._observing.log_text import Severity, severity, without_colours
 
 _BYTES_MAX = 1 << 21
 """The number of bytes that are read from each end of a log file."""

@@ -9,7 +9,7 @@ from itertools import chain
 
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Type
-from splitbrain.harness.running.execution._log_text import generalized, without_colours
+from splitbrain.harness.running.execution._observing.log_text import generalized, without_colours
 from splitbrain.harness.running.run_directory import RunFolder
 
 _PATTERNS_MAX = 50_000

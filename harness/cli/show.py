@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.observations import NO_CRASH, Property
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.witness import quoted_log
 from splitbrain.harness.running.advice import faults_to_try
-from splitbrain.harness.running.execution.watchdog import crashes
+from splitbrain.harness.running.execution._observing.watchdog import crashes
 from splitbrain.harness.running.timeline._diagnosis.selection import Diagnosis
 
 if TYPE_CHECKING:

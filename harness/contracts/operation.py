@@ -24,7 +24,7 @@ PHASE = "phase"
 
 REPLICAS = "replicas"
 """The function name (`f`) of the event that records the comparison of replicas after the final reads.
-`harness.running.execution.replicas` describes the event's value."""
+`harness.running.execution._observing.replicas` describes the event's value."""
 
 
 class Type(IntEnum):

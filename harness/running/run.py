@@ -26,12 +26,12 @@ from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.target import Built
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.execution._observing.quotas import shorten_logs
+from splitbrain.harness.running.execution._observing.watchdog import crashes
 from splitbrain.harness.running.execution.installing import installed
 from splitbrain.harness.running.execution.lifecycle import Progress, run_on_cluster
 from splitbrain.harness.running.execution.live_checks import Stop
-from splitbrain.harness.running.execution.quotas import shorten_logs
 from splitbrain.harness.running.execution.streaming import Watched, ending, watching
-from splitbrain.harness.running.execution.watchdog import crashes
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._secrets import unmasked
 from splitbrain.harness.running.planning.experiment import Experiment, admit

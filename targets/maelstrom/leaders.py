@@ -1,12 +1,12 @@
-"""Detection of a Maelstrom cluster's leader from message counts (`harness.running.execution.traffic`)."""
+"""Detection of a Maelstrom cluster's leader from message counts (`harness.running.execution._observing.traffic`)."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
 from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.running.execution import traffic
-from splitbrain.harness.running.execution.traffic import LEAD as LEAD
+from splitbrain.harness.running.execution._observing import traffic
+from splitbrain.harness.running.execution._observing.traffic import LEAD as LEAD
 
 LISTEN_S = 1.0
 """The duration, in seconds, of the period in which messages are counted to find the leader.

@@ -8,7 +8,7 @@ from splitbrain.checkers.replicas import ReplicasAgree
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.operation import REPLICAS
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution.replicas import DIFFERENT_MAX, comparison
+from splitbrain.harness.running.execution._observing.replicas import DIFFERENT_MAX, comparison
 from tests.histories import Script
 
 

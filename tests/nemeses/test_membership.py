@@ -15,7 +15,7 @@ from splitbrain.harness.contracts.errors import HarnessError, NodeError, Unsuppo
 from splitbrain.harness.contracts.faults import Evidence, Fault, Status, spans
 from splitbrain.harness.contracts.nemesis import FaultImpact
 from splitbrain.harness.contracts.randomness import Streams
-from splitbrain.harness.running.execution.watchdog import crashes
+from splitbrain.harness.running.execution._observing.watchdog import crashes
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.nemeses.kill import Kill

@@ -14,7 +14,7 @@ from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.errors import NodeError, UnknownName, UsageError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.plugins import load
-from splitbrain.harness.running.execution.replicas import compare_replicas
+from splitbrain.harness.running.execution._observing.replicas import compare_replicas
 from splitbrain.harness.running.planning.experiment import checker_factory
 from splitbrain.targets.etcd import etcd, target
 from splitbrain.targets.etcd.asking import demand

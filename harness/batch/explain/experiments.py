@@ -18,7 +18,7 @@ from splitbrain.harness.batch.verify.failure_rate import FailureRate
 from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.execution._log_text import severity
+from splitbrain.harness.running.execution._observing.log_text import severity
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Branch, Plan

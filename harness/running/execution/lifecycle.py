@@ -28,6 +28,9 @@ from splitbrain.harness.contracts.service import has_system
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
 from splitbrain.harness.running.execution import _distant_clients, interventions
 from splitbrain.harness.running.execution._deadline_reads import settle_time
+from splitbrain.harness.running.execution._observing.quotas import within
+from splitbrain.harness.running.execution._observing.replicas import compare_replicas
+from splitbrain.harness.running.execution._observing.watchdog import WATCHDOG, Watchdog
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.after_load import AfterLoad, IfConnected
 from splitbrain.harness.running.execution.background import Spawn, background
@@ -38,14 +41,11 @@ from splitbrain.harness.running.execution.large_values import PayloadClient
 from splitbrain.harness.running.execution.live_checks import Standings, Stop, Watch, until_violation
 from splitbrain.harness.running.execution.load_phase import injectors_of, load_of
 from splitbrain.harness.running.execution.probes import Probes
-from splitbrain.harness.running.execution.quotas import within
-from splitbrain.harness.running.execution.replicas import compare_replicas
 from splitbrain.harness.running.execution.restarts import Restarts
 from splitbrain.harness.running.execution.self_checks import SelfChecks
 from splitbrain.harness.running.execution.settling import settling
 from splitbrain.harness.running.execution.startup import Startup
 from splitbrain.harness.running.execution.streaming import Watched
-from splitbrain.harness.running.execution.watchdog import WATCHDOG, Watchdog
 from splitbrain.harness.running.planning._secrets.confidential import RedactingRecorder
 from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.run_directory import Epoch, RunFolder

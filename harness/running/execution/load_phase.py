@@ -9,6 +9,7 @@ from splitbrain.harness.contracts.generators import Generator, any, clients, con
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.running.execution._arrivals import fixed_arrivals
+from splitbrain.harness.running.execution._observing.traffic import InferredLeaders
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.extension import extended, has_coverage
 from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
@@ -17,7 +18,6 @@ from splitbrain.harness.running.execution.faults.schedule import schedule, when_
 from splitbrain.harness.running.execution.faults.timed_faults import faults_of
 from splitbrain.harness.running.execution.faults.timing import timing_of
 from splitbrain.harness.running.execution.live_checks import Recorded
-from splitbrain.harness.running.execution.traffic import InferredLeaders
 from splitbrain.harness.running.planning._fixed_load import fixed_rate
 from splitbrain.harness.running.planning.aiming import Aimed
 from splitbrain.harness.running.planning.experiment import Experiment

@@ -22,6 +22,10 @@ from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.system import SystemNode
 from splitbrain.harness.contracts.target import optional
 from splitbrain.harness.running.execution._guessed_client import UntilRejected, is_guessed
+from splitbrain.harness.running.execution._observing.exits import ExitObserver
+from splitbrain.harness.running.execution._observing.health import HealthObserver
+from splitbrain.harness.running.execution._observing.sdk_messages import POLL_S, SdkObserver
+from splitbrain.harness.running.execution._observing.watchdog import LOOK_S, WATCHDOG
 from splitbrain.harness.running.execution.after_load import AfterLoad
 from splitbrain.harness.running.execution.background import Spawn
 from splitbrain.harness.running.execution.commands import _requests
@@ -29,12 +33,8 @@ from splitbrain.harness.running.execution.commands.generators import POLL_NS, Su
 from splitbrain.harness.running.execution.commands.launcher import Launcher
 from splitbrain.harness.running.execution.commands.runner import Runner
 from splitbrain.harness.running.execution.commands.selection import select
-from splitbrain.harness.running.execution.exits import ExitObserver
 from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
-from splitbrain.harness.running.execution.health import HealthObserver
 from splitbrain.harness.running.execution.journal import Journal
-from splitbrain.harness.running.execution.sdk_messages import POLL_S, SdkObserver
-from splitbrain.harness.running.execution.watchdog import LOOK_S, WATCHDOG
 from splitbrain.harness.running.planning.experiment import Experiment
 
 FINAL_COMMANDS = "final-commands"

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from splitbrain.harness.clusters.linux import logs
 from splitbrain.harness.clusters.maelstrom.exchange import FOLDER
-from splitbrain.harness.running.execution._log_text import without_colours
+from splitbrain.harness.running.execution._observing.log_text import without_colours
 from splitbrain.harness.running.run_directory import Epoch, RunFolder
 from splitbrain.harness.running.timeline.entries import LOG, PROGRAM, Entry, seconds
 

@@ -6,7 +6,7 @@ import re
 from base64 import b64encode
 from collections.abc import Callable
 
-from splitbrain.harness.running.execution._log_text import Severity, generalized, severity
+from splitbrain.harness.running.execution._observing.log_text import Severity, generalized, severity
 from splitbrain.harness.running.timeline.entries import EXCHANGE, LOG, Entry
 
 _TERM = re.compile(r'(-?)(?:"([^"]+)"|(\S+))')

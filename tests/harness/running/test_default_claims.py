@@ -88,7 +88,7 @@ def test_a_target_can_allow_exits(member: str, value: Any, tmp_path: Path, monke
 
 def test_the_watchdog_finds_crashes_on_other_clusters(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     break_n1(monkeypatch, from_start=1, after_s=1.5)
-    monkeypatch.setattr("splitbrain.harness.running.execution.exits.ReportsExits", type("Other", (), {}))
+    monkeypatch.setattr("splitbrain.harness.running.execution._observing.exits.ReportsExits", type("Other", (), {}))
     assert findings(execute(resolve(plan()), tmp_path)) == ["crash"]
 
 

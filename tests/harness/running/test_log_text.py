@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from splitbrain.harness.batch.error_lines import is_error
-from splitbrain.harness.running.execution._log_text import Severity, generalized, severity
-from splitbrain.harness.running.execution.log_excerpt import excerpt
+from splitbrain.harness.running.execution._observing.log_excerpt import excerpt
+from splitbrain.harness.running.execution._observing.log_text import Severity, generalized, severity
 from splitbrain.harness.running.timeline.entries import LOG, Entry
 from splitbrain.harness.running.timeline.search import looks_like_error
 

@@ -12,7 +12,7 @@ import pytest
 
 from splitbrain.harness.clusters.sim.loop import SimLoop
 from splitbrain.harness.contracts.errors import NodeError
-from splitbrain.harness.running.execution import replicas
+from splitbrain.harness.running.execution._observing import replicas
 
 NODES = ["n1", "n2", "n3"]
 

@@ -14,8 +14,8 @@ from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.observations import COMMAND
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.system import Command, Finished
+from splitbrain.harness.running.execution._observing.log_excerpt import excerpt
 from splitbrain.harness.running.execution.journal import Journal
-from splitbrain.harness.running.execution.log_excerpt import excerpt
 
 
 class Launcher:

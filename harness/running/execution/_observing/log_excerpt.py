@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.running.execution._log_text import Severity, severity, without_colours
+from splitbrain.harness.running.execution._observing.log_text import Severity, severity, without_colours
 
 LINES = 20
 LINE_CHARS = 400

@@ -9,8 +9,8 @@ from splitbrain.harness.contracts.cluster import Cluster, ReportsExits
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.observations import EXIT
 from splitbrain.harness.contracts.system import Exit, System
+from splitbrain.harness.running.execution._observing.log_excerpt import excerpt
 from splitbrain.harness.running.execution.journal import Journal
-from splitbrain.harness.running.execution.log_excerpt import excerpt
 
 RECORDED_MAX = 1000
 """After this many process exits, expected exits are no longer recorded. A node may be restarting in a loop."""

@@ -13,8 +13,8 @@ from splitbrain.harness.contracts.errors import NodeError
 from splitbrain.harness.contracts.observations import HEALTH
 from splitbrain.harness.contracts.system import Command, Exit, HealthCheck, SystemNode
 from splitbrain.harness.judging._crash_loops import steady_at_ns
+from splitbrain.harness.running.execution._observing.log_excerpt import excerpt
 from splitbrain.harness.running.execution.journal import Journal
-from splitbrain.harness.running.execution.log_excerpt import excerpt
 
 _LIMIT_S = 60.0
 """The time that a node gets in addition to the start period and the retries of its health check."""
