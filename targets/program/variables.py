@@ -1,8 +1,8 @@
 """References from a target file to splitbrain's own environment variables: `${NAME}` and `${NAME:-default}`.
 
 A reference stays in the plan and is resolved for each run, because any value may be a secret
-(`harness.running.planning._secrets.confidential`). Only a default, a number of nodes, a port and a file name are substituted
-when the file is read, and thus become part of the plan.
+(`harness.running.planning._secrets.confidential`). Only a default, a number of nodes, a port and a file name are
+substituted when the file is read, and thus become part of the plan.
 """
 
 from __future__ import annotations

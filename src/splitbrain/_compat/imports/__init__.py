@@ -91,7 +91,7 @@ def _is_our_own(spec: ModuleSpec, name: str) -> bool:
     """Returns whether `spec` refers to one of splitbrain's own packages, as it may in a source checkout."""
     from pathlib import Path
 
-    init = Path(__file__).parent / name / "__init__.py"
+    init = Path(__file__).parents[2] / name / "__init__.py"
     return spec.origin is not None and init.exists() and init.samefile(spec.origin)
 
 
