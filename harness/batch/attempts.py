@@ -20,7 +20,8 @@ from splitbrain.harness.batch.worker_processes import Done, WorkerPool
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import check_nodes, resolve
+from splitbrain.harness.running.planning._admission import check_nodes
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder

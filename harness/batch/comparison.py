@@ -25,9 +25,10 @@ from splitbrain.harness.judging.consistency_models import LADDER
 from splitbrain.harness.running.execution.live_checks import Standings
 from splitbrain.harness.running.execution.streaming import ending
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._factories import make
 from splitbrain.harness.running.planning._fixed_load import fixed_rate
 from splitbrain.harness.running.planning._narrower_workloads import widened
-from splitbrain.harness.running.planning.experiment import Experiment, make, resolve
+from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import Outcome, attempt, execute
 from splitbrain.harness.running.run_directory import RunFolder

@@ -19,7 +19,8 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import flows
 from splitbrain.harness.judging.consistency_models import LADDER, Rung
-from splitbrain.harness.running.planning.experiment import Experiment, checker_factory
+from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning.experiment import Experiment
 
 PERIODS = ("calm", "faults")
 

@@ -27,7 +27,7 @@ from splitbrain.harness.batch.worker_processes import Done, Pool, WorkerDied
 from splitbrain.harness.clusters.linux.interruption import undisturbed
 from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts.errors import ClusterError, UsageError
-from splitbrain.harness.running.planning.experiment import make
+from splitbrain.harness.running.planning._factories import make
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
 

@@ -25,8 +25,9 @@ from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.contracts.target import Bug, Target, Trial, optional
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning._factories import make
 from splitbrain.harness.running.planning._spellings import target_and_options
-from splitbrain.harness.running.planning.experiment import Experiment, make, resolve
+from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder

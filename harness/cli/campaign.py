@@ -29,7 +29,9 @@ from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution.installing import download
 from splitbrain.harness.running.planning import _regions, large_values, target_files
-from splitbrain.harness.running.planning.experiment import admit, make, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning._factories import make
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._+-]{0,99}")

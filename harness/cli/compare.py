@@ -16,7 +16,8 @@ from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running import advice
-from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 
 _SIMULATED_SEEDS = 3

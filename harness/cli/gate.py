@@ -25,7 +25,8 @@ from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import PlanError, Unsupported, UsageError
 from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.planning import documents
-from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import resolve
 
 _OUTPUTS = ("junit", "sarif", "markdown")
 

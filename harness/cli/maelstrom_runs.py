@@ -16,7 +16,8 @@ from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.clusters.maelstrom.exchange import FOLDER, RECORD
 from splitbrain.harness.contracts.errors import HarnessError, RecordingError
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.maelstrom import conditions
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.results.maelstrom_store import Store

@@ -16,7 +16,7 @@ from splitbrain.harness.contracts.suggestions import no_such
 from splitbrain.harness.running.planning import _overriding as overriding
 from splitbrain.harness.running.planning import _spellings as spellings
 from splitbrain.harness.running.planning import documents, target_files
-from splitbrain.harness.running.planning.experiment import first_workload, needed_nodes
+from splitbrain.harness.running.planning._factories import first_workload, needed_nodes
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.planning.plugin_types import EXPECTATION
 

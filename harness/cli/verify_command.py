@@ -71,7 +71,8 @@ def command(
     from splitbrain.harness.batch.verify.verification import Verification
     from splitbrain.harness.cli.attempts_progress import AttemptsProgress
     from splitbrain.harness.running.planning import plan_file
-    from splitbrain.harness.running.planning.experiment import admit, resolve, secrets_of
+    from splitbrain.harness.running.planning._admission import admit
+    from splitbrain.harness.running.planning.experiment import resolve, secrets_of
     from splitbrain.harness.running.planning.target_files import PROGRAM
     from splitbrain.harness.running.run import execute
     from splitbrain.harness.running.run_directory import RunFolder

@@ -18,7 +18,8 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.pytest_plugin.failure_text import proof
-from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import resolve
 
 
 class ClaimsFile(pytest.File):

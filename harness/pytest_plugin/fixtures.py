@@ -16,8 +16,10 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning import command_line
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning._claims import claims_of
 from splitbrain.harness.running.planning._overriding import merged
-from splitbrain.harness.running.planning.experiment import Experiment, admit, claims_of, resolve
+from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 
 T = TypeVar("T")

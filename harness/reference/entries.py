@@ -17,7 +17,7 @@ from splitbrain.harness.contracts.errors import HarnessError, SplitbrainError
 from splitbrain.harness.contracts.option_signatures import REQUIRED
 from splitbrain.harness.reference import docstrings
 from splitbrain.harness.running.planning import models
-from splitbrain.harness.running.planning.experiment import clusters_of
+from splitbrain.harness.running.planning._clusters import clusters_of
 from splitbrain.harness.running.planning.nemesis_packages import ALL, PACKAGES
 
 KINDS = tuple(kind for kind in plugins.KINDS if kind not in ("reports", "outputs"))

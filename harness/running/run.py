@@ -33,8 +33,9 @@ from splitbrain.harness.running.execution.lifecycle import Progress, run_on_clus
 from splitbrain.harness.running.execution.live_checks import Stop
 from splitbrain.harness.running.execution.streaming import Watched, ending, watching
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._admission import admit
 from splitbrain.harness.running.planning._secrets import unmasked
-from splitbrain.harness.running.planning.experiment import Experiment, admit
+from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.replay import violation_messages
 from splitbrain.harness.running.results import default_claims, likely_mistakes, node_errors
 from splitbrain.harness.running.results.heal_failures import heal_failures

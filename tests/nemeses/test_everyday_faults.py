@@ -17,7 +17,8 @@ from splitbrain.harness.batch.campaign.search_space import Bounds, menu
 from splitbrain.harness.clusters.linux.disks import files
 from splitbrain.harness.contracts.system import Container, Mount, System, SystemNode
 from splitbrain.harness.contracts.volumes import own_volumes
-from splitbrain.harness.running.planning.experiment import check_nodes, resolve
+from splitbrain.harness.running.planning._admission import check_nodes
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.replay.differences import explain
 from splitbrain.reports.finding import write_finding

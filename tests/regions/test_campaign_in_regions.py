@@ -12,7 +12,8 @@ from splitbrain.harness.batch.campaign.search import Search
 from splitbrain.harness.batch.campaign.search_space import Bounds, menu
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.running.planning import _regions
-from splitbrain.harness.running.planning.experiment import check_nodes, resolve
+from splitbrain.harness.running.planning._admission import check_nodes
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import PluginSpec
 from tests.regions.placed import THREE_REGIONS
 

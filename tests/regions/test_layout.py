@@ -10,8 +10,9 @@ import pytest
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.running.planning import _regions
+from splitbrain.harness.running.planning._admission import check_nodes
 from splitbrain.harness.running.planning._region_names import with_nodes
-from splitbrain.harness.running.planning.experiment import check_nodes, resolve
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from tests.regions.placed import ONE_NODE_EACH, THREE_REGIONS
 

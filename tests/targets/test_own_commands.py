@@ -14,7 +14,8 @@ from splitbrain.harness.contracts.faults import phases
 from splitbrain.harness.contracts.observations import commands
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import Outcome, decide, needs_replay
 from tests.supervised import needs_supervisor

@@ -14,7 +14,8 @@ from splitbrain.harness.contracts.errors import NodeError, UnknownName, Unsuppor
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.plugins import load
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import checker_factory, resolve
+from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder

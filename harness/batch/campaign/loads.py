@@ -8,7 +8,7 @@ from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.target import MeetsWorkload, Target
-from splitbrain.harness.running.planning.experiment import make
+from splitbrain.harness.running.planning._factories import make
 from splitbrain.harness.running.planning.plan import PluginSpec
 
 CLIENTS = 5

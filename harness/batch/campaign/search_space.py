@@ -25,9 +25,10 @@ from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import Target, Trial, optional
 from splitbrain.harness.running.planning import _regions, large_values
+from splitbrain.harness.running.planning._clusters import cluster_class
+from splitbrain.harness.running.planning._factories import make
 from splitbrain.harness.running.planning._region_names import with_nodes
 from splitbrain.harness.running.planning.aiming import aimed
-from splitbrain.harness.running.planning.experiment import cluster_class, make
 from splitbrain.harness.running.planning.nemesis_packages import ALL, PACKAGES
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 

@@ -14,7 +14,7 @@ from splitbrain.harness.batch.campaign.scheduled_plan import scheduled_plan
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning.experiment import make
+from splitbrain.harness.running.planning._factories import make
 from splitbrain.harness.running.planning.plan import Plan
 
 

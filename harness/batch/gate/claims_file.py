@@ -31,9 +31,11 @@ from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.scalars import json_text
 from splitbrain.harness.running.planning import _regions, documents, target_files
+from splitbrain.harness.running.planning._admission import check_nodes
+from splitbrain.harness.running.planning._factories import needed_nodes
 from splitbrain.harness.running.planning._script import entries as script
 from splitbrain.harness.running.planning.documents import Document, Location
-from splitbrain.harness.running.planning.experiment import check_nodes, needed_nodes, resolve
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import NamedPart, Plan, PluginSpec
 from splitbrain.harness.running.planning.plugin_types import EXPECTATION, NEMESIS, TARGET
 from splitbrain.harness.running.planning.variations import variation

@@ -25,7 +25,8 @@ from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.witness import witness
 from splitbrain.harness.running.execution.streaming import Watched, ending
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import Outcome, attempt, explain, keep, needs_replay
 from splitbrain.harness.running.run_directory import RunFolder

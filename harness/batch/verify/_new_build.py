@@ -15,8 +15,9 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning import _given_options as given_options
 from splitbrain.harness.running.planning import _spellings as spellings
 from splitbrain.harness.running.planning import documents, file_records, target_files
+from splitbrain.harness.running.planning._factories import needed_nodes
 from splitbrain.harness.running.planning._secrets import secret_references
-from splitbrain.harness.running.planning.experiment import needed_nodes, resolve, secrets_of
+from splitbrain.harness.running.planning.experiment import resolve, secrets_of
 from splitbrain.harness.running.planning.inputs import Inputs
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.planning.target_files import COMPOSE, definition

@@ -13,7 +13,7 @@ from splitbrain.harness.batch.gate.confidence import runs_for
 from splitbrain.harness.batch.known_failure import KnownFailure
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.experiment import needed_nodes
+from splitbrain.harness.running.planning._factories import needed_nodes
 from splitbrain.harness.running.planning.inputs import REVISION
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import variation

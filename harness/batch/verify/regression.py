@@ -16,10 +16,10 @@ from splitbrain.harness.contracts import files
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import SplitbrainError, UsageError
 from splitbrain.harness.running.planning import documents, target_files
+from splitbrain.harness.running.planning._factories import needed_nodes
 from splitbrain.harness.running.planning._script.layout import plan_text
 from splitbrain.harness.running.planning._secrets import secret_references
 from splitbrain.harness.running.planning._spellings import name_and_options, written
-from splitbrain.harness.running.planning.experiment import needed_nodes
 from splitbrain.harness.running.planning.plan import Plan
 
 _FOLDER = "regressions"

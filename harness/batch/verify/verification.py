@@ -23,7 +23,8 @@ from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.experiment import check_nodes, resolve
+from splitbrain.harness.running.planning._admission import check_nodes
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.inputs import REVISION
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import timed, variation

@@ -21,7 +21,8 @@ from splitbrain.harness.contracts.operation import NEMESIS, PHASE, Type
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution._agreement import Agreement
 from splitbrain.harness.running.execution.live_checks import Recorded
-from splitbrain.harness.running.planning.experiment import Experiment, checker_factory
+from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning.experiment import Experiment
 
 _PAUSE_S, _PAUSE_S_MAX = 1.0, 16.0
 """The first and the longest pause between rehearsals. Each pause is twice as long as the one before."""

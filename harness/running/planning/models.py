@@ -21,7 +21,7 @@ from splitbrain.harness.contracts.checker import Checker
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.suggestions import did_you_mean
-from splitbrain.harness.running.planning.experiment import make
+from splitbrain.harness.running.planning._factories import make
 from splitbrain.harness.running.planning.plan import PluginSpec
 from splitbrain.harness.running.planning.stored_tests import WORKLOADS, Translating
 

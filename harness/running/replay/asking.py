@@ -18,7 +18,8 @@ from splitbrain.harness.running.execution.interventions import Question, answer_
 from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.execution.live_checks import Standings
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.replay.replayers import same
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised.launcher import simulate

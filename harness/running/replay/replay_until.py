@@ -19,7 +19,8 @@ from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.judging.messages import Message, Tapped, Transcript
 from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.replay import cores
 from splitbrain.harness.running.replay.cores import Core
 from splitbrain.harness.running.replay.replayers import Listener, repeat_with_copies

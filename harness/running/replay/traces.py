@@ -20,7 +20,8 @@ from splitbrain.harness.clusters.supervised.nodes import HARNESS
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.running.execution.lifecycle import Progress
-from splitbrain.harness.running.planning.experiment import Experiment, admit
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.run_directory import RunFolder
 from splitbrain.harness.running.supervised.launcher import simulate
 

@@ -26,7 +26,8 @@ from splitbrain.harness.judging.judge import Judged, violations
 from splitbrain.harness.judging.messages import SCENES_MAX, Scene, Tap, Tapped, lines
 from splitbrain.harness.judging.witness import invocations_of
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.replay.recording import KeepingTap, save_traffic
 from splitbrain.harness.running.replay.replayers import Listener, Overhearing
 from splitbrain.harness.running.run_directory import RunFolder

@@ -10,7 +10,8 @@ import pytest
 
 from splitbrain.harness.batch.comparison import columns, everybody, rank
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.running.planning.experiment import Experiment, first_workload, resolve
+from splitbrain.harness.running.planning._factories import first_workload
+from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import Outcome
 from splitbrain.harness.running.run_directory import RunFolder

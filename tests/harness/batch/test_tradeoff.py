@@ -11,7 +11,8 @@ import pytest
 from splitbrain.harness.batch import tradeoff
 from splitbrain.harness.batch.comparison import columns
 from splitbrain.harness.contracts import plugins
-from splitbrain.harness.running.planning.experiment import checker_factory, resolve
+from splitbrain.harness.running.planning._factories import checker_factory
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder

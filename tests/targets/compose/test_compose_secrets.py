@@ -17,7 +17,8 @@ from hypothesis import strategies as st
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning import plan as plans
 from splitbrain.harness.running.planning import plan_file
-from splitbrain.harness.running.planning.experiment import Experiment, admit, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.replay import differences, importing
 from splitbrain.harness.running.replay.exporting import export

@@ -54,7 +54,7 @@ RENAMED: dict[str, dict[str, str]] = {
         "NODES_MIN": "_compat.constants:NODES_MIN",
         "STAYS": "_compat.constants:STAYS",
     },
-    "harness.batch.comparison": {"best_workload": "harness.running.planning.experiment:first_workload"},
+    "harness.batch.comparison": {"best_workload": "harness.running.planning._factories:first_workload"},
     "harness.batch.gate.case_status": {"Standing": "harness.batch.gate.case_status:CaseStatus"},
     "harness.batch.gate.gate_scheduler": {"conduct": "harness.batch.gate.gate_scheduler:run_cases"},
     "harness.batch.gate.judged_run": {
@@ -111,6 +111,15 @@ RENAMED: dict[str, dict[str, str]] = {
     },
     "harness.running.planning._secrets.confidential": {
         "Journal": "harness.running.planning._secrets.confidential:RedactingRecorder"
+    },
+    "harness.running.planning.experiment": {
+        "FOR_LINES": "harness.running.planning._clusters:FOR_LINES",
+        "LOCAL": "harness.running.planning._clusters:LOCAL",
+        "admit": "harness.running.planning._admission:admit",
+        "check_nodes": "harness.running.planning._admission:check_nodes",
+        "clusters_of": "harness.running.planning._clusters:clusters_of",
+        "first_workload": "harness.running.planning._factories:first_workload",
+        "needed_nodes": "harness.running.planning._factories:needed_nodes",
     },
     "harness.running.planning.plan": {"Part": "harness.running.planning.plan:PluginSpec"},
     "harness.running.replay.message_log": {"Overhearing": "harness.running.replay.replayers:Overhearing"},

@@ -19,7 +19,8 @@ from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, 
 from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning import target_files
-from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder

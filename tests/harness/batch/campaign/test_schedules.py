@@ -17,7 +17,8 @@ from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.contracts.randomness import dealt
 from splitbrain.harness.running.planning import target_files
-from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning._admission import admit
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder

@@ -1,0 +1,60 @@
+"""Selects the claims that a run checks."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.claims import Claim
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.suggestions import listed
+from splitbrain.harness.contracts.target import Target
+from splitbrain.harness.running.planning.plan import Plan
+
+
+def claims_of(plan: Plan, target: Target) -> list[Claim]:
+    """Returns the claims to check.
+
+    If the plan has expectations, each expectation becomes a claim. Otherwise, returns the target's claims that cover
+    the plan's workload and faults.
+    """
+    if plan.expect:
+        named = zip(_claim_ids(plan.expect), plan.expect, strict=True)
+        return [_spelled(Claim.of(id, raw, workload=plan.workload.name, nemeses=plan.families)) for id, raw in named]
+    claims = [claim for claim in target.claims if claim.speaks_for(plan.workload.name, plan.families)]
+    ids = [claim.id for claim in target.claims]
+    if strange := [id for id in plan.skip if id not in ids]:
+        raise UsageError(f"skip: {plan.target.name} has no claim {strange[0]!r}; its claims are {listed(ids)}")
+    claims = [claim for claim in claims if claim.id not in plan.skip]
+    if plan.nodes == 1:  # there are no replicas to compare
+        claims = [claim for claim in claims if claim.expect.name != "replicas-agree"] or claims
+    if not claims:
+        raise UsageError(
+            f"{plan.target.name} has no claim for workload {plan.workload.name!r} "
+            f"(faults: {', '.join(plan.families) or 'none'}): specify an expectation, for example --expect linearizable"
+        )
+    return claims
+
+
+def _spelled(claim: Claim) -> Claim:
+    """Returns the claim with its checker name spelled as in the plugin registry.
+
+    Hyphens and underscores are interchangeable, as in `lost-writes` and `lost_writes`.
+    """
+    return replace(claim, expect=replace(claim.expect, name=plugins.spelled("checkers", claim.expect.name)))
+
+
+def _claim_ids(expect: Sequence[Any]) -> list[str]:
+    """Returns an id for each expectation: its name, with a numeric suffix if the name occurs more than once."""
+    names = [_claim_id(raw) for raw in expect]
+    before = [names[:place].count(name) for place, name in enumerate(names)]
+    return [f"{name}-{count + 1}" if count else name for name, count in zip(names, before, strict=True)]
+
+
+def _claim_id(raw: Any) -> str:
+    if isinstance(raw, str):
+        return raw
+    [(name, inner)] = raw.items()
+    return f"not-{_claim_id(inner)}" if name == "not" else str(name)
