@@ -22,7 +22,8 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import HarnessError, Unsupported
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact
-from splitbrain.harness.contracts.target import Membership, Target, optional
+from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.target import Membership, Target
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import resolve
 
@@ -61,7 +62,7 @@ class Members(Targeted):
 
     def meet(self, target: Target) -> None:
         """Binds the nemesis to a target. Raises `Unsupported` if the target's membership is fixed."""
-        self._membership = optional(target, "membership") or None
+        self._membership = OfTarget(target).membership or None
         if self._membership is None:
             raise Unsupported(f"{target.name} does not support membership changes: its members are fixed")
         self.needs = getattr(self._membership, "needs", self.needs)

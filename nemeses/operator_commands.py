@@ -17,8 +17,9 @@ from splitbrain.harness.contracts.cluster import Cluster, whole
 from splitbrain.harness.contracts.errors import NodeError, Unsupported
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import system_of
-from splitbrain.harness.contracts.target import OperatorCommand, Target, optional
+from splitbrain.harness.contracts.target import OperatorCommand, Target
 from splitbrain.harness.running.execution.faults.interrupting import Running, board_of
 from splitbrain.harness.running.execution.faults.schedule import PRIMARIES
 from splitbrain.nemeses import down
@@ -56,7 +57,7 @@ class Operator(Targeted):
 
     def meet(self, target: Target) -> None:
         """Raises `Unsupported` if the target has no operator commands, and `UsageError` for an unknown command."""
-        if not (known := optional(target, "operator_commands")):
+        if not (known := OfTarget(target).operator_commands):
             raise Unsupported(f"{target.name} has no operator commands: a target file lists them under `operator`")
         names = known if self._asked is None else options.choices(self.family, "commands", self._asked, known)
         self._target, self._commands = target, {name: known[name] for name in names}

@@ -17,6 +17,7 @@ from splitbrain.harness.contracts.cluster import Cluster, whole
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
 from splitbrain.harness.contracts.nemesis import FaultImpact, TooFewNodes
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.versions import RERUN, HasUpgrade, Successor, SwitchesVersions
@@ -80,7 +81,7 @@ class Upgrade:
 
     def meet_successor(self, successor: Successor) -> None:
         self._successor = successor
-        names = getattr(self._target, "node_names", None) or list(successor.labels)
+        names = OfTarget(self._target).node_names or list(successor.labels)
         system = system_of(successor.target, names)
         self._migrations = Migrations(self._target, system, successor.labels)
         self._movable = [node for node in successor.labels if not system.node(node).one_shot]

@@ -14,6 +14,7 @@ from splitbrain.harness.contracts._containers import replace_disk
 from splitbrain.harness.contracts.cluster import Cluster, whole
 from splitbrain.harness.contracts.errors import Unsupported
 from splitbrain.harness.contracts.faults import Effect, Evidence, Fault, FaultDescription, Injection, Status
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.volumes import own_volumes
@@ -39,7 +40,7 @@ class Wipe(Targeted):
     def check_nodes(self, nodes: Sequence[str]) -> None:
         """Raises `Unsupported` if none of the nodes has anything to erase."""
         super().check_nodes(nodes)
-        system = system_of(self._target, getattr(self._target, "node_names", None) or nodes)
+        system = system_of(self._target, OfTarget(self._target).node_names or nodes)
         if all(own_volumes(system, node) == {} for node in nodes):
             raise Unsupported(f"{self.family} erases volumes, but none of {', '.join(nodes)} has a volume of its own")
 

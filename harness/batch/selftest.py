@@ -22,8 +22,9 @@ from splitbrain.harness.batch.parallel import Task
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UnknownName, UsageError
 from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.suggestions import no_such
-from splitbrain.harness.contracts.target import Bug, Target, Trial, optional
+from splitbrain.harness.contracts.target import Bug, Target, Trial
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning._factories import make
 from splitbrain.harness.running.planning._spellings import target_and_options
@@ -100,7 +101,7 @@ def subjects(only: Sequence[str] = ()) -> dict[str, Target]:
     found = {
         name: target
         for name, target in made.items()
-        if optional(target, "trials") and not hasattr(target.service, "daemons")
+        if OfTarget(target).trials and not hasattr(target.service, "daemons")
     }
     if missing := [name for name in only if name not in found]:
         raise UsageError(f"{missing[0]} has no self-test trials for the simulator; choose from {', '.join(subjects())}")
@@ -125,7 +126,7 @@ def tasks(
     `subjects`, and `UnknownName` for a bug that no target has.
     """
     found = subjects(only)
-    every = {bug.name for target in found.values() for bug in optional(target, "bugs")}
+    every = {bug.name for target in found.values() for bug in OfTarget(target).bugs}
     if strange := [name for name in only_bugs if name not in every]:
         raise UnknownName(no_such("bug", strange[0], every))
     hunts = [
@@ -135,7 +136,7 @@ def tasks(
             (name, bug, APART * repeat, seeds_max, nodes),
         )
         for name, target in found.items()
-        for bug in optional(target, "bugs")
+        for bug in OfTarget(target).bugs
         if (not only_bugs or bug.name in only_bugs) and not _unreachable(bug, nodes)
         for repeat in range(repeats)
     ]
@@ -157,7 +158,7 @@ def unreachable(only: Sequence[str], nodes: Mapping[str, Any]) -> list[str]:
     return [
         f"{name} {bug.name}"
         for name, target in subjects(only).items()
-        for bug in optional(target, "bugs")
+        for bug in OfTarget(target).bugs
         if _unreachable(bug, nodes)
     ]
 

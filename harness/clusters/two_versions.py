@@ -17,6 +17,7 @@ from splitbrain.harness.contracts._containers import FillsVolumes
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError, Unsupported
 from splitbrain.harness.contracts.faults import Evidence
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import CommandService, Daemon, Deployable, system_of
 from splitbrain.harness.contracts.simulated_disks import Aim, SimulatedDisks
 from splitbrain.harness.contracts.system import Command, Exit, Finished, Place, System, SystemNode
@@ -133,7 +134,7 @@ class TwoVersions:
             both["daemons"] = lambda node, *place: (new if node in self._logical else old).daemons(
                 self.logical(node), *place
             )
-        return _Deployed(target.name, replace(old, **both), getattr(target, "folder", None))
+        return _Deployed(target.name, replace(old, **both), OfTarget(target).folder)
 
 
 def _twin(system: System, node: str, name: str) -> SystemNode:

@@ -93,6 +93,7 @@ class OfWorkload(_View):
 
     blocking: Sequence[str] = ()
     """The operations that may wait for another client indefinitely, so that a key on which they hang is no failure."""
+
     detects: Sequence[str] = ()
     """The symptoms that the workload detects well: `STALE_READS` or `LOST_WRITES` of `harness.contracts.workload`."""
 
@@ -112,6 +113,9 @@ class OfChecker(_View):
 
     covered_by_invocations: bool = False
     """Whether a pass needs only requests that were sent during the faults, not requests that succeeded."""
+
+    judges_final_reads: bool = False
+    """Whether a final read that lacks a write is a violation, so that the run first waits for slow replicas."""
 
     figures: Mapping[str, str] = _EMPTY
     """Maps the label of a count in `compare`, such as "units oversold", to a statistic of the checker's result."""

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Annotated, Any, Protocol, runtime_checkable
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, PlainSerializer
+from pydantic import BaseModel, ConfigDict, Field, PlainSerializer
 
-from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts._validation import read_by
 from splitbrain.harness.contracts.units import duration_s, format_duration, format_size, size_bytes
 
 CPU_S = 1800.0
@@ -18,18 +18,8 @@ SPIN_RATE = 10.0
 """The CPU time that a simulated node may use per second of virtual time without drawing on its `spin` quota."""
 
 
-def _read_by(parse: Callable[[object], Any]) -> BeforeValidator:
-    def read(value: object) -> Any:
-        try:
-            return parse(value)
-        except UsageError as problem:
-            raise ValueError(str(problem)) from None
-
-    return BeforeValidator(read)
-
-
-_Size = Annotated[int, Field(gt=0), _read_by(size_bytes), PlainSerializer(format_size)]
-_Duration = Annotated[float, Field(gt=0), _read_by(duration_s), PlainSerializer(format_duration)]
+_Size = Annotated[int, Field(gt=0), read_by(size_bytes), PlainSerializer(format_size)]
+_Duration = Annotated[float, Field(gt=0), read_by(duration_s), PlainSerializer(format_duration)]
 
 
 class Quotas(BaseModel):

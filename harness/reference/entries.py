@@ -15,6 +15,7 @@ from splitbrain.harness.contracts import option_signatures, plugins
 from splitbrain.harness.contracts.cluster import HasKinds
 from splitbrain.harness.contracts.errors import HarnessError, SplitbrainError
 from splitbrain.harness.contracts.option_signatures import REQUIRED
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.reference import docstrings
 from splitbrain.harness.running.planning import models
 from splitbrain.harness.running.planning._clusters import clusters_of
@@ -186,8 +187,7 @@ def _of_target(factory: Callable[..., Any]) -> Mapping[str, Any]:
         "clusters": clusters_of(target),
         "claims": claims,
         "bugs": [
-            {"name": bug.name, "story": bug.story, "shows_as": list(bug.shows_as)}
-            for bug in getattr(target, "bugs", ())
+            {"name": bug.name, "story": bug.story, "shows_as": list(bug.shows_as)} for bug in OfTarget(target).bugs
         ],
     }
 

@@ -7,9 +7,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import PurePosixPath
 from typing import Annotated, Any, Literal
 
-from pydantic import BaseModel, ConfigDict, Field
+from pydantic import Field
 
 from splitbrain.harness.clusters import voidstar
+from splitbrain.harness.contracts._validation import Strict
 from splitbrain.harness.contracts.system import (
     Command,
     Condition,
@@ -27,11 +28,7 @@ from splitbrain.targets.compose.fields import NAME
 ServiceName = Annotated[str, Field(pattern=f"^{NAME.pattern}$")]
 
 
-class _Strict(BaseModel):
-    model_config = ConfigDict(frozen=True, extra="forbid")
-
-
-class PlannedHealth(_Strict):
+class PlannedHealth(Strict):
     """A health check. All times are in seconds."""
 
     argv: tuple[str, ...]
@@ -52,7 +49,7 @@ class PlannedHealth(_Strict):
         return self.start_period + self.retries * (self.interval + self.timeout)
 
 
-class PlannedService(_Strict):
+class PlannedService(Strict):
     """One service.
 
     - `image`, `source`: the ID of the image, and the reference by which it was found.

@@ -13,7 +13,7 @@ from typing import Annotated, Any
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
 
-from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts._validation import read_by
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.images.image import ID_MAX
 from splitbrain.targets.compose import words
@@ -85,13 +85,6 @@ def absolute(path: str) -> str:
     return "/" + posixpath.normpath(path).lstrip("/")
 
 
-def _seconds(raw: object) -> float:
-    try:
-        return duration_s(raw)
-    except UsageError as problem:
-        raise ValueError(str(problem)) from None
-
-
 def _ports(raw: object) -> object:
     """Returns the first and the last container port of a port mapping."""
     text = text_of(raw.get("target") if isinstance(raw, Mapping) else raw)
@@ -124,7 +117,7 @@ Text = Annotated[str, BeforeValidator(text_of)]
 Texts = Annotated[list[Text], AfterValidator(lambda texts: list(dict.fromkeys(filter(None, texts))))]
 Words = Annotated[list[Text], BeforeValidator(lambda raw: words.split(raw) if isinstance(raw, str) else raw)]
 Variables = dict[str, Text | None]
-Seconds = Annotated[float, BeforeValidator(_seconds)]
+Seconds = Annotated[float, read_by(duration_s)]
 Size = Annotated[int, BeforeValidator(size_bytes)]
 Signal = Annotated[int, BeforeValidator(signal_number)]
 Mode = Annotated[int, Field(ge=0, le=0o7777), BeforeValidator(_mode)]

@@ -11,6 +11,7 @@ from typing import Annotated, Any
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, ValidationError, ValidationInfo
 
 from splitbrain.harness.clusters.linux.programs import check_path
+from splitbrain.harness.contracts._validation import read_by
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning._secrets import withholding
@@ -103,13 +104,6 @@ def _number(raw: object, info: ValidationInfo) -> object:
     return resolved(raw) if isinstance(raw, str) and folder_of(info) else raw
 
 
-def _seconds(raw: object) -> float:
-    try:
-        return duration_s(raw)
-    except UsageError as problem:
-        raise ValueError(str(problem)) from None
-
-
 def _listed(raw: object) -> object:
     return raw if isinstance(raw, list | tuple) else [raw]
 
@@ -173,5 +167,5 @@ FileBeside = Annotated[str, AfterValidator(_file)]
 Files = Annotated[dict[Path_, Annotated[str, BeforeValidator(_content)]], AfterValidator(_scripts)]
 Port = Annotated[int, BeforeValidator(_number), Field(ge=1, le=65535)]
 Count = Annotated[int, BeforeValidator(_number), Field(ge=1, le=100)]
-Seconds = Annotated[float, BeforeValidator(_seconds), Field(gt=0, le=7 * 86_400)]
+Seconds = Annotated[float, read_by(duration_s), Field(gt=0, le=7 * 86_400)]
 Names = Annotated[list[str], BeforeValidator(_listed)]

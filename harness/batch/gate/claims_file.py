@@ -23,10 +23,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError, create_model, field_validator
+from pydantic import BeforeValidator, Field, ValidationError, create_model, field_validator
 
 from splitbrain.harness.batch.gate import _older_regressions as older_regressions
 from splitbrain.harness.batch.gate.confidence import CONFIDENCE, RATE, runs_for
+from splitbrain.harness.contracts._validation import Strict
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.scalars import json_text
@@ -60,16 +61,12 @@ def _regimes(raw: object) -> object:
     return [raw]
 
 
-class _Strict(BaseModel):
-    model_config = ConfigDict(frozen=True, extra="forbid")
-
-
 if TYPE_CHECKING:
-    _PlanFields = _Strict
+    _PlanFields = Strict
 else:
     _PlanFields = create_model(
         "_PlanFields",
-        __base__=_Strict,
+        __base__=Strict,
         **{name: (field.annotation, field) for name, field in Plan.model_fields.items() if name != "expect"},
     )
 
@@ -110,7 +107,7 @@ class Entry(Settings):
         return raw
 
 
-class _File(_Strict):
+class _File(Strict):
     defaults: Settings | None = None
     claims: list[Entry] = Field(min_length=1)
 

@@ -8,8 +8,9 @@ from importlib.resources import files
 from pathlib import Path
 from typing import Annotated, Any
 
-from pydantic import BaseModel, ConfigDict, Field, ValidationError, model_validator
+from pydantic import Field, ValidationError, model_validator
 
+from splitbrain.harness.contracts._validation import Strict
 from splitbrain.harness.contracts.errors import UnknownName
 from splitbrain.harness.contracts.scalars import ReadAs
 from splitbrain.harness.contracts.suggestions import no_such
@@ -39,11 +40,7 @@ class Kind(Enum):
     OWN_FINDING = "Defects found by splitbrain"
 
 
-class _Strict(BaseModel):
-    model_config = ConfigDict(frozen=True, extra="forbid")
-
-
-class Release(_Strict):
+class Release(Strict):
     """A version of a system. `plan` holds the fields that override the bug's plan for this version.
 
     If the release lists no packages, the installed version is used.
@@ -67,7 +64,7 @@ class Release(_Strict):
         return self
 
 
-class Control(_Strict):
+class Control(Strict):
     """The results for a bug's fixed version: how many runs passed, and how many were inconclusive.
 
     No run of the fixed version may fail.
@@ -81,7 +78,7 @@ class Control(_Strict):
         return self.passed + self.unanswered
 
 
-class PublishedBug(_Strict):
+class PublishedBug(Strict):
     """A published bug.
 
     `shows_as` lists the checkers or anomaly types that reveal the bug. `seeds` is the number of seeds needed to find
@@ -123,7 +120,7 @@ class PublishedBug(_Strict):
         return Plan.build({**self.plan, **release.plan, "packages": self.packages_of(release), "seed": seed})
 
 
-class Campaign(_Strict):
+class Campaign(Strict):
     """The number of runs with each verdict in a campaign that tested the current version of a system.
 
     `arguments` are the command's arguments, and `finding` explains the failures and errors.

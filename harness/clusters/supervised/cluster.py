@@ -37,6 +37,7 @@ from splitbrain.harness.clusters.supervised.view import View, is_native
 from splitbrain.harness.contracts.cluster import CAPABILITIES, IMPAIRMENTS, Cluster, Connection
 from splitbrain.harness.contracts.dependencies import DISRUPTION_CAPABILITIES, EXCHANGES
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.options import choices, flag, integer, number
 from splitbrain.harness.contracts.service import CommandService, Daemon, LineService, NodeService, has_system, system_of
 from splitbrain.harness.contracts.system import Command, Exit, Finished, Place
@@ -172,7 +173,7 @@ class ProgramsCluster(Cluster):
         path, system = _path(target), system_of(target, self.nodes)
         disks = bool(needs & _OF_DISKS) or self._sync_s > _CLEAN_SYNC_S_MAX
         self._describe_nodes(home, target, path)
-        folders = filter(None, [getattr(target, "folder", None), *getattr(target.service, "files", ())])
+        folders = filter(None, [OfTarget(target).folder, *getattr(target.service, "files", ())])
         nodes = lay_out(home, list(self._nodes.values()), path, disks=disks, folders=folders)
         return configuration(
             home,

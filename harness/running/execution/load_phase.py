@@ -8,6 +8,7 @@ from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.generators import Generator, any, clients, concat, time_limit
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.nemesis import Nemesis
+from splitbrain.harness.contracts.optional_attributes import OfWorkload
 from splitbrain.harness.running.execution._arrivals import fixed_arrivals
 from splitbrain.harness.running.execution._observing.traffic import InferredLeaders
 from splitbrain.harness.running.execution.active_faults import InForce
@@ -41,7 +42,7 @@ def load_of(
     plan = experiment.plan
     faults = [_faults(experiment, injector) for injector in injectors]
     load = any(_requests(experiment, injectors, workload or experiment.workload.generator()), *faults)
-    keys = getattr(experiment.workload, "keys_to_write", 0)
+    keys = OfWorkload(experiment.workload).keys_to_write
 
     def is_covered() -> bool:
         return has_coverage(History(recorded.history()), plan.families, keys, experiment.planned)

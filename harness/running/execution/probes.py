@@ -24,8 +24,7 @@ from splitbrain.harness.contracts.generators.protocol import Liftable
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import PROBE_TIMEOUT_S, PROBES_MIN, RECOVERY_S, WORKS_AGAIN
 from splitbrain.harness.contracts.operation import Operation, Type
-from splitbrain.harness.contracts.optional_attributes import OfWorkload
-from splitbrain.harness.contracts.target import optional
+from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.judging._pass_rule import outcomes
 from splitbrain.harness.judging.answers import Answers, client_answers
@@ -62,7 +61,7 @@ def bound_s(experiment: Experiment) -> float:
     """Returns the time after the last heal by which operations must work, or 0 if the run does not check that."""
     if claimed := _claimed_bounds_s(experiment):
         return max(claimed)
-    is_default = experiment.nemeses and WORKS_AGAIN not in optional(experiment.target, "dropped_claims")
+    is_default = experiment.nemeses and WORKS_AGAIN not in OfTarget(experiment.target).dropped_claims
     return experiment.plan.recovery if is_default else 0.0
 
 

@@ -19,8 +19,8 @@ from splitbrain.harness.contracts.errors import NodeError, Unsupported
 from splitbrain.harness.contracts.generators import Generator, concat, nemesis, sleep, synchronize, time_limit
 from splitbrain.harness.contracts.observations import COMMANDS, HEALTHY, REQUESTS
 from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.system import SystemNode
-from splitbrain.harness.contracts.target import optional
 from splitbrain.harness.running.execution._guessed_client import UntilRejected, is_guessed
 from splitbrain.harness.running.execution._observing.exits import ExitObserver
 from splitbrain.harness.running.execution._observing.health import HealthObserver
@@ -93,7 +93,7 @@ class SelfChecks:
                 Launcher(cluster, journal, as_clients=self._is_workload),
                 self._spawn,
                 random,
-                rate=getattr(experiment.workload, "rate", 1.0),
+                rate=OfWorkload(experiment.workload).rate,
                 concurrency=plan.concurrency,
                 timeout_s=self._suite.timeout_s,
             )
@@ -231,7 +231,7 @@ def _must_be_healthy(experiment: Experiment) -> list[SystemNode]:
     lasting = [node for node in experiment.system.nodes if not node.one_shot]
     if any(claim.expect.name == HEALTHY for claim in experiment.claims):
         return lasting
-    is_default = experiment.nemeses and HEALTHY not in optional(experiment.target, "dropped_claims")
+    is_default = experiment.nemeses and HEALTHY not in OfTarget(experiment.target).dropped_claims
     return [node for node in lasting if node.container and is_default]
 
 

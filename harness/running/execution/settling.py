@@ -18,6 +18,7 @@ from splitbrain.harness.contracts.generators import Context, Generator, clients,
 from splitbrain.harness.contracts.generators.protocol import Answer, Liftable, lift, node
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import NEMESIS, PHASE, Type
+from splitbrain.harness.contracts.optional_attributes import OfChecker
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution._agreement import Agreement
 from splitbrain.harness.running.execution.live_checks import Recorded
@@ -34,7 +35,7 @@ def settling(experiment: Experiment, recorded: Recorded) -> Generator:
     claims = [
         claim
         for claim in experiment.claims
-        if not claim.expect.negated and getattr(checker_factory(claim.expect.name), "judges_final_reads", False)
+        if not claim.expect.negated and OfChecker(checker_factory(claim.expect.name)).judges_final_reads
     ]
     if not claims:
         return time_limit(left_s, clients(until_ok(experiment.workload.final())))

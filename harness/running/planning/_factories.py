@@ -8,7 +8,8 @@ from typing import Any
 
 from splitbrain.harness.contracts import options, plugins
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.contracts.target import Target, optional
+from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.units import duration_s
 from splitbrain.harness.running.planning import (
     aiming,
@@ -83,6 +84,6 @@ def needed_nodes(target: PluginSpec) -> int | None:
     Returns None if the target accepts any number, or if the target cannot be created.
     """
     try:
-        return optional(make("targets", target), "nodes_needed") or None
+        return OfTarget(make("targets", target)).nodes_needed or None
     except UsageError:
         return None

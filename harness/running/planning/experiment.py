@@ -23,11 +23,12 @@ from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, Supervi
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.contracts.nemesis import MeetsTarget, Nemesis
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.randomness import BranchingStreams, Streams
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.contracts.target import MeetsWorkload, Target, optional
+from splitbrain.harness.contracts.target import MeetsWorkload, Target
 from splitbrain.harness.contracts.versions import Upgrades
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
@@ -130,7 +131,7 @@ def resolve(plan: Plan) -> Experiment:
     with about("target"):
         target: Target = make("targets", plan.target)
     plan = _narrower_workloads.widened(plan, target)
-    if (names := list(optional(target, "node_names") or ())) != list(plan.names):
+    if (names := list(OfTarget(target).node_names or ())) != list(plan.names):
         plan = plan.model_copy(update={"names": names})
     with about("cluster"):
         found: Any = cluster_class(plan.cluster, target)
@@ -213,7 +214,7 @@ def _with_workload(plan: Plan, layout: Layout, system: System, cluster: type[Clu
 
 
 def _check_cluster(plan: Plan, target: Target) -> None:
-    needed = optional(target, "nodes_needed")
+    needed = OfTarget(target).nodes_needed
     if needed and plan.nodes != needed:
         with about("nodes"):
             nodes = "one node" if needed == 1 else f"{needed} nodes"

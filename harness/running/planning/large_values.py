@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from splitbrain.harness.contracts.errors import Unsupported
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import NodeService
 from splitbrain.harness.contracts.suggestions import listed
-from splitbrain.harness.contracts.target import Target, optional
+from splitbrain.harness.contracts.target import Target
 
 WORKLOADS = ("register", "read-write", "set", "queue", "log")
 """The workloads whose values can be large."""
@@ -16,7 +17,7 @@ _OF_PYTHON_STORES = ("register", "read-write", "set")
 def workloads_of(target: Target) -> list[str]:
     """Returns the workloads whose clients pass payloads through. A target lists them in `large_values`."""
     is_python = isinstance(getattr(target, "service", None), NodeService)
-    able = optional(target, "large_values") or (_OF_PYTHON_STORES if is_python else ())
+    able = OfTarget(target).large_values or (_OF_PYTHON_STORES if is_python else ())
     return [name for name in target.workloads if name in able and name in WORKLOADS]
 
 

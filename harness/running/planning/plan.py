@@ -14,9 +14,7 @@ from typing import Annotated, Any
 
 from pydantic import (
     AfterValidator,
-    BaseModel,
     BeforeValidator,
-    ConfigDict,
     Field,
     PlainSerializer,
     ValidationError,
@@ -26,6 +24,8 @@ from pydantic import (
 
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts._arrivals import Arrivals
+from splitbrain.harness.contracts._validation import Duration as Duration
+from splitbrain.harness.contracts._validation import Strict
 from splitbrain.harness.contracts.claims import Expectation
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.quotas import Quotas
@@ -33,7 +33,6 @@ from splitbrain.harness.contracts.units import format_size, size_bytes
 from splitbrain.harness.downloads.package import Package
 from splitbrain.harness.running.planning import _overriding as overriding
 from splitbrain.harness.running.planning import _regions, documents, target_files, target_paths
-from splitbrain.harness.running.planning._durations import Duration as Duration
 from splitbrain.harness.running.planning._script import entries, layout
 from splitbrain.harness.running.planning._secrets import secret_references
 from splitbrain.harness.running.planning._spellings import name_and_options as name_and_options
@@ -63,11 +62,7 @@ Size = Annotated[int, BeforeValidator(_bytes)]
 FaultId = Annotated[str, AfterValidator(fault_id)]
 
 
-class _Strict(BaseModel):
-    model_config = ConfigDict(frozen=True, extra="forbid")
-
-
-class PluginSpec(_Strict):
+class PluginSpec(Strict):
     """A plugin name with its options, written as `raft`, `{name: raft, ...}` or `{raft: {...}}`."""
 
     name: str
@@ -89,28 +84,28 @@ class PluginSpec(_Strict):
 NamedPart = Annotated[PluginSpec, BeforeValidator(PluginSpec.of), PlainSerializer(PluginSpec.plain)]
 
 
-class CheckBudget(_Strict):
+class CheckBudget(Strict):
     """The total time and memory that the checkers may use."""
 
     check: Duration = 60.0
     memory: Size = 4 << 30
 
 
-class FaultTime(_Strict):
+class FaultTime(Strict):
     """The start time and duration of a fault. The start time counts from the beginning of the load phase."""
 
     at: Duration
     lasts: Duration
 
 
-class Branch(_Strict):
+class Branch(Strict):
     """The time in the history from which a simulated run continues with another load seed."""
 
     at: Duration
     load_seed: int = Field(ge=0, lt=1 << 63)
 
 
-class Plan(_Strict):
+class Plan(Strict):
     """The settings of a run. Durations are in seconds.
 
     - `expect`: the claims to check. If empty, the target's own claims for the workload are checked.

@@ -26,8 +26,8 @@ from pydantic import ValidationError
 
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.scalars import Numeral, Record
-from splitbrain.harness.contracts.target import optional
 from splitbrain.harness.running.planning import _given_options as given_options
 from splitbrain.harness.running.planning import _spellings as spellings
 from splitbrain.harness.running.planning import documents, target_paths
@@ -109,7 +109,7 @@ def plan_defaults(target: Any) -> dict[str, Any]:
     if kind and isinstance(options[kind], Mapping):
         with suppress(UsageError):
             made = make("", {kind: Confidential.of(options).reveal(options[kind], in_templates=True)})
-            nodes = optional(made, "nodes_needed")
+            nodes = OfTarget(made).nodes_needed
             return {"workload": str(made.workloads[0]), **({"nodes": nodes} if nodes else {})}
     return {}
 

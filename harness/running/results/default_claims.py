@@ -40,7 +40,8 @@ from splitbrain.harness.contracts.observations import (
     SDK,
     WORKS_AGAIN,
 )
-from splitbrain.harness.contracts.target import Target, optional
+from splitbrain.harness.contracts.optional_attributes import OfTarget
+from splitbrain.harness.contracts.target import Target
 from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.judge import ClaimVerdict
@@ -103,7 +104,7 @@ def _defaults(experiment: Experiment, history: History) -> list[Claim]:
     if recorded and "load" not in phases(history):  # the harness has reported that the system never started
         recorded &= {ASSERTIONS}
     claims = experiment.claims if plan.expect else [one for one in target.claims if one.workload == plan.workload.name]
-    recorded -= {*optional(target, "dropped_claims"), *(claim.expect.name for claim in claims)}
+    recorded -= {*OfTarget(target).dropped_claims, *(claim.expect.name for claim in claims)}
     return [
         Claim.of(name, _expectation(name, experiment, history), workload=plan.workload.name, nemeses=plan.families)
         for name in DEFAULT_CLAIMS
@@ -120,7 +121,7 @@ def _expectation(name: str, experiment: Experiment, history: History) -> Any:
         tolerated |= {family for family in experiment.plan.families if covers(tolerated, family)}
         if not tolerated.issuperset(experiment.plan.families):
             options["faults"] = sorted(tolerated.intersection(plugins.names("nemeses")))
-    if name == NO_CRASH and (expected := optional(experiment.target, "expected_exits")):
+    if name == NO_CRASH and (expected := OfTarget(experiment.target).expected_exits):
         options["expected"] = list(expected)
     return {name: options} if options else name
 

@@ -14,6 +14,7 @@ from typing import Any
 from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import NodeError
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.target import Membership, Replicated
 
 TRIES = 20
@@ -72,7 +73,7 @@ async def _members(target: Replicated, cluster: Cluster) -> Sequence[str]:
 
     A node that failed to rejoin is left out, because such a node receives no writes.
     """
-    membership: Membership | None = getattr(target, "membership", None)
+    membership: Membership | None = OfTarget(target).membership
     try:
         return await membership.members(cluster) if membership else cluster.nodes
     except NodeError:

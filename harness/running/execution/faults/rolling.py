@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Sequence
 
 from splitbrain.harness.contracts.generators.protocol import Generator
 from splitbrain.harness.contracts.nemesis import Nemesis
+from splitbrain.harness.contracts.optional_attributes import OfNemesis
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.running.execution.faults.pacing import paced
 from splitbrain.harness.running.execution.faults.schedule import draw_of, first_start_s
@@ -45,7 +46,7 @@ def in_order(nemesis: Nemesis, streams: Streams, only: Collection[str] = (), pat
     """
 
     def steps_of(count: int) -> Sequence[Step]:
-        if count == getattr(nemesis, "faults_max", None):
+        if count == OfNemesis(nemesis).faults_max:
             return ()
         number, interval_s = count + 1, nemesis.interval_s
         random = streams.stream(f"in-order/{nemesis.family}/{number}")

@@ -15,10 +15,10 @@ from typing import Any
 
 from pydantic import BaseModel, ConfigDict, PrivateAttr, model_serializer, model_validator
 
+from splitbrain.harness.contracts._validation import Duration
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.suggestions import listed
 from splitbrain.harness.contracts.units import format_duration
-from splitbrain.harness.running.planning._durations import Duration
 from splitbrain.harness.running.planning.documents import Document, Location
 
 ENTRIES_MAX = 1000
