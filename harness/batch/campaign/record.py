@@ -5,6 +5,7 @@
     {"run": {"seed", "target", ...}}                     a finished run
     {"measuring": {"seed", "target", ...}}               a measuring run without a violation or an error
     {"profile": {"target", "bounds", "measured"}}        what the measuring runs showed of a target
+    {"profile": {"scope": {"target", "planned"}}}        the experiments that the search of a target can make
 
 Each line is appended with a single system call and synced to disk. A killed controller therefore loses only the runs in
 progress. At worst, the file ends with a partial line, and the next writer starts a new line. Readers skip and count
@@ -18,11 +19,12 @@ import json
 import os
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from types import TracebackType
 from typing import Any, BinaryIO, Self
 
+from splitbrain.harness.batch.campaign._search.stored import Attempt, Scope
 from splitbrain.harness.batch.campaign.guided.observations import KEPT, Observations
 from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.contracts.checker import Anomaly
@@ -109,6 +111,12 @@ class Run:
     """The reason why the run is inconclusive, if it is."""
     is_outage: bool = False
     """Whether it is inconclusive because the system never worked again."""
+    schedule: str = ""
+    """The name of the schedule from which the plan was made, if any."""
+    calls: int = 0
+    """The system calls that the simulator forwarded for real programs. Unlike `cpu_s`, this cost repeats exactly."""
+    attempt: Attempt | None = None
+    """The experiments of the run (`_search.account`)."""
 
     @property
     def is_broken(self) -> bool:
@@ -127,8 +135,9 @@ class Run:
         Omits `call`, because a reader derives `call` from the run's position in the file.
         """
         optional = ("properties", "excused", "logged", "skipped", "is_measuring", "doubt", "is_outage")
-        omitted = {"call", *(name for name in optional if not getattr(self, name))}
-        return {name: value for name, value in asdict(self).items() if name not in omitted}
+        omitted = {"call", "attempt", *(name for name in (*optional, "schedule", "calls") if not getattr(self, name))}
+        fields = {name: value for name, value in asdict(replace(self, attempt=None)).items() if name not in omitted}
+        return fields | ({"attempt": self.attempt.to_json()} if self.attempt else {})
 
     @classmethod
     def from_json(cls, raw: Any, call: int) -> Run | None:
@@ -160,6 +169,9 @@ class Run:
                 raw.get("is_measuring") is True,
                 _string(raw.get("doubt", "")),
                 raw.get("is_outage") is True,
+                _string(raw.get("schedule", "")),
+                _integer(raw.get("calls", 0)),
+                Attempt.from_json(raw["attempt"]) if "attempt" in raw else None,
             )
         except (KeyError, TypeError, ValueError, AttributeError):
             return None
@@ -196,7 +208,8 @@ class Record:
     """The parsed record of a campaign.
 
     `torn` is the number of invalid lines. `seen` maps the seeds of recent runs to their observations. `profiles`
-    holds the objects of the `profile` lines, oldest first; their contents are not validated.
+    holds the objects of the `profile` lines, oldest first; their contents are not validated. `scopes` has the latest
+    scope of each target.
     """
 
     calls: tuple[Call, ...] = ()
@@ -204,6 +217,7 @@ class Record:
     torn: int = 0
     seen: Mapping[int, Observations] = field(default_factory=dict)
     profiles: tuple[Mapping[str, Any], ...] = ()
+    scopes: Mapping[str, Scope] = field(default_factory=dict)
 
     @classmethod
     def read(cls, lines: Iterable[bytes], file: str) -> Record:
@@ -215,6 +229,7 @@ class Record:
         runs: list[Run] = []
         seen: dict[int, Observations] = {}
         profiles: deque[Mapping[str, Any]] = deque(maxlen=ITEMS_MAX)
+        scope_lines: dict[str, list[Scope]] = {}
         torn, known = 0, False
         for number, line in enumerate(lines):
             value = _object(line)
@@ -231,13 +246,18 @@ class Record:
                     del seen[next(iter(seen))]
             elif len(runs) < RUNS_MAX and (run := Run.from_json(value.get("measuring"), max(len(calls) - 1, 0))):
                 runs.append(run)
+            elif scope := _scope(value.get("profile")):
+                if scope.line == 0:
+                    scope_lines[scope.target] = []
+                scope_lines.setdefault(scope.target, []).append(scope)
             elif isinstance(value.get("profile"), dict):
                 profiles.append(value["profile"])
             elif line.strip():
                 torn += 1
         if not known:
             raise UsageError(f"{file} is empty: remove it to start the campaign again")
-        return cls(tuple(calls), tuple(runs), torn, seen, tuple(profiles))
+        scopes = {target: Scope.joined(parts) for target, parts in scope_lines.items()}
+        return cls(tuple(calls), tuple(runs), torn, seen, tuple(profiles), scopes)
 
     def seeds(self, first: int | None = None) -> Iterator[int]:
         """Yields an endless sequence of the seeds that have not been run yet.
@@ -350,6 +370,11 @@ def _admit(head: Mapping[str, Any], file: str) -> None:
         raise UsageError(f"{file} is not a campaign record: expected a first line written by `splitbrain campaign`")
     if form != FORMAT:
         raise UsageError(f"{file} has format {form}, expected {FORMAT}: use the splitbrain version that wrote it")
+
+
+def _scope(profile: Any) -> Scope | None:
+    """Parses a scope. It is stored in `profile` lines, because older readers count any other line as invalid."""
+    return Scope.from_json(profile["scope"]) if isinstance(profile, dict) and "scope" in profile else None
 
 
 _FAILURE = ("claim", "anomaly", "message", "fingerprint")

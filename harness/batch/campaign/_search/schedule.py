@@ -1,0 +1,149 @@
+"""The three types of schedule: random faults, a script of faults, and a trial that the target declares.
+
+A schedule may propose faults that are impossible or unclaimed. `drafting` adapts it to each claim.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from splitbrain.harness.contracts.target import Trial
+from splitbrain.harness.running.planning.plan import PluginSpec
+from splitbrain.harness.running.planning.swarm import Condition
+
+RATES = (20, 50, 100, 200)
+"""The usual numbers of requests per second.
+
+At the lowest rate, a new leader often has no entry of its own yet, and logs of different terms have similar lengths.
+"""
+
+PACES = (0.25, 0.5, 1, 2)
+"""The usual mean intervals between a nemesis's events. The unit is the target's recovery time."""
+
+Alternatives = Sequence[PluginSpec]
+"""Interchangeable faults, of which each run has one."""
+
+
+def fault(family: str, **options: Any) -> PluginSpec:
+    return PluginSpec(name=family, options=options)
+
+
+@dataclass(frozen=True, slots=True)
+class Load:
+    """What the clients of a schedule do.
+
+    Attributes:
+        rates: The possible numbers of requests per second.
+        crowds: The probability of many clients on few keys.
+        crowded_rates: The possible request rates with many clients.
+        operations: The number of operations to plan, if not the usual one.
+        patience: The probability of a request timeout that outlasts a fault.
+        is_impatient: Whether requests time out before a failover ends, so that clients are free when it does.
+        symptom: What the workload should be able to detect, if anything in particular.
+        reveals: The probability of the options that the workload recommends. By default, it depends on `symptom`.
+        writes_only: Whether the load has no reads before the final ones, if the workload allows that.
+    """
+
+    rates: Sequence[float] = RATES
+    crowds: float = 0.15
+    crowded_rates: Sequence[float] = RATES[2:]
+    operations: int | None = None
+    patience: float = 0.2
+    is_impatient: bool = False
+    symptom: str | None = None
+    reveals: float | None = None
+    writes_only: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Conditions:
+    """The cluster and the target's configuration in the runs of a schedule.
+
+    Attributes:
+        nodes: The possible cluster sizes, if the target leaves the size open.
+        variants: The probability of a variant of the target, which typically takes frequent snapshots.
+        slow: The simulated conditions that should be slow.
+        is_harsh: True if no claim that measures time could hold, so that no run checks one. False if every run checks
+            them, under mild conditions. By default, there are runs of both kinds.
+        quiet_s: The least time from the end of the faults to the final reads.
+    """
+
+    nodes: Sequence[int] = (3, 3, 3, 5)
+    variants: float = 0.5
+    slow: Sequence[Condition] = ()
+    is_harsh: bool | None = None
+    quiet_s: float = 0
+
+
+@dataclass(frozen=True, slots=True)
+class RandomSchedule:
+    """Faults that recur at random times. Without `parts` and `others`, a run has no faults.
+
+    Attributes:
+        name: The schedule's row in `priors`, and its name in the record.
+        parts: The faults that act together.
+        others: The probability with which each other fault family is added.
+        likely: The fault families that are added to half of the runs instead.
+        paces: The possible intervals, as in `PACES`. A fault's own option `interval` overrides them.
+        family_paces: Other intervals for particular fault families.
+        roles: The roles to which the faults are limited, if any.
+        time_s: The duration of the load, if not the usual one.
+        about: The fault family without which the schedule is pointless, if any.
+        variant: What the account calls the faults of `parts`. The default is the schedule's name.
+    """
+
+    name: str
+    parts: Sequence[Alternatives] = ()
+    others: float = 0
+    likely: Collection[str] = ()
+    paces: Sequence[float] = PACES
+    family_paces: Mapping[str, Sequence[float]] = field(default_factory=dict)
+    roles: Sequence[str] = ()
+    time_s: float | None = None
+    about: str | None = None
+    variant: str = ""
+    load: Load = Load()
+    conditions: Conditions = Conditions()
+
+
+@dataclass(frozen=True, slots=True)
+class Episode:
+    """One fault of a script. `at_s` counts from the start of the load, and episodes may overlap.
+
+    `variant` is what the account calls the fault, such as `outage of minutes`. It must not depend on random values.
+    The default is the schedule's name.
+    """
+
+    fault: PluginSpec
+    at_s: float
+    lasts_s: float
+    variant: str = ""
+
+    @property
+    def end_s(self) -> float:
+        return self.at_s + self.lasts_s
+
+
+@dataclass(frozen=True, slots=True)
+class ScriptedSchedule:
+    """Faults at fixed times. A run has those that are possible and claimed. `name` and `about` are as above."""
+
+    name: str
+    script: Sequence[Episode]
+    about: str | None = None
+    load: Load = Load()
+    conditions: Conditions = Conditions(is_harsh=True)
+
+
+@dataclass(frozen=True, slots=True)
+class TrialSchedule:
+    """A test that the target declares. It determines the whole plan. `variant` tells the trials apart."""
+
+    trial: Trial
+    variant: str = "trial"
+    name: str = "trial"
+
+
+Schedule = RandomSchedule | ScriptedSchedule | TrialSchedule

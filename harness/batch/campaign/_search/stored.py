@@ -1,0 +1,120 @@
+"""The parts of a campaign's record from which the account of experiments is computed. They are untrusted input."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Annotated, Any, Self
+
+from pydantic import AfterValidator, BaseModel, ConfigDict, Field, ValidationError
+
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Experiment, Place, PlaceKind
+
+NAME_CHARS_MAX = 200
+CLAIMS_MAX = 256
+
+FAULTS_MAX = 1000
+"""The number of disturbances that a run may record."""
+
+_ENTRIES_PER_LINE = 50
+"""The scope is written in several lines, because the length of a line is limited."""
+
+
+def _printable(text: str) -> str:
+    return text.encode("utf-8", "replace").decode()
+
+
+def _name(text: str) -> str:
+    return _printable(text)[:NAME_CHARS_MAX]
+
+
+_Name = Annotated[str, AfterValidator(_name)]
+_Text = Annotated[str, AfterValidator(_printable)]
+_Count = Annotated[int, Field(ge=0, lt=1 << 31)]
+
+
+class _Stored(BaseModel):
+    model_config = ConfigDict(frozen=True)
+
+    def to_json(self) -> dict[str, Any]:
+        return self.model_dump(mode="json", exclude_defaults=True)
+
+    @classmethod
+    def from_json(cls, raw: Any) -> Self | None:
+        """Parses the output of `to_json`. Returns None for invalid input."""
+        try:
+            return cls.model_validate(raw)
+        except ValidationError:
+            return None
+
+
+class _Disturbing(_Stored):
+    family: _Name = ""
+    variant: _Name
+    place: tuple[PlaceKind, _Name, _Name, _Name]
+
+    @classmethod
+    def of(cls, disturbance: Disturbance, **fields: Any) -> Self:
+        return cls(**disturbance._asdict(), **fields)
+
+    @property
+    def disturbance(self) -> Disturbance:
+        return Disturbance(self.family, self.variant, Place(*self.place))
+
+
+class FaultCount(_Disturbing):
+    """How often a disturbance took effect in a run.
+
+    `times` is 0 if the plan aimed at it in vain, or if the run only showed that it is possible.
+    """
+
+    times: _Count = 0
+    is_aimed: bool = False
+
+
+class Attempt(_Stored):
+    """What a run was meant to try, and which faults took effect. `claims` are the IDs of the claims to check.
+
+    `part` tells the schedules of one name apart.
+    """
+
+    part: _Count = 0
+    claims: tuple[_Text, ...] = Field(default=(), max_length=CLAIMS_MAX)
+    faults: tuple[FaultCount, ...] = Field(default=(), max_length=FAULTS_MAX)
+
+
+class Planned(_Disturbing):
+    """A disturbance for which the search has a plan, with the IDs of the claims that cover it, by workload."""
+
+    claims: dict[_Text, tuple[_Text, ...]]
+
+    @property
+    def experiments(self) -> list[Experiment]:
+        return [Experiment(workload, id, self.disturbance) for workload, ids in self.claims.items() for id in ids]
+
+
+class Impossible(_Stored):
+    """A fault family that the search cannot use, or cannot use in the named `schedules`."""
+
+    family: _Name
+    why: _Text
+    schedules: tuple[_Name, ...] = ()
+
+
+class Scope(_Stored):
+    """Everything that the search of one target can try, and what it cannot. `line` counts the lines of one scope."""
+
+    target: _Text
+    line: _Count = 0
+    planned: tuple[Planned, ...] = ()
+    impossible: tuple[Impossible, ...] = ()
+
+    def lines(self) -> Iterator[Scope]:
+        """Splits the scope into parts that each fit on a line of the record."""
+        for line, start in enumerate(range(0, max(len(self.planned), 1), _ENTRIES_PER_LINE)):
+            planned = self.planned[start : start + _ENTRIES_PER_LINE]
+            yield Scope(target=self.target, line=line, planned=planned, impossible=() if line else self.impossible)
+
+    @classmethod
+    def joined(cls, lines: Sequence[Scope]) -> Scope:
+        """Reverses `lines`."""
+        return lines[0].model_copy(update={"planned": tuple(planned for line in lines for planned in line.planned)})
