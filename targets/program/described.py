@@ -265,7 +265,9 @@ class Described:
 
         If the entry names no workload, the result has a claim for each workload that supports the entry's checker.
         """
-        name = plugins.spelled("checkers", Expectation.parse(promise.expect).name)
+        written = Expectation.parse(promise.expect)
+        name = plugins.spelled("checkers", written.name)
+        expect = replace(written, name=name)
         able = [
             one for one in self._claimed if name in (*plugins.load("workloads", one).expectations, NO_CRASH, HEALTHY)
         ]
@@ -273,7 +275,7 @@ class Described:
         faults = [name for name, one in described.items() if one.claimed_by_default and not one.on_request]
         faults += ["operator"] * bool(self._fields.operator) + ["upgrade"] * self._has_upgrade
         return [
-            Claim.of(name, promise.expect, workload=workload, nemeses=promise.nemeses or faults)
+            Claim(promise.id or name, expect, workload, frozenset(promise.nemeses or faults))
             for workload in ([promise.workload] if promise.workload else able or self.workloads[:1])
         ]
 

@@ -239,9 +239,11 @@ def _claimed(names: list[str], info: ValidationInfo) -> list[str]:
 class Promise(Strict):
     """An entry in the `claims` list of a target file.
 
-    Examples are `linearizable` and `{expect: linearizable, workload: register, nemeses: [partition, kill]}`.
+    Examples are `linearizable` and `{expect: linearizable, workload: register, nemeses: [partition, kill]}`. A claims
+    file accepts the same forms.
     """
 
+    id: Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]*$")] | None = None
     expect: Annotated[EXPECTATION, AfterValidator(_expectation)]
     workload: Annotated[str, AfterValidator(_check_workload)] | None = None
     nemeses: Annotated[list[str], AfterValidator(_claimed)] | None = None

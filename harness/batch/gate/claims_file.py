@@ -23,7 +23,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
-from pydantic import BeforeValidator, Field, ValidationError, create_model, field_validator
+from pydantic import BeforeValidator, Field, ValidationError, create_model, field_validator, model_validator
 
 from splitbrain.harness.batch.gate import _older_regressions as older_regressions
 from splitbrain.harness.batch.gate.confidence import CONFIDENCE, RATE, runs_for
@@ -33,6 +33,7 @@ from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.scalars import json_text
 from splitbrain.harness.running.planning import _regions, documents, target_files
 from splitbrain.harness.running.planning._admission import check_nodes
+from splitbrain.harness.running.planning._claims import claim_id
 from splitbrain.harness.running.planning._factories import needed_nodes
 from splitbrain.harness.running.planning._script import entries as script
 from splitbrain.harness.running.planning.documents import Document, Location
@@ -83,12 +84,25 @@ class Settings(_PlanFields):
 
 
 class Entry(Settings):
-    """One entry of the `claims` list in a claims file."""
+    """One entry of the `claims` list in a claims file. As in a target file, it may consist of only its expectation."""
 
-    id: str
+    id: str = ""
     expect: EXPECTATION
     plan: str | None = None
     subject: str = ""
+
+    @model_validator(mode="before")
+    @classmethod
+    def _expands(cls, raw: Any) -> Any:
+        is_checker_with_options = isinstance(raw, Mapping) and len(raw) == 1 and not raw.keys() & cls.model_fields
+        if isinstance(raw, str) or is_checker_with_options:
+            raw = {"expect": raw}
+        if not isinstance(raw, Mapping) or "id" in raw:
+            return raw
+        try:
+            return {**raw, "id": claim_id(Expectation.parse(raw.get("expect")).to_json())}
+        except UsageError:
+            return raw  # the field `expect` reports the error
 
     @field_validator("id")
     @classmethod
@@ -311,7 +325,8 @@ def _doubled(document: Document, entries: list[Entry]) -> Iterator[PlanError]:
     for place, entry in enumerate(entries):
         if entry.id in seen:
             first = document.line(("claims", seen[entry.id]))
-            yield document.error(f"duplicate id {entry.id!r}, first used on line {first}", ("claims", place, "id"))
+            message = f"duplicate id {entry.id!r}, first used on line {first}: give each claim its own `id`"
+            yield document.error(message, ("claims", place, "id"))
         seen.setdefault(entry.id, place)
 
 

@@ -48,13 +48,14 @@ def _spelled(claim: Claim) -> Claim:
 
 def _claim_ids(expect: Sequence[Any]) -> list[str]:
     """Returns an id for each expectation: its name, with a numeric suffix if the name occurs more than once."""
-    names = [_claim_id(raw) for raw in expect]
+    names = [claim_id(raw) for raw in expect]
     before = [names[:place].count(name) for place, name in enumerate(names)]
     return [f"{name}-{count + 1}" if count else name for name, count in zip(names, before, strict=True)]
 
 
-def _claim_id(raw: Any) -> str:
+def claim_id(raw: Any) -> str:
+    """Returns the default ID of a valid expectation, such as `availability` or `not-linearizable`."""
     if isinstance(raw, str):
         return raw
     [(name, inner)] = raw.items()
-    return f"not-{_claim_id(inner)}" if name == "not" else str(name)
+    return f"not-{claim_id(inner)}" if name == "not" else str(name)

@@ -8,6 +8,7 @@ import pytest
 
 from splitbrain.harness.batch.gate.claims_file import Case, load
 from splitbrain.harness.contracts.errors import PlanError
+from splitbrain.harness.running.planning.experiment import resolve
 
 HEAD = "claims:\n"
 
@@ -61,7 +62,7 @@ MISTAKES = {
     "an option its checker refuses": ("{id: a, target: raft, expect: {availability: {mn: 1}}}", 2, "mn"),
     "an option its workload refuses": ("{id: a, target: raft, workload: {register: {kees: 1}}, expect: x}", 2, "kees"),
     "a field that does not exist": ("{id: a, target: raft, expct: x, expect: x}", 2, "expected one of target"),
-    "no id": ("{target: raft, expect: linearizable}", 2, "'claims.0.id' is missing"),
+    "only an expectation, and no default target": ("linearizable", 2, "missing target"),
     "no expectation": ("{id: a, target: raft}", 2, "'claims.0.expect' is missing"),
     "no target": ("{id: a, expect: linearizable}", 2, "missing target"),
     "an id of other characters": ("{id: 'a b', target: raft, expect: linearizable}", 2, "expected letters"),
@@ -152,3 +153,29 @@ def test_what_is_no_claims_file_is_refused_in_one_message(tmp_path: Path, text: 
 def test_a_missing_file_is_told() -> None:
     with pytest.raises(PlanError, match="cannot be read"):
         load(Path("nowhere.yaml"))
+
+
+CLAIMS_IN_EVERY_FORM = """\
+claims:
+  - linearizable
+  - {availability: {min: 0.5}}
+  - {expect: {lost-writes: 0}, workload: register, nemeses: [partition, kill]}
+  - {id: never-stale, expect: {staleness: 5ms}}
+"""
+
+
+def test_a_claims_file_and_a_target_file_accept_the_same_list(tmp_path: Path) -> None:
+    client = "client: {python: client.py:Client, workloads: [register]}\n"
+    (tmp_path / "client.py").write_text("class Client: ...\n")
+    (tmp_path / "kv.yaml").write_text(f"command: sleep 1\n{client}{CLAIMS_IN_EVERY_FORM}")
+    of_gate = cases(tmp_path, f"defaults: {{target: kv.yaml}}\n{CLAIMS_IN_EVERY_FORM}")
+    of_target = resolve(of_gate[0].plan).target.claims
+    assert [case.claim for case in of_gate] == ["linearizable", "availability", "lost-writes", "never-stale"]
+    assert [claim.id for claim in of_target] == ["linearizable", "availability", "lost_writes", "never-stale"]
+    assert [case.expect.options for case in of_gate] == [claim.expect.options for claim in of_target]
+
+
+def test_two_claims_of_one_checker_need_ids(tmp_path: Path) -> None:
+    text = "defaults: {target: raft}\nclaims:\n  - linearizable\n  - {expect: linearizable, nemeses: [kill]}\n"
+    with pytest.raises(PlanError, match=r"claims.yaml:4: duplicate id 'linearizable', .*give each claim its own `id`"):
+        cases(tmp_path, text)
