@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from random import Random
 from typing import Any
 
+from splitbrain.harness.contracts.faults.description import installed_description
 from splitbrain.harness.contracts.target import Trial
 from splitbrain.harness.running.planning.plan import PluginSpec
 from splitbrain.harness.running.planning.swarm import Condition
@@ -22,12 +24,22 @@ At the lowest rate, a new leader often has no entry of its own yet, and logs of 
 PACES = (0.25, 0.5, 1, 2)
 """The usual mean intervals between a nemesis's events. The unit is the target's recovery time."""
 
+AT_RANDOM = "at random"
+"""The variant of a fault that has no particular shape or timing."""
+
 Alternatives = Sequence[PluginSpec]
 """Interchangeable faults, of which each run has one."""
 
 
 def fault(family: str, **options: Any) -> PluginSpec:
     return PluginSpec(name=family, options=options)
+
+
+def swarmed(family: str, random: Random) -> PluginSpec:
+    """Returns a fault with a random subset of the variations that its description lists."""
+    variations = installed_description(family).variations
+    subsets = {name: random.sample(values, random.randint(1, len(values))) for name, values in variations.items()}
+    return fault(family, **subsets)
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,0 +1,276 @@
+"""Turns a draft into a plan. The seed selects the load, the simulated conditions and the pace of the faults."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from math import ceil
+from random import Random
+from typing import Any
+
+from splitbrain.harness.batch.campaign._search.drafting import Draft
+from splitbrain.harness.batch.campaign._search.schedule import (
+    PACES,
+    Load,
+    RandomSchedule,
+    ScriptedSchedule,
+    TrialSchedule,
+)
+from splitbrain.harness.batch.campaign.profile import Profile
+from splitbrain.harness.batch.campaign.search_space import SearchSpace, measures_time
+from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
+from splitbrain.harness.contracts.randomness import Streams
+from splitbrain.harness.contracts.target import Trial
+from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.running.planning import swarm
+from splitbrain.harness.running.planning._script.entries import Entry
+from splitbrain.harness.running.planning._script.trimming import within_load
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+CLIENTS = (5, 10, 15)
+CROWDS = (24, 48)
+"""The possible client counts for a crowded run. Some clients stay free while others wait for an isolated node."""
+
+RECOVERY_S = 2.0
+RECOVERIES_S = (1.0, 2.0, 4.0)
+"""Defaults for a target that declares no recovery time.
+
+`RECOVERY_S` is the least time that is allowed for a recovery. Faults are paced by one of `RECOVERIES_S` if no failover
+was measured.
+"""
+
+TIME_S_MIN, TIME_S = 12.0, 30.0
+"""The shortest and the longest load, unless the system recovers slowly or the schedule has a script."""
+
+_OPERATIONS_FIRST, OPERATIONS, OPERATIONS_MAX = 500, 1200, 2400
+"""The numbers of operations that a run of real programs plans in a schedule's first run, and in later ones.
+
+A run's CPU time depends mostly on its operations, so a run with a low rate can last longer and have more faults.
+"""
+
+_PYTHON_FACTOR = 5
+"""The factor by which the runs of Python stores have more operations, each of which costs far less.
+
+A script triples it, because its faults must find the nodes busy for a long time.
+"""
+
+_RATE_MIN = 10
+
+TIMEOUT_S_MIN = 0.5
+"""The shortest request timeout in a cluster. It allows for several round trips and syncs under slow conditions."""
+
+_SERVER_TIMEOUT_S_MIN = 0.06
+"""The shortest request timeout of a single server, whose clients must be free again as soon as it has restarted."""
+
+ROOM = 4
+"""Fault intervals are kept short enough for each fault family to act about this many times during the load, or more."""
+
+EXTENSION = 2
+"""A run may extend its load phase by at most this multiple of the planned duration."""
+
+SYNCED_SETUPS = 0.75
+"""The share of the runs with power losses in which the files from the first start are synced beforehand.
+
+Many systems do not sync those files. If that broke every run, it would hide all other defects.
+"""
+
+_FIRST_STARTS = 0.25
+"""The share of the runs that test the first start of a target whose disks can be reused."""
+
+LARGE_VALUES = ("4KB", "64KB", "300KB")
+"""The value sizes for a third of the runs of a server that accepts large values."""
+
+_LARGE_BYTES_MAX = 30_000_000
+"""The amount of data that a run with large values plans to write."""
+
+_Generated = RandomSchedule | ScriptedSchedule
+
+
+def plan_of(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth: int) -> Plan:
+    """Returns the plan of a draft. `depth` is the number of earlier runs of its schedule."""
+    random, schedule = Streams(seed).stream("schedule"), draft.schedule
+    if isinstance(schedule, TrialSchedule):
+        return within_load(Plan.build(_of_trial(space, draft, schedule.trial, depth, random) | {"seed": seed}))
+    is_harsh = draft.can_be_harsh and schedule.conditions.is_harsh is not False
+    is_crowded = is_harsh and random.random() < schedule.load.crowds
+    rates = schedule.load.crowded_rates if is_crowded else schedule.load.rates
+    scale_s = space.recovery_s or _scale_s(profile, random)
+    time_s, rate = _time_and_rate(space, profile, draft, schedule, rates, scale_s, depth, random)
+    conditions = {}
+    if space.cluster:
+        conditions = swarm.cluster_options(space.cluster, random, slow=is_harsh, prefers=schedule.conditions.slow)
+    is_varied = space.variants and random.random() < schedule.conditions.variants
+    variant = random.choice(space.variants) if is_varied else {}
+    fields = {
+        "target": PluginSpec(name=space.target.name, options={**variant, **space.target.options}),
+        "cluster": PluginSpec(name=space.bounds.cluster, options=conditions),
+        "nodes": draft.nodes,
+        "regions": space.bounds.regions,
+        "skip": [claim.id for claim in draft.skipped],
+        "infer_leader": space.bounds.cluster == "sim",
+        "timeout": _timeout_s(space, profile, draft, schedule.load, conditions, random),
+        "reuse_disks": space.reuses_disks and Streams(seed).stream("disks").random() >= _FIRST_STARTS,
+        "seed": seed,
+    }
+    fields |= _waits(space, profile, draft, schedule, time_s) | _faults(space, draft, schedule, scale_s, time_s, random)
+    if draft.workload == COMMANDS:  # the target's own commands set the load, and their exits say nothing about recovery
+        return Plan.build(fields | {"workload": COMMANDS, "await_recovery": 0})
+    if draft.workload in profile.large_values and draft.faults and not random.randrange(3):
+        fields["value_size"] = size = Plan.build(fields | {"value_size": random.choice(LARGE_VALUES)}).value_size
+        rate = min(rate, max(round(_LARGE_BYTES_MAX / size / time_s), _RATE_MIN))
+    return Plan.build(fields | _load(space, draft, schedule.load, rate, is_crowded, random))
+
+
+def _time_and_rate(
+    space: SearchSpace,
+    profile: Profile,
+    draft: Draft,
+    schedule: _Generated,
+    rates: Sequence[float],
+    scale_s: float,
+    depth: int,
+    random: Random,
+) -> tuple[float, float]:
+    """Returns the duration of the load, and its requests per second."""
+    rate = random.choice(rates)
+    if space.bounds.time_s:
+        return space.bounds.time_s, rate
+    operations = schedule.load.operations or _operations(space, schedule, depth, random)
+    if isinstance(schedule, ScriptedSchedule):
+        time_s = _script_s(draft.workload, schedule, profile, scale_s)
+    else:
+        time_s = schedule.time_s or max(min(max(operations / rate, TIME_S_MIN), TIME_S), 6 * scale_s)
+        # A race that needs a high rate does not occur at a lower one.
+        operations = max(operations, min(round(min(rates) * time_s), OPERATIONS_MAX))
+    return time_s, min(rate, max(ceil(operations / time_s), _RATE_MIN))
+
+
+def _operations(space: SearchSpace, schedule: _Generated, depth: int, random: Random) -> int:
+    operations = random.choice((OPERATIONS, OPERATIONS_MAX)) if depth else _OPERATIONS_FIRST
+    if space.runs_programs:
+        return operations
+    return operations * _PYTHON_FACTOR * (3 if isinstance(schedule, ScriptedSchedule) else 1)
+
+
+def _scale_s(profile: Profile, random: Random) -> float:
+    """Returns the time by which faults are paced. Some runs are slower than the failover, to outlast other timers."""
+    usual_s = random.choice(RECOVERIES_S)
+    return max(min(profile.failover_s, 10), usual_s / 2) if profile.failover_s else usual_s
+
+
+def _script_s(workload: str, schedule: ScriptedSchedule, profile: Profile, scale_s: float) -> float:
+    """Returns the duration of the load for a script. It includes the recovery from the last fault."""
+    recovery_s = 2 if workload == COMMANDS else 2 * max(scale_s, min(profile.restart_s or 0, 10))
+    return round(max(episode.end_s for episode in schedule.script) + recovery_s, 1)
+
+
+def _faults(
+    space: SearchSpace, draft: Draft, schedule: _Generated, scale_s: float, time_s: float, random: Random
+) -> dict[str, Any]:
+    """Returns the field `script` or `nemeses`."""
+    is_synced = space.runs_programs and random.random() < SYNCED_SETUPS
+
+    def options_of(fault: PluginSpec, paces: Sequence[float]) -> dict[str, Any]:
+        wanted_s = duration_s(fault.options.get("interval", scale_s * random.choice(paces)))
+        interval_s = space.bounds.interval_s or min(wanted_s, time_s / ROOM)
+        synced = {"sync_setup": True} if fault.name == "power" and is_synced else {}
+        return fault.options | {"interval": f"{interval_s * 1000:g}ms"} | synced
+
+    if isinstance(schedule, RandomSchedule):
+        nemeses = [
+            PluginSpec(
+                name=fault.name, options=options_of(fault, schedule.family_paces.get(fault.name, schedule.paces))
+            )
+            for fault in draft.faults
+        ]
+        return {"nemeses": nemeses}
+    pace = random.choice(PACES)  # in a script, the interval only limits how long a fault waits for its event
+    script = [
+        Entry.of(
+            episode.fault.name,
+            options_of(episode.fault, [pace]),
+            at_s=round(episode.at_s, 3),
+            lasts_s=round(episode.lasts_s, 3),
+        )
+        for episode in schedule.script
+    ]
+    return {"script": script}
+
+
+def _waits(space: SearchSpace, profile: Profile, draft: Draft, schedule: _Generated, time_s: float) -> dict[str, Any]:
+    """Returns a plan's durations. The settle time is at least that of the target's first trial, if there is one.
+
+    Final reads are repeated until the system has settled, so only claims about time and test commands need a long one.
+    """
+    recovery_s = space.recovery_s or max(RECOVERY_S, min(max(profile.failover_s or 0, profile.restart_s or 0), 10))
+    is_patient = draft.workload == COMMANDS or any(map(measures_time, draft.checked))
+    settle_s = (ROOM * recovery_s if is_patient and draft.faults else recovery_s) + 1
+    usual = space.trials[0].fields if space.trials else {}
+    is_scripted = isinstance(schedule, ScriptedSchedule)
+    return {
+        "time": time_s,
+        "extend": ROOM * recovery_s if is_scripted else EXTENSION * min(time_s, TIME_S),
+        "await_recovery": 0 if space.bounds.interval_s or is_scripted else min(ROOM * recovery_s, time_s / 2),
+        "settle": max(settle_s, schedule.conditions.quiet_s, duration_s(usual.get("settle", 0))),
+    }
+
+
+def _timeout_s(
+    space: SearchSpace, profile: Profile, draft: Draft, load: Load, conditions: Mapping[str, Any], random: Random
+) -> float:
+    """Returns the request timeout. The usual timeout is that of the target's first trial, if there is one."""
+    recovery_s = space.recovery_s or RECOVERY_S
+    fields = space.trials[0].fields if space.trials else {}
+    usual_s = duration_s(fields.get("timeout", Plan.model_fields["timeout"].default))
+    if any(map(measures_time, draft.checked)):
+        return usual_s
+    if load.is_impatient and space.bounds.cluster == "sim":
+        if draft.nodes == 1 and profile.latency_s:
+            slowed_ms = 5 * conditions.get("sync_ms_max", 0) + 4 * conditions.get("latency_ms_max", 0)
+            return round(min(usual_s, max(_SERVER_TIMEOUT_S_MIN, 2 * profile.latency_s) + slowed_ms / 1000), 3)
+        return min(usual_s, max(recovery_s / 2, TIMEOUT_S_MIN, 2 * (profile.latency_s or 0)))
+    # With a long timeout, clients still wait for the response that a deposed leader sends after the heal.
+    return max(usual_s, ROOM * recovery_s) if random.random() < load.patience else usual_s
+
+
+def _load(
+    space: SearchSpace, draft: Draft, load: Load, rate: float, is_crowded: bool, random: Random
+) -> dict[str, Any]:
+    """Returns the workload with its options, and the number of clients."""
+    usual, *_ = variants = space.loads[draft.workload]
+    options = random.choice(_with_fewest_keys(variants) if is_crowded else [usual, random.choice(variants)])
+    revealing = space.revealing.get(draft.workload)
+    usual_share = 0.75 if load.symptom else 0.5
+    if revealing and random.random() < (usual_share if load.reveals is None else load.reveals):
+        options = {**options, **random.choice(revealing)}
+    return {
+        "workload": PluginSpec(name=draft.workload, options={**options, "rate": rate}),
+        "concurrency": random.choice(CROWDS if is_crowded else CLIENTS),
+    }
+
+
+def _with_fewest_keys(variants: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:
+    fewest = min((options["keys"] for options in variants if "keys" in options), default=None)
+    return [options for options in variants if options.get("keys") == fewest]
+
+
+def _of_trial(space: SearchSpace, draft: Draft, trial: Trial, depth: int, random: Random) -> dict[str, Any]:
+    """Returns the fields of a trial's plan. After its first run, some runs have more frequent faults."""
+    bounds = space.bounds
+    speed = random.choice((1, 1, 2, 4)) if depth else 1
+
+    def paced(fault: PluginSpec) -> PluginSpec:
+        faster_s = duration_s(fault.options.get("interval", 0)) / speed
+        interval_s = bounds.interval_s or (faster_s if faster_s >= TIMEOUT_S_MIN else None)
+        interval = {"interval": f"{interval_s * 1000:g}ms"} if interval_s else {}
+        return PluginSpec(name=fault.name, options=fault.options | interval)
+
+    time_s = bounds.time_s or duration_s(trial.fields.get("time", TIME_S) if bounds.cluster == "sim" else TIME_S)
+    return {"workload": trial.workload, **trial.fields} | {
+        "target": PluginSpec(name=space.target.name, options={**trial.options, **space.target.options}),
+        "cluster": bounds.cluster,
+        "nodes": draft.nodes,
+        "regions": bounds.regions,
+        "nemeses": list(map(paced, draft.faults)),
+        "time": time_s,
+        "extend": EXTENSION * time_s,
+    }
