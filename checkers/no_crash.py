@@ -9,6 +9,8 @@ A failure is not a violation in these cases:
   again.
 - A node that a fault runs once more, such as a migration, failed while another fault may have disturbed it.
 
+A removed member may exit, even just after it was asked to rejoin. A panic while it rejoins is a violation.
+
 If a node exits before the system is ready, the run ends with an error. The result is inconclusive if a restarted node
 is still in a crash loop after the load, even though its restart policy covers each exit.
 """
@@ -21,8 +23,9 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Any
 
 from splitbrain.checkers._excuses import excused
+from splitbrain.checkers._panics import is_abort, is_panic
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
-from splitbrain.checkers.failures import NOTICE_NS, Failure, failures, never_started, stopping_fault
+from splitbrain.checkers.failures import AFTERMATH_NS, NOTICE_NS, Failure, failures, hits, never_started, stopping_fault
 from splitbrain.checkers.findings import at
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
@@ -126,6 +129,8 @@ class NoCrash:
         others = earlier
         if one.attempt_ns is not None:  # the fault that was being healed no longer explains anything
             others = [fault for fault in earlier if fault is not one.after or fault.has(Effect.DAMAGES)]
+        if _panicked_while_rejoining(one, earlier):
+            others = [fault for fault in others if fault.has(Effect.DAMAGES, Effect.EXCUSES_EXIT)]
         if stopping := stopping_fault(one.node, one.at_ns, others):
             return f"{one.node} may stop because of {stopping.id}"
         if one.after is not None and one.attempt_ns is not None and (not one.exited or one.after.healed_at_ns):
@@ -133,6 +138,19 @@ class NoCrash:
                 if _may_isolate(fault, one.attempt_ns):
                     return f"{fault.id} may have kept {one.node} from starting"
         return ""
+
+
+def _panicked_while_rejoining(failure: Failure, earlier: Sequence[FaultSpan]) -> bool:
+    """Returns whether a node panicked after the attempts to undo its latest removal had begun."""
+    removals = [fault for fault in earlier if fault.has(Effect.REMOVES) and hits(fault, failure.node)]
+    if not removals:
+        return False
+    removal = max(removals, key=lambda fault: fault.injected_at_ns)
+    is_long_over = removal.healed_at_ns is not None and failure.at_ns > removal.healed_at_ns + AFTERMATH_NS
+    if failure.at_ns < removal.end_ns or is_long_over:
+        return False
+    may_be_cut_off = any(_may_isolate(fault, removal.end_ns) for fault in earlier if fault is not removal)
+    return is_panic(failure.status, failure.log) or (is_abort(failure.status) and not may_be_cut_off)
 
 
 def _disturbed_reruns(failed: Sequence[Failure], faults: Sequence[FaultSpan]) -> dict[int, str]:
