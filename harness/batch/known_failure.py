@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from splitbrain.harness.batch._failure_identity import OUTAGES, Identity, is_general_outage, subject_in
 from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import UsageError
@@ -18,12 +19,10 @@ from splitbrain.harness.running.run_directory import RunFolder
 
 @dataclass(frozen=True, slots=True)
 class KnownFailure:
-    """A violated claim.
+    """One failure of a claim, as `harness.batch._failure_identity` defines it by `anomaly`, `subject` and `cause`.
 
-    One claim may cover many assertions or test commands, which fail for different reasons. `subject` then names the one
-    that failed. The type of the anomaly is ignored, because one defect often shows as several types. `events` are those
-    of the stored run that prove the violation. `cause` narrows the failure to one of `harness.batch.causes`.
-    `must_be_reached` is true if the subject is an `always` assertion.
+    Without any of the three, every violation of the claim counts. `events` are those of the stored run that prove the
+    violation. `must_be_reached` is true if the subject is an `always` assertion.
     """
 
     claim: str
@@ -32,6 +31,7 @@ class KnownFailure:
     events: tuple[int, ...] = ()
     cause: str = ""
     must_be_reached: bool = False
+    anomaly: str = ""
 
     @classmethod
     def of(cls, folder: RunFolder, claim: str | None, verb: str, subject: str = "") -> KnownFailure:
@@ -54,11 +54,21 @@ class KnownFailure:
 
     @classmethod
     def _of_claim(cls, claim: Mapping[str, Any], subject: str) -> KnownFailure:
-        found = [(subject_of(one.get("details") or {}), one.get("ops") or ()) for one in claim.get("anomalies") or ()]
-        subject, events = next((one for one in found if one[0] == subject), found[0] if found else ("", ()))
-        known = (claim.get("stats") or {}).get("assertions") or ()
-        is_required = any((one["kind"], one["message"]) == ("always", subject) for one in known)
-        return cls(claim["id"], claim["expect"], subject, tuple(map(int, events)), must_be_reached=is_required)
+        anomalies = claim.get("anomalies") or [{}]
+        about_it = (anomaly for anomaly in anomalies if subject_in(anomaly.get("details") or {}) == subject)
+        anomaly = next(about_it, anomalies[0])
+        details = anomaly.get("details") or {}
+        subject = subject_in(details)
+        assertions = (claim.get("stats") or {}).get("assertions") or ()
+        return cls(
+            claim["id"],
+            claim["expect"],
+            subject,
+            events=tuple(map(int, anomaly.get("ops") or ())),
+            cause=_cause(anomaly, anomalies),
+            must_be_reached=any((known["kind"], known["message"]) == ("always", subject) for known in assertions),
+            anomaly=str(anomaly.get("type", "")),
+        )
 
     def in_run(self, folder: RunFolder) -> KnownFailure:
         """Returns this failure as a shrunk run shows it. Such a run names its only claim after the checker."""
@@ -66,23 +76,31 @@ class KnownFailure:
             found = self.of(folder, self.claim, "explain", self.subject)
         except UsageError:
             found = self.of(folder, None, "explain", self.subject)
-        return replace(found, cause=self.cause)
+        return replace(found, cause=self.cause, anomaly=self.anomaly)
 
     def occurs_in(self, claims: Iterable[ClaimVerdict]) -> bool:
         return any(
-            not (self.subject or self.cause) or any(map(self.matches, claim.anomalies))
+            not (self.anomaly or self.subject or self.cause) or any(map(self.matches, claim.anomalies))
             for claim in claims
             if claim.verdict is Verdict.FAIL and (claim.id == self.claim or claim.expect == self.expect)
         )
 
     def matches(self, anomaly: Anomaly) -> bool:
-        return subject_of(anomaly.details) == self.subject and self.cause in ("", *causes_of(anomaly.details))
+        return Identity.of(self.anomaly, self.subject, self.cause).matches(anomaly)
 
     def checked_by(self, plan: Plan) -> Plan:
         """Returns a copy of a plan that checks this claim, whichever faults it injects."""
         return plan.model_copy(update={"expect": [self.expect], "stop_on_violation": False})
 
 
+def _cause(anomaly: Mapping[str, Any], of_claim: Sequence[Mapping[str, Any]]) -> str:
+    """Returns the first cause of a stored anomaly. `of_claim` has all stored anomalies of its claim."""
+    found = [(other.get("type", ""), causes_of(other.get("details") or {})) for other in of_claim]
+    if anomaly.get("type") in OUTAGES and is_general_outage(found):
+        return ""
+    return next(iter(causes_of(anomaly.get("details") or {})), "")
+
+
 def subject_of(details: Mapping[str, Any]) -> str:
-    """Returns the text of the assertion or the name of the test command that an anomaly is about, if any."""
-    return str(details.get("message") or details.get("command") or "")
+    """Returns the part of a claim that an anomaly is about, such as an assertion or a test command, if any."""
+    return subject_in(details)

@@ -70,15 +70,22 @@ def _failure(out: Console, failure: dict[str, Any], runs_root: Path) -> None:
         out.print(f"  replay:   {show.plain(failure['command'])}")
     if failure["run"]:
         out.print(f"  report:   {show.plain(runs_root / failure['run'])}/report.html")
+    for symptom in failure.get("also", ()):
+        out.print(f"  also:     {show.plain(_symptom(symptom, runs_root))}")
     out.print()
+
+
+def _symptom(symptom: dict[str, Any], runs_root: Path) -> str:
+    new = "new, " if symptom["new"] else ""
+    report = f": {runs_root / symptom['run']}/report.html" if symptom["run"] else ""
+    return f"{symptom['claim']}: {symptom['anomaly']} in {symptom['workload']}: {new}{_times(symptom['times'])}{report}"
 
 
 def _named(failure: dict[str, Any]) -> str:
     words = (failure["target"], failure["claim"], failure["anomaly"], failure["workload"])
     target, claim, anomaly, workload = map(show.plain, words)
-    return f"[bold]{target}: {claim}[/]: {anomaly} in {workload}" + (
-        f" ({show.plain(failure['cause'])})" if failure["cause"] else ""
-    )
+    about = ": ".join(filter(None, (failure.get("subject"), failure["cause"])))
+    return f"[bold]{target}: {claim}[/]: {anomaly} in {workload}" + (f" ({show.plain(about)})" if about else "")
 
 
 def _claims(out: Console, found: dict[str, Any]) -> None:

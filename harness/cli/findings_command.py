@@ -60,7 +60,8 @@ def command(
         reported.append(one := _report(finding, runs_root, tries, budget_s, cpu_budget_s, jobs))
         if not as_json:
             where = one["report"] or f"no report: {one['problem']}"
-            echo(printable(f"{one['target']}: {one['claim']}: {one['anomaly']} in {one['workload']}: {where}"))
+            about = f" ({one['subject']})" if one["subject"] else ""
+            echo(printable(f"{one['target']}: {one['claim']}: {one['anomaly']} in {one['workload']}{about}: {where}"))
     code = 1 if reported else 0
     if as_json:
         echo(json.dumps({"name": name, "findings": reported, "exit_code": code}))
@@ -108,12 +109,12 @@ def _report(
 
     failure, first = finding.failure, finding.runs[0]
     named = {"fingerprint": finding.fingerprint, "target": first.target, "workload": first.workload}
-    named |= {"claim": failure.claim, "anomaly": failure.anomaly, "cause": failure.cause}
+    named |= {"claim": failure.claim, "anomaly": failure.anomaly, "subject": failure.subject, "cause": failure.cause}
     try:
         folder = write_up.saved_run(finding, runs_root)
         if tries:
             plan, known = plan_file.read(folder), KnownFailure.of(folder, failure.claim, "shrink", failure.subject)
-            known = replace(known, cause=failure.cause)
+            known = replace(known, cause=failure.cause, anomaly=failure.anomaly)
             limits = shrink.Limits(
                 tries, budget_s, 1 if plan.cluster.name == "sim" else REPEATS, cpu_seconds=cpu_budget_s
             )

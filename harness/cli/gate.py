@@ -106,7 +106,12 @@ def _remembered(memory: Path) -> dict[str, int]:
 
 
 def _update(path: Path, found: dict[str, Any], accepted: list[Accepted]) -> None:
-    broken = [(case["name"], case["shown"]["anomaly"]) for case in found["cases"] if case["verdict"] == "fail"]
+    shown = {case["name"]: case["shown"] for case in found["cases"] if case["verdict"] == "fail"}
+    broken = [
+        (name, violation["anomaly"], violation.get("subject", ""), cause)
+        for name, violation in shown.items()
+        for cause in violation.get("causes", [""])
+    ]
     passed = {case["name"] for case in found["cases"] if case["verdict"] == "pass"}
     gone = []
     for entry, status in zip(accepted, found["baseline"], strict=True):

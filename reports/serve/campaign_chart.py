@@ -13,6 +13,7 @@ from dataclasses import dataclass
 
 from markupsafe import Markup
 
+from splitbrain.harness.batch.campaign.findings import findings
 from splitbrain.harness.batch.campaign.record import Run
 from splitbrain.reports.charts import Scale, chart, label, tag
 from splitbrain.reports.serve.times import moment
@@ -41,14 +42,12 @@ class Bar:
 def bars(runs: Sequence[Run]) -> list[Bar]:
     """Splits runs into at most `BARS_MAX` groups of equal size."""
     size = max(1, math.ceil(len(runs) / BARS_MAX))
-    known: set[str] = set()
+    first_shown = Counter(id(finding.runs[0]) for finding in findings(runs))
     found = []
     for start in range(0, len(runs), size):
         some = runs[start : start + size]
-        shown = {failure.fingerprint for run in some for failure in run.failures}
         tally = Counter(run.verdict.value for run in some)
-        found.append(Bar(some[0], some[-1], tally, len(shown - known)))
-        known |= shown
+        found.append(Bar(some[0], some[-1], tally, sum(first_shown[id(run)] for run in some)))
     return found
 
 

@@ -121,7 +121,7 @@ class Campaigns:
 
     def failures(self, campaign: CampaignFacts) -> list[FailureFacts]:
         """Returns a campaign's distinct failures. Each failure lists only the runs whose directories still exist."""
-        runs = {finding.failure.fingerprint: finding for finding in findings(campaign.record.runs)}
+        runs = {finding.fingerprint: finding for finding in findings(campaign.record.runs)}
         failures = campaign.document["failures"][:FAILURES_MAX] if campaign.document else ()
         return [self._failure(one, runs[one["fingerprint"]].runs) for one in failures]
 
@@ -155,18 +155,17 @@ def _read(name: str, descriptor: int, status: os.stat_result) -> CampaignFacts:
 def _calls(record: Record) -> list[CallFacts]:
     """Returns the last `CALLS_MAX` invocations of a campaign, newest first."""
     runs: dict[int, list[Run]] = {}
-    seen: dict[int, set[str]] = {}
-    first: dict[str, int] = {}
+    seen: Counter[int] = Counter()
+    new: Counter[int] = Counter()
     for run in record.runs:
         runs.setdefault(run.call, []).append(run)
-        for failure in run.failures:
-            first.setdefault(failure.fingerprint, run.call)
-            seen.setdefault(run.call, set()).add(failure.fingerprint)
+    for finding in findings(record.runs):
+        seen.update({run.call for run in finding.runs})
+        new.update({symptom.runs[0].call for symptom in (finding, *finding.also.values())})
     found = []
     for place in reversed(range(max(0, len(record.calls) - CALLS_MAX), len(record.calls))):
         mine = runs.get(place, [])
         count = Counter(run.verdict.value for run in mine)
-        new = sum(call == place for call in first.values())
         worst = verdict(mine, place, unchecked_in(record, place))
-        found.append(CallFacts(record.calls[place].at_s, worst.value, len(mine), count, len(seen.get(place, ())), new))
+        found.append(CallFacts(record.calls[place].at_s, worst.value, len(mine), count, seen[place], new[place]))
     return found

@@ -1,15 +1,17 @@
 """The results of a campaign, computed from its record: distinct failures, confidence in each claim, and coverage.
 
-Two runs show the same failure if target, workload, claim, anomaly type, subject and cause are equal
-(`harness.batch.gate.answer.fingerprint`), unless they have no kind of fault in common. A *call* is one invocation of
-the command. The JSON document contains:
+`harness.batch._failure_identity` defines the same failure. Runs also show different failures if they have no kind of
+fault in common, or if their workloads differ and the evidence names neither a subject nor a cause. An outage that only
+ever came with one crash is a symptom of that crash. A *call* is one invocation of the command. The JSON document
+contains:
 
     format, name, verdict, exit_code, call (from 0), seconds, cpu_s, torn
     runs, verdicts           counts for this call;   measuring: its measuring runs;   total: counts for the whole record
     skipped       the number of seeds that this call skipped, because they would have repeated a failure
-    failures[]    fingerprint, target, claim, workload, anomaly, cause, message, times, here (times in this call), new
-                  (first seen in this call), first_seed, last_at_s, needs (the kinds of fault common to its runs),
-                  nemeses, command, run, first_run (paths)
+    failures[]    fingerprint, target, claim, workload, anomaly, subject, cause, message, times, here (times in this
+                  call), new (it has a symptom that was first seen in this call), first_seed, last_at_s, needs (the
+                  kinds of fault common to its runs), nemeses, command, run, first_run (paths)
+      also[]      its other symptoms: fingerprint, claim, workload, anomaly, message, times, here, new, seed, run
     claims[]      target, claim, runs, clean, excused (clean runs that add no confidence), violated, unanswered
                   (inconclusive runs and errors), errors, here (runs of this call), verdict (of this call), bound (null
                   once violated), sure (the confidence as a sentence)
@@ -30,11 +32,12 @@ The confidence in a claim is computed from the whole record.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache
 from typing import Any
 
+from splitbrain.harness.batch._failure_identity import OUTAGES, Identity
 from splitbrain.harness.batch.campaign._unproven import unproven
 from splitbrain.harness.batch.campaign.log_notes import log_notes
 from splitbrain.harness.batch.campaign.reached import never_hit
@@ -43,7 +46,7 @@ from splitbrain.harness.batch.campaign.unchecked import unchecked
 from splitbrain.harness.batch.gate.answer import fingerprint
 from splitbrain.harness.batch.gate.confidence import bound, sentence
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
-from splitbrain.harness.contracts.observations import NO_CRASH
+from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART, NO_CRASH, NO_RECOVERY
 from splitbrain.harness.contracts.verdict import Verdict
 
 PROBLEMS_MAX = 20
@@ -55,19 +58,26 @@ _KINDS = {
     "a clock fault": (Effect.SKEWS,),
 }
 
+_DOWNTIME = (*OUTAGES, NO_RECOVERY, "unhealthy", "unavailable")
+"""The anomaly types that a crashed node explains."""
+
+_OF_A_SYMPTOM = ("fingerprint", "claim", "workload", "anomaly", "message", "times", "here", "new", "seed", "run")
+
 
 @dataclass(slots=True)
 class Finding:
     """A distinct failure, with the runs in which the failure occurred, oldest first.
 
     `needs` are the kinds of fault that took effect in all of these runs. `variant` has the kinds of the first run, if
-    an earlier finding has the same `failure` under other kinds.
+    an earlier finding has the same `failure` under other kinds. `also` holds the other ways in which the failure
+    showed, by their fingerprints.
     """
 
     failure: Failure
     runs: list[Run] = field(default_factory=list)
     needs: frozenset[str] = frozenset()
     variant: frozenset[str] = frozenset()
+    also: dict[str, Finding] = field(default_factory=dict)
 
     @property
     def fingerprint(self) -> str:
@@ -80,9 +90,19 @@ class Finding:
 
     @property
     def smallest(self) -> Run:
-        """The saved run with the fewest operations. Such a run is the easiest to read."""
-        kept = [run for run in self.runs if run.folder]
-        return min(kept or self.runs, key=lambda run: (run.ops, run.at_s))
+        """The saved run with the fewest operations that has the first symptom. Such a run is the easiest to read."""
+        alike = [run for run in self.runs if self._message_in(run) is not None] or self.runs
+        kept = [run for run in alike if run.folder]
+        return min(kept or alike, key=lambda run: (run.ops, run.at_s))
+
+    def _message_in(self, run: Run) -> str | None:
+        return next((shown.message for shown in run.failures if shown.fingerprint == self.failure.fingerprint), None)
+
+    def _add(self, run: Run, failure: Failure) -> None:
+        if not self.runs or self.runs[-1] is not run:
+            self.runs.append(run)
+        if failure.fingerprint != self.failure.fingerprint:
+            self.also.setdefault(failure.fingerprint, Finding(failure)).runs.append(run)
 
     def times(self, call: int) -> int:
         """Returns how many runs showed this failure during invocation number `call` of `splitbrain campaign`."""
@@ -91,18 +111,20 @@ class Finding:
     def to_json(self, call: int) -> dict[str, Any]:
         """Returns this failure as an item of the `failures` list in the campaign's JSON document."""
         first, smallest = self.runs[0], self.smallest
+        others = [symptom.to_json(call) for symptom in self.also.values()]
         return {
             "fingerprint": self.fingerprint,
             "target": first.target,
             "claim": self.failure.claim,
             "workload": first.workload,
             "anomaly": self.failure.anomaly,
+            "subject": self.failure.subject,
             "cause": self.failure.cause,
             "needs": sorted(self.needs),
-            "message": next(one for one in smallest.failures if one.fingerprint == self.failure.fingerprint).message,
+            "message": self._message_in(smallest),
             "times": len(self.runs),
             "here": self.times(call),
-            "new": first.call == call,
+            "new": first.call == call or any(symptom["new"] for symptom in others),
             "first_seed": first.seed,
             "last_at_s": self.runs[-1].at_s,
             "nemeses": list(smallest.nemeses),
@@ -110,23 +132,49 @@ class Finding:
             "command": smallest.command,
             "run": smallest.folder,
             "first_run": first.folder,
+            "also": [{name: symptom[name] for name in _OF_A_SYMPTOM} for symptom in others],
         }
 
 
 def findings(runs: Iterable[Run]) -> list[Finding]:
     """Returns the distinct failures. One that also occurs without faults is not divided by the kinds of fault."""
-    shown = [(run, one) for run in runs for one in {one.fingerprint: one for one in reversed(run.failures)}.values()]
-    faultless = {failure.fingerprint for run, failure in shown if not run.applied}
-    found: dict[str, list[Finding]] = {}
-    for run, failure in shown:
-        kinds = frozenset(() if failure.fingerprint in faultless else map(_kind, run.applied))
-        alike = found.setdefault(failure.fingerprint, [])
-        finding = next((one for one in alike if one.needs & kinds or not kinds), None)
+    shown = [(run, failure, _identity(run, failure)) for run in runs for failure in _symptoms(run)]
+    faultless = {identity for run, _, identity in shown if not run.applied}
+    found: dict[Hashable, list[Finding]] = {}
+    for run, failure, identity in shown:
+        kinds = frozenset(() if identity in faultless else map(_kind, run.applied))
+        alike = found.setdefault(identity, [])
+        finding = next((earlier for earlier in alike if earlier.needs & kinds or not kinds), None)
         if finding is None:
             alike.append(finding := Finding(failure, [], kinds, kinds if alike else frozenset()))
         finding.needs &= kinds
-        finding.runs.append(run)
-    return [finding for alike in found.values() for finding in alike]
+        finding._add(run, failure)
+    return _without_consequences([finding for alike in found.values() for finding in alike])
+
+
+def _symptoms(run: Run) -> Iterable[Failure]:
+    return {failure.fingerprint: failure for failure in run.failures}.values()
+
+
+def _identity(run: Run, failure: Failure) -> Hashable:
+    identity = Identity.of(failure.anomaly, failure.subject, failure.cause)
+    return run.target, failure.claim, identity, "" if identity.is_named else run.workload
+
+
+def _without_consequences(found: Sequence[Finding]) -> list[Finding]:
+    """Makes each outage a symptom of the crash that occurred in all of its runs, if there is such a crash."""
+    crashes = [
+        (finding, set(map(id, finding.runs))) for finding in found if finding.failure.anomaly in (CRASH, FAILED_RESTART)
+    ]
+    distinct = []
+    for finding in found:
+        suspects = crashes if finding.failure.anomaly in _DOWNTIME else ()
+        crash = next((crash for crash, runs in suspects if runs.issuperset(map(id, finding.runs))), None)
+        if crash is None:
+            distinct.append(finding)
+        else:
+            crash.also |= {finding.fingerprint: finding, **finding.also}
+    return distinct
 
 
 @cache

@@ -5,10 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import islice
 from pathlib import Path
 
+from splitbrain.harness.batch._failure_identity import OUTAGES, is_general_outage
 from splitbrain.harness.batch.campaign.log_notes import logged_errors
-from splitbrain.harness.batch.campaign.record import CHARS_MAX, Failure, Run
+from splitbrain.harness.batch.campaign.record import CHARS_MAX, ITEMS_MAX, Failure, Run
 from splitbrain.harness.batch.gate.answer import fingerprint
 from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violation
 from splitbrain.harness.batch.worker_processes import Done
@@ -22,9 +24,6 @@ MESSAGE_CHARS_MAX = 1_000
 """The length limit for a violation's message. Messages can quote very large values. The run's report has more detail.
 """
 
-_OUTAGES = ("no-service", "no-answer")
-"""The anomalies whose cause is a kind of operation."""
-
 
 def study(outcome: Outcome) -> Mapping[str, str]:
     """Returns the errors that the nodes of a run logged."""
@@ -36,7 +35,7 @@ def summary(seed: int, plan: Plan, done: Done, runs_root: Path) -> Run:
     found: JudgedRun = done.result or _failed(seed, done)
     promised = [judged for judged in found.judged if not judged.negated]
     verdicts = [judged.verdict for judged in promised] + ([Verdict.ERROR] if found.problem else [])
-    failures = tuple(_failures(plan, found.judged))
+    failures = tuple(islice(_failures(plan, found.judged), ITEMS_MAX))
     return Run(
         seed=seed,
         target=plan.target.name,
@@ -70,30 +69,27 @@ def _unjudged(promised: Sequence[Judged]) -> str:
 
 
 def _failures(plan: Plan, claims: Sequence[Judged]) -> Iterator[Failure]:
-    """Yields the first violation of each violated claim, and of each of its subjects and causes.
+    """Yields the first violation of each violated claim for each anomaly type, subject and cause.
 
     If the checker reported no anomaly, the reason for the verdict is used.
     """
-    for judged in (one for one in claims if one.verdict is Verdict.FAIL):
-        firsts: dict[tuple[str, str], Violation] = {}
-        for one in _as_one_outage(judged.sightings) or [Violation(judged.claim, judged.why, ())]:
-            for cause in one.causes or ("",):
-                firsts.setdefault((one.subject, cause), one)
-        for (subject, cause), one in firsts.items():
-            kind = " ".join(filter(None, (one.anomaly, subject, cause)))
+    for judged in (claim for claim in claims if claim.verdict is Verdict.FAIL):
+        messages: dict[tuple[str, str, str], str] = {}
+        for violation in _as_one_outage(judged.sightings) or [Violation(judged.claim, judged.why, ())]:
+            for cause in violation.causes or ("",):
+                messages.setdefault((violation.anomaly, violation.subject, cause), violation.message)
+        for (anomaly, subject, cause), message in messages.items():
+            kind = " ".join(filter(None, (anomaly, subject, cause)))
             known = fingerprint(plan.target.name, judged.claim, kind, plan.workload.name, ())
-            yield Failure(judged.claim, one.anomaly, one.message[:MESSAGE_CHARS_MAX], known, subject[:CHARS_MAX], cause)
+            yield Failure(judged.claim, anomaly, message[:MESSAGE_CHARS_MAX], known, subject[:CHARS_MAX], cause)
 
 
 def _as_one_outage(sightings: Sequence[Violation]) -> Sequence[Violation]:
-    """Merges the violations of a run in which several kinds of operation stopped working, because that is one outage.
-
-    A single broken kind, such as writes after a full disk, remains a failure of its own.
-    """
-    outages = [sighting for sighting in sightings if sighting.anomaly in _OUTAGES]
-    if len({outage.causes for outage in outages}) < 2:
+    """Merges the violations of a run in which several kinds of operation stopped working."""
+    if not is_general_outage((sighting.anomaly, sighting.causes) for sighting in sightings):
         return sightings
-    return [replace(outages[0], causes=()), *(other for other in sightings if other.anomaly not in _OUTAGES)]
+    outage = next(sighting for sighting in sightings if sighting.anomaly in OUTAGES)
+    return [replace(outage, causes=()), *(other for other in sightings if other.anomaly not in OUTAGES)]
 
 
 def _command(plan: Plan, folder: str) -> str:

@@ -6,9 +6,10 @@
                     not applicable), operations, seconds, shown, known[]
       tolerated present if the case is inconclusive, and `--inconclusive warn` applies
       shown     the violation that decided the case: seed, anomaly, message, witness (lines), command, run (a path),
-                fingerprint; null if there is none
+                fingerprint, and subject and causes if the evidence names them; null if there is none
       known[]   violations that the baseline accepts: as `shown`, plus reason, issue, expires, baseline (file:line)
-    baseline[]  claim, anomaly, state (shown, unexplained, absent, expired, unknown, untried), why, file, line
+    baseline[]  claim, anomaly, state (shown, unexplained, absent, expired, unknown, untried), why, file, line, and
+                subject and cause if the entry has them
     objections[] name, verdict, why, file, line: the reasons against a pass that belong to no case
     never_hit[] target, kind, message, location: assertions and test commands that no run hit; absent if there are none
 
@@ -128,7 +129,11 @@ def _shown(standing: CaseStatus, example: Counterexample) -> dict[str, Any]:
         "fingerprint": fingerprint(
             case.plan.target.name, case.name, anomaly, case.plan.workload.name, case.plan.families
         ),
-    }
+    } | _named(subject=example.sighting.subject, causes=list(example.sighting.causes))
+
+
+def _named(**evidence: Any) -> dict[str, Any]:
+    return {name: value for name, value in evidence.items() if value}
 
 
 def _entry(entry: Accepted, standings: Sequence[CaseStatus], today: date, not_run: Collection[str]) -> dict[str, Any]:
@@ -143,7 +148,7 @@ def _entry(entry: Accepted, standings: Sequence[CaseStatus], today: date, not_ru
         "why": why,
         "file": entry.file,
         "line": entry.line,
-    }
+    } | _named(subject=entry.subject, cause=entry.cause)
 
 
 def _state(entry: Accepted, standings: Sequence[CaseStatus], today: date) -> tuple[str, str]:

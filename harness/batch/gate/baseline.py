@@ -3,8 +3,9 @@
     accepted:
       - {claim: lww-keeps-writes, anomaly: lost-write, reason: last write wins, issue: "#12", expires: 2027-03-31}
 
-An entry accepts one anomaly of one case until the expiry date. The field `claim` is the full name of the case. Every
-entry needs a reason. If the anomaly no longer occurs, the gate reports that the entry can be removed.
+An entry accepts one anomaly of one case until the expiry date. The field `claim` is the full name of the case.
+`subject` and `cause` narrow the entry to one failure (`harness.batch._failure_identity`). Every entry needs a reason.
+If the anomaly no longer occurs, the gate reports that the entry can be removed.
 """
 
 from __future__ import annotations
@@ -33,6 +34,8 @@ class _Entry(BaseModel):
 
     claim: str
     anomaly: str
+    subject: str = ""
+    cause: str = ""
     reason: str = Field(min_length=1)
     issue: str = ""
     expires: date | None = None
@@ -55,6 +58,8 @@ class Accepted:
     expires: date | None = None
     file: str = ""
     line: int = 0
+    subject: str = ""
+    cause: str = ""
 
     def expired(self, today: date) -> bool:
         """Returns whether the entry has expired. An entry is still valid on its expiry date."""
@@ -65,9 +70,13 @@ class Accepted:
         """Whether the entry still has the placeholder that `--update-baseline` wrote."""
         return _PLACEHOLDER.fullmatch(self.reason) is not None
 
-    def covers(self, claim: str, anomaly: str, today: date) -> bool:
+    def covers(self, claim: str, anomaly: str, today: date, subject: str = "", cause: str = "") -> bool:
         """Returns whether this baseline entry tolerates the given anomaly for the given claim."""
-        return (self.claim, self.anomaly) == (claim, anomaly) and not self.expired(today)
+        return self._names(claim, anomaly, subject, cause) and not self.expired(today)
+
+    def _names(self, claim: str, anomaly: str, subject: str = "", cause: str = "") -> bool:
+        is_about_it = self.subject in ("", subject) and self.cause in ("", cause)
+        return (self.claim, self.anomaly) == (claim, anomaly) and is_about_it
 
 
 def load(path: Path) -> list[Accepted]:
@@ -85,15 +94,16 @@ def load(path: Path) -> list[Accepted]:
 
 def renewed(
     standing: Sequence[Accepted],
-    found: Iterable[tuple[str, str]],
+    found: Iterable[tuple[str, ...]],
     gone: Iterable[Accepted],
     today: date,
     text: str = "",
 ) -> str:
     """Returns the text of an updated baseline. `text` is that of the file with `standing`; its comments are kept.
 
-    Removes the entries in `gone`. Each (case, anomaly) pair in `found` is accepted for another `TERM`, unless a valid
-    entry accepts it already. An expired entry keeps its reason, and a new entry gets a placeholder.
+    Removes the entries in `gone`. Each item of `found` has a case and an anomaly, and may add a subject and a cause.
+    It is accepted for another `TERM`, unless a valid entry accepts it already. An expired entry keeps its reason, and
+    a new entry gets a placeholder.
     """
     dropped = set(gone)
     violations = dict.fromkeys(found)
@@ -101,17 +111,22 @@ def renewed(
     for entry in standing:
         if entry in dropped:
             updated.append(None)
-        elif entry.expired(today) and (entry.claim, entry.anomaly) in violations:
+        elif entry.expired(today) and any(entry._names(*violation) for violation in violations):
             updated.append(_plain(replace(entry, expires=today + TERM)))
         else:
             updated.append(_plain(entry))
-    known = {(entry.claim, entry.anomaly) for entry in standing if entry not in dropped}
-    reason = f"accepted on {today}; add a reason"
-    added = [_plain(Accepted(*pair, reason, expires=today + TERM)) for pair in violations if pair not in known]
+    kept = [entry for entry in standing if entry not in dropped]
+    new = [violation for violation in violations if not any(entry._names(*violation) for entry in kept)]
+    added = [_plain(_placeholder(today, *violation)) for violation in new]
     if in_place := _baseline_edit.edited(text, updated, added):
         return in_place
     entries = [entry for entry in [*updated, *added] if entry is not None]
     return yaml.safe_dump({"accepted": entries}, sort_keys=False, allow_unicode=True)
+
+
+def _placeholder(today: date, claim: str, anomaly: str, subject: str = "", cause: str = "") -> Accepted:
+    reason = f"accepted on {today}; add a reason"
+    return Accepted(claim, anomaly, reason, expires=today + TERM, subject=subject, cause=cause)
 
 
 def _plain(entry: Accepted) -> dict[str, Any]:

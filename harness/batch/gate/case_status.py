@@ -101,19 +101,22 @@ class CaseStatus:
 
     def _note_failure(self, trial: JudgedRun, judged: Judged) -> None:
         for sighting in self._sightings(judged):
-            entry = self._accepting(sighting.anomaly)
-            if entry is None:
-                self.shown = self._example(trial, sighting)
+            entries = {cause: self._accepting(sighting, cause) for cause in sighting.causes or ("",)}
+            for entry in filter(None, entries.values()):
+                self.known.setdefault(entry, self._example(trial, sighting))
+            if new := [cause for cause, entry in entries.items() if entry is None]:
+                self.shown = self._example(trial, replace(sighting, causes=tuple(filter(None, new))))
                 return
-            self.known.setdefault(entry, self._example(trial, sighting))
         if trial.problem:
             self.errors.append((trial.seed, trial.problem))
         else:
             self.clean += 1  # the run has no new violations
 
-    def _accepting(self, anomaly: str) -> Accepted | None:
-        covers = (one for one in self.accepted if one.covers(self.case.name, anomaly, self.today))
-        return next(covers, None)
+    def _accepting(self, sighting: Violation, cause: str) -> Accepted | None:
+        for entry in self.accepted:
+            if entry.covers(self.case.name, sighting.anomaly, self.today, sighting.subject, cause):
+                return entry
+        return None
 
     def _note_limit(self, trial: JudgedRun, judged: Judged) -> None:
         if judged.verdict is Verdict.PASS:

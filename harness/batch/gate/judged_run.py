@@ -32,7 +32,7 @@ from splitbrain.harness.running.run import Outcome, attempt, explain, keep, need
 from splitbrain.harness.running.run_directory import RunFolder
 
 ANOMALIES_MAX = 10
-"""Maximum number of violations retained per claim and run. The run's own report may list more."""
+"""The number of violations that are retained per claim and run, not counting later ones that show something new."""
 
 
 class Keep(StrEnum):
@@ -253,11 +253,23 @@ def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
             subject_of(anomaly.details),
             causes_of(anomaly.details),
         )
-        for anomaly in claim.anomalies[:ANOMALIES_MAX]
+        for anomaly in _retained(claim.anomalies)
     )
     is_excused = claim.verdict is Verdict.PASS and bool(claim.stats.get(EXCUSED))
     is_outage = claim.verdict is Verdict.INCONCLUSIVE and bool(claim.coverage.get("outage"))
     return Judged(claim.id, negated, claim.verdict, claim.why, sightings, is_excused, is_outage)
+
+
+def _retained(anomalies: Sequence[Anomaly]) -> list[Anomaly]:
+    """Returns the first anomalies, and each later one that differs, so that a frequent failure cannot hide another."""
+    seen = set()
+    retained = []
+    for place, anomaly in enumerate(anomalies):
+        shown = (anomaly.type, subject_of(anomaly.details), causes_of(anomaly.details))
+        if place < ANOMALIES_MAX or shown not in seen:
+            retained.append(anomaly)
+        seen.add(shown)
+    return retained
 
 
 def _witness(outcome: Outcome, anomaly: Anomaly) -> tuple[str, ...]:

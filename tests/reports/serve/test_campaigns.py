@@ -18,7 +18,7 @@ from tests.reports.serve.folders import Server, judged
 from tests.reports.serve.test_hostile_folders import harmless
 from tests.reports.test_html import HOSTILE
 
-OTHER = (Failure("held", "lost-update", "an update was lost", "0" * 32),)
+OTHER = (Failure("held", "duplicate", "an update was applied twice", "0" * 32),)
 
 
 def recorded(root: Path, name: str, *calls: list[Run]) -> Path:
@@ -43,10 +43,10 @@ def test_calls_and_failures_are_told(tmp_path: Path) -> None:
         ("pass", 2, 0, 0),
         ("fail", 4, 2, 2),
     ]
-    stale, lost = campaigns.failures(campaign)
+    stale, doubled = campaigns.failures(campaign)
     name = RunName("raft", kept.folder.split("/")[1])
     assert (stale.failure["times"], stale.smallest, stale.kept) == (2, name, [name])
-    assert (lost.failure["anomaly"], lost.smallest, lost.kept) == ("lost-update", None, [])
+    assert (doubled.failure["anomaly"], doubled.smallest, doubled.kept) == ("duplicate", None, [])
 
 
 def test_a_record_is_read_again_only_when_it_changed(tmp_path: Path) -> None:

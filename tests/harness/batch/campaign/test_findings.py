@@ -6,7 +6,7 @@ from splitbrain.harness.batch.campaign.findings import document, findings, promi
 from splitbrain.harness.batch.campaign.record import Call, Failure, Record, Run
 from tests.harness.batch.campaign.runs import ERROR, FAIL, PASS, UNSURE, ran
 
-OTHER = Failure("held", "lost-update", "an update was lost", "0" * 32)
+OTHER = Failure("held", "duplicate", "an update was applied twice", "0" * 32)
 CALLS = (Call(1.0, ("raft",), 1), Call(2.0, ("raft",), 1))
 
 
@@ -18,8 +18,8 @@ def test_failures_are_one_whatever_the_seed_and_others_are_others() -> None:
         ran(4, FAIL, failures=(OTHER,)),
         ran(5, FAIL, ops=10, folder=""),
     ]
-    stale, lost = findings(runs)
-    assert ([run.seed for run in stale.runs], [run.seed for run in lost.runs]) == ([1, 3, 5], [4])
+    stale, doubled = findings(runs)
+    assert ([run.seed for run in stale.runs], [run.seed for run in doubled.runs]) == ([1, 3, 5], [4])
     told = stale.to_json(0)
     assert (told["times"], told["first_seed"], told["seed"]) == (3, 1, 3)  # the smallest of those that were kept
     assert told["message"] == "seed 3 read an old value"
