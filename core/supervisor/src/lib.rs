@@ -119,6 +119,7 @@
 //! | `virtual_ns`, `wall_ns`, `supervisor_s` | The elapsed virtual time, the elapsed real time, and the supervisor's CPU time. |
 //! | `cpu_s` | `{"n1": 1.5}`: the CPU time of all processes that have run on each node. |
 //! | `calls`, `shortcuts`, `clock_reads`, `messages`, `bytes` | Counts of emulated calls, skipped calls, clock reads, and network messages and bytes. |
+//! | `activity` | The number of the nodes' calls in each tenth of a virtual second, for the first five minutes. |
 //! | `refused` | Counts of the calls that failed as if the kernel did not implement them. Programs generally handle such failures. |
 //! | `unsupported` | Counts of the operations that are not emulated and returned a wrong result. Any entry invalidates the run. |
 //! | `chance` | Counts of the events that may make the run nondeterministic. |

@@ -1,5 +1,6 @@
 //! The record of a run. The record holds a hash of all emulated calls, for comparing runs. It also counts emulation
 //! problems.
+use super::clock::START;
 use super::random::mix;
 use super::syscalls::table;
 use std::collections::BTreeMap;
@@ -10,10 +11,17 @@ use std::io::{BufWriter, Write};
 /// real result.
 const BY_KERNEL: i64 = -9999;
 
+/// The length of one period of `Record::activity`.
+const PERIOD_NS: u64 = 100_000_000;
+/// The number of periods that are counted. Five minutes cover a campaign's measuring runs, and keep the report small.
+const PERIODS_MAX: usize = 3000;
+
 #[derive(Default)]
 pub struct Record {
     pub hash: u64,
     pub calls: u64,
+    /// The calls that the hash covers, for each period of virtual time. They do not depend on the harness's own calls.
+    pub activity: Vec<u64>,
     /// Counts of refused calls, by name.
     pub refused: BTreeMap<String, u64>,
     /// Counts of operations that are not emulated and returned a wrong result. Any entry invalidates the run.
@@ -45,6 +53,7 @@ impl Record {
         let value = result.unwrap_or(BY_KERNEL);
         let who = mix(entry.process) ^ (entry.thread as u64) << 20 ^ entry.number as u64;
         self.calls += 1;
+        self.count_activity(entry.time);
         self.add(mix(entry.time) ^ who ^ mix(value as u64));
         if self.trace.is_some() {
             let [a, b, c, d, ..] = entry.args;
@@ -53,6 +62,16 @@ impl Record {
             let (time, program, thread) = (entry.time, entry.program, entry.thread);
             self.trace_line(&format!("{time} {program}.{thread} {name}({a:x}, {b:x}, {c:x}, {d:x}) = {result}"));
         }
+    }
+    fn count_activity(&mut self, time: u64) {
+        let period = (time.saturating_sub(START) / PERIOD_NS) as usize;
+        if self.is_muted || period >= PERIODS_MAX {
+            return;
+        }
+        if period >= self.activity.len() {
+            self.activity.resize(period + 1, 0);
+        }
+        self.activity[period] += 1;
     }
     /// Adds `bytes` to the run's hash and to the trace. The bytes are data that a program received.
     pub fn received(&mut self, bytes: &[u8]) {

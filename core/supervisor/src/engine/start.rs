@@ -154,6 +154,7 @@ impl Engine {
             "wall_ns": real.as_nanos() as u64,
             "hash": format!("{:016x}", self.record.hash),
             "calls": self.record.calls,
+            "activity": self.record.activity,
             "shortcuts": self.clock.shortcuts(),
             "clock_reads": self.clock.reads(),
             "messages": self.world.links.messages,
