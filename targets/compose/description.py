@@ -54,14 +54,16 @@ _log = logging.getLogger(__name__)
 
 def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
     """Fetches the images, and returns the `target` field of a plan, without any secrets. Raises `PlanError`."""
+    has_scenario = "scenario" in options  # a pytest function is the load
+    options = {name: value for name, value in options.items() if name != "scenario"}
     project, document = settings.read(file, options, tokens=True)
     for note in project.notes:
         _log.warning("note: %s", note)
     folder = file.parent.resolve()
     # Only the client runs on this machine. The paths in all other commands are paths in an image.
     given: dict[str, Any] = dict(document.value)
-    if "test" in given:
-        given["test"] = given["test"] or []
+    if "test" in given or has_scenario:
+        given["test"] = given.get("test") or []
     chosen = settings.validated(
         Settings, {key: one for key, one in given.items() if key != "client"}, document, as_typed=True
     )
