@@ -6,6 +6,8 @@ from typing import Annotated, Any
 
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 
+from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._services import Service
 from splitbrain.harness.contracts.units import format_duration
 
 _ITEMS_MAX = 200
@@ -24,7 +26,7 @@ class RoleDependency(_Stored):
 
     `timeout_s` is None if no timeout was observed. `is_unbounded` is true if a caller was seen to wait without one.
     `is_guess` is true if `timeout_s` is merely a timer of the caller's event loop. The search tries it, but it is not
-    reported as a timeout.
+    reported as a timeout. `calls` counts the calls of the measuring runs, and is 0 if they were not counted.
     """
 
     caller: _Name
@@ -32,6 +34,7 @@ class RoleDependency(_Stored):
     timeout_s: _Seconds | None = None
     is_unbounded: bool = False
     is_guess: bool = False
+    calls: int = Field(default=0, ge=0)
 
 
 class Profile(_Stored):
@@ -39,6 +42,9 @@ class Profile(_Stored):
 
     Attributes:
         first_seed: The seed with which the search of this target begins.
+        services: The roles of the system.
+        commands: The names of the operator commands.
+        costs: What the parts of a run cost, or None if the work was not counted, as on real clusters.
         dependencies: The calls between roles that do not belong to one replicated group.
         groups: The roles of each replicated group, or None if the connections were not observed.
         syncing: The roles that sync files, or None if the disks were not observed.
@@ -47,7 +53,7 @@ class Profile(_Stored):
         latency_s: The time within which 95 % of the operations complete.
         run_cost_s: The wall time of a short run. No plan depends on it.
         failover_s: The time from the leader's crash to the next successful write.
-        restart_s: The time from a restart to the next successful write, or for test commands to open ports.
+        restart_s: The time from a restart to the next successful write, or served request of the test commands.
         load_s: The time after which the test commands end the load, if they ignore the plan's `time`.
         large_values: The workloads for which large values were seen to work.
     """
@@ -64,6 +70,9 @@ class Profile(_Stored):
     restart_s: _Seconds | None = None
     load_s: _Seconds | None = None
     large_values: _Names = ()
+    services: tuple[Service, ...] = Field(default=(), max_length=_ITEMS_MAX)
+    commands: _Names = ()
+    costs: Costs | None = None
 
     def to_json(self) -> dict[str, Any]:
         """Returns the profile as it is stored, with the sentences that describe it in `lines` and `notes`."""
@@ -94,9 +103,10 @@ class Profile(_Stored):
             "a failover takes": self.failover_s,
             "a restart takes": self.restart_s,
             "the test commands end after": self.load_s,
-            "in real time, a short run took": self.run_cost_s,
+            "in real time, a short run took": None if self.costs else self.run_cost_s,
         }
         lines += [f"{what} {format_duration(seconds)}" for what, seconds in durations.items() if seconds]
+        lines += [self.costs.line()] if self.costs else []
         return lines + [f"large values work for {name}" for name in self.large_values]
 
     def notes(self) -> list[str]:

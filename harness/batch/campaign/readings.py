@@ -9,14 +9,19 @@ from dataclasses import dataclass, field, replace
 from itertools import compress
 from typing import Any
 
+from splitbrain.harness.batch.campaign._costs import counting
+from splitbrain.harness.batch.campaign._services import services_of
 from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
+from splitbrain.harness.clusters.sim.cluster import SimCluster
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.dependencies import DisruptsDependencies
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, phases, spans
 from splitbrain.harness.contracts.history import History
+from splitbrain.harness.contracts.observations import command_requests
 from splitbrain.harness.contracts.operation import Type
 from splitbrain.harness.contracts.system import System
+from splitbrain.harness.contracts.target import optional
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.answers import Answers, client_answers
 from splitbrain.harness.running.execution.faults.schedule import PRIMARIES
@@ -33,7 +38,10 @@ _RECURRENCES = 3
 """The number of times that a timer must occur to count as fixed. Random timers never recur."""
 
 _TIMERS_MAX = 4
-_DEPENDENCIES_MAX = 200
+_ITEMS_MAX = 200
+
+_PERIODS_MAX = 3000
+"""The number of periods in which the work of a Python store is counted. They outlast any measuring run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,15 +56,26 @@ class Readings:
     timers_s: Mapping[float, int] = field(default_factory=dict)
     durations_s: Mapping[str, float] = field(default_factory=dict)
     """Values for the fields of `Profile` that have the same names."""
+    spent: counting.Spent | None = None
+    commands: Sequence[str] = ()
+    has_clients: bool = True
 
 
 class Instruments:
     """An observer (`harness.batch.gate.judged_run.Observer`) that takes the readings of one run."""
 
     def __init__(self, experiment: Experiment) -> None:
-        self.experiment = replace(experiment, inspect=self._inspect)
+        self.experiment = replace(experiment, inspect=self._inspect, cluster=self._counted_cluster)
+        self._make_cluster = experiment.cluster
+        self._events: Sequence[int] = ()
         self._links: list[dict[str, Any]] | None = None
         self._timers_s: Mapping[float, int] = {}
+
+    def _counted_cluster(self, run_id: str) -> Cluster:
+        cluster = self._make_cluster(run_id)
+        if isinstance(cluster, SimCluster):
+            self._events = cluster.count_activity(counting.PERIOD_NS, _PERIODS_MAX)
+        return cluster
 
     async def _inspect(self, cluster: Cluster) -> None:
         network: object = cluster.network
@@ -78,7 +97,19 @@ class Instruments:
             report.get("disks") or None,
             dict(self._timers_s),
             _durations_s(self.experiment, outcome.history),
+            self._spent(outcome, outcome.history, report.get("activity")),
+            list(optional(self.experiment.target, "operator_commands") or ()),
+            self.experiment.plan.workload.name != COMMANDS,
         )
+
+    def _spent(self, outcome: Outcome, history: History, calls: Sequence[int] | None) -> counting.Spent | None:
+        """Returns the costs of the run's phases, or None if no simulator counted its work."""
+        epoch = outcome.folder.epoch()
+        if epoch is None or not (calls or self._events):
+            return None
+        counts, prices = (calls, counting.PROGRAMS) if calls else (self._events, counting.PYTHON)
+        activity = counting.Activity(counts, prices, epoch.cluster_ns)
+        return counting.spent_by(self.experiment.plan, len(self.experiment.system.nodes), history, activity)
 
 
 def _is_all_served(history: History) -> bool:
@@ -89,30 +120,56 @@ def _is_all_served(history: History) -> bool:
 
 def _durations_s(experiment: Experiment, history: History) -> dict[str, float]:
     crashes = [span for span in spans(history) if span.applied and span.has(Effect.RESTARTS)]
-    found: dict[str, list[int]] = defaultdict(list)
     if experiment.plan.workload.name == COMMANDS:
-        found["restart_s"] = [span.healed_at_ns - span.end_ns for span in crashes if span.healed_at_ns]
-        marks = phases(history)
-        load_ns = marks["heal"].time - marks["load"].time if "heal" in marks else None
-        found["load_s"] = [load_ns] if load_ns is not None and load_ns < (experiment.plan.time - 1) * 1e9 else []
+        found = _durations_of_commands(experiment, history, crashes)
     else:
-        answers = client_answers(history)
-        for span in crashes:
-            name, times_ns = _recovery_ns(answers, span)
-            found[name] += times_ns
-        served = [row for row in range(len(answers)) if answers.served[row] and not experiment.nemeses]
+        found = _durations_of_clients(experiment, client_answers(history), crashes)
+    return {name: max(times_ns) / 1e9 for name, times_ns in found.items() if times_ns}
+
+
+def _durations_of_commands(
+    experiment: Experiment, history: History, crashes: Sequence[FaultSpan]
+) -> dict[str, list[int]]:
+    """Returns the times for which restarted nodes did not serve, and the length of a load that ended by itself."""
+    served_ns = sorted(time_ns for time_ns, _, served in command_requests(history) if served)
+    restarts_ns = []
+    for crash in crashes:
+        if crash.healed_at_ns:
+            serves_ns = next((time_ns for time_ns in served_ns if time_ns >= crash.healed_at_ns), crash.healed_at_ns)
+            restarts_ns.append(serves_ns - crash.end_ns)
+    marks = phases(history)
+    if "heal" not in marks:
+        return {"restart_s": restarts_ns}
+    load_ns = marks["heal"].time - marks["load"].time
+    has_ended_early = load_ns < (experiment.plan.time - 1) * 1e9
+    return {"restart_s": restarts_ns, "load_s": [load_ns] if has_ended_early else []}
+
+
+def _durations_of_clients(
+    experiment: Experiment, answers: Answers, crashes: Sequence[FaultSpan]
+) -> dict[str, list[int]]:
+    """Returns the times of failovers and restarts, or the latency in a run without faults."""
+    if not experiment.nemeses:
+        served = compress(range(len(answers)), answers.served)
         latencies_ns = sorted(answers.completed_ns[row] - answers.invoked_ns[row] for row in served)
-        found["latency_s"] = latencies_ns[len(latencies_ns) * 95 // 100 :][:1]
-    return {name: max(each) / 1e9 for name, each in found.items() if each}
+        return {"latency_s": [latencies_ns[len(latencies_ns) * 95 // 100]]} if latencies_ns else {}
+    found: dict[str, list[int]] = defaultdict(list)
+    for crash in crashes:
+        if crash.draw.get("targets") == PRIMARIES:
+            name, since_ns, until_ns = "failover_s", crash.start_ns, crash.end_ns
+        else:
+            name, since_ns, until_ns = "restart_s", crash.end_ns, None
+        written_ns = _first_write_ns(answers, since_ns, until_ns)
+        if written_ns is not None:
+            found[name].append(written_ns - since_ns)
+    return found
 
 
-def _recovery_ns(answers: Answers, crash: FaultSpan) -> tuple[str, list[int]]:
-    """Returns the kind of recovery that a crash measures, and the time to the next successful write, if any."""
-    is_failover = crash.draw.get("targets") == PRIMARIES
-    since_ns, until_ns = (crash.start_ns, crash.end_ns) if is_failover else (crash.end_ns, 1 << 62)
-    rows = [row for row in answers.between(since_ns, until_ns) if answers.fs[answers.f[row]] != "read"]
-    times_ns = sorted(answers.completed_ns[row] - since_ns for row in rows if answers.served[row])
-    return "failover_s" if is_failover else "restart_s", [one for one in times_ns[:1] if since_ns + one <= until_ns]
+def _first_write_ns(answers: Answers, since_ns: int, until_ns: int | None) -> int | None:
+    """Returns when the first write completed that began and succeeded within an interval, which may have no end."""
+    writes = (row for row in answers.between(since_ns, until_ns) if answers.fs[answers.f[row]] != "read")
+    times_ns = (answers.completed_ns[row] for row in writes if answers.served[row])
+    return min((time_ns for time_ns in times_ns if until_ns is None or time_ns <= until_ns), default=None)
 
 
 def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
@@ -142,10 +199,19 @@ def profile_of(readings: Sequence[Readings], first_seed: int) -> Profile:
 
     outer = [one for one in dependencies if one not in between_peers and one.caller not in spared]
     return Profile.model_validate(
-        durations_s
-        | {"first_seed": first_seed, "dependencies": outer[:_DEPENDENCIES_MAX], "groups": groups}
-        | {"syncing": roles_that("syncs") if readings[0].disks else None, "renaming": roles_that("renames")}
-        | {"timers_s": sorted(fixed_s)[-_TIMERS_MAX:], "run_cost_s": _rounded(readings[0].wall_s)}
+        {
+            **durations_s,
+            "first_seed": first_seed,
+            "services": services_of(system, has_clients=any(run.has_clients for run in readings))[:_ITEMS_MAX],
+            "commands": readings[0].commands[:_ITEMS_MAX],
+            "dependencies": outer[:_ITEMS_MAX],
+            "groups": groups,
+            "syncing": roles_that("syncs") if readings[0].disks else None,
+            "renaming": roles_that("renames"),
+            "timers_s": sorted(fixed_s)[-_TIMERS_MAX:],
+            "run_cost_s": _rounded(readings[0].wall_s),
+            "costs": counting.costs_of([run.spent for run in readings if run.spent]),
+        }
     )
 
 
@@ -187,6 +253,7 @@ def _dependency(caller: str, callee: str, links: Sequence[Mapping[str, Any]]) ->
         timeout_s=max(gave_up_s or waits_s, default=None),
         is_unbounded=any(link.get("unbounded") for link in links),
         is_guess=bool(waits_s) and not (gave_up_s or usual),
+        calls=sum(link.get("calls", 0) for link in links),
     )
 
 

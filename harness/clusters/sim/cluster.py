@@ -187,6 +187,19 @@ class SimCluster(Cluster):
         """How often the nodes have set a timer or a request timeout of each duration."""
         return sum((machine.timers_s for machine in self._machines.values()), Counter())
 
+    def count_activity(self, period_ns: int, periods: int) -> Sequence[int]:
+        """Returns a list that gains the number of messages and timers of each period of the run, up to `periods`."""
+        counts: list[int] = []
+
+        def count(before: int) -> None:
+            scheduled = self._loop.sequence()
+            counts.append(scheduled - before)
+            if len(counts) < periods:
+                self._loop.post(self.now() + period_ns, count, scheduled)
+
+        self._loop.post(period_ns, count, 0)
+        return counts
+
     def now(self) -> int:
         return self._loop.now_ns
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from splitbrain.harness.batch.campaign.readings import Readings, profile_of
+from splitbrain.harness.contracts.system import System, SystemNode
 
 
 @pytest.mark.parametrize(
@@ -19,9 +19,6 @@ from splitbrain.harness.batch.campaign.readings import Readings, profile_of
     ],
 )
 def test_a_timer_of_an_event_loop_is_not_reported_as_a_timeout(observed: dict[str, Any], expected: str) -> None:
-    nodes = [SimpleNamespace(name=name, role=name, one_shot=False, container=None) for name in ("web", "redis")]
-    for node in nodes:
-        node.is_spared = lambda family: False
-    system: Any = SimpleNamespace(nodes=nodes, roles={node.role: [node.name] for node in nodes})
+    system = System(tuple(SystemNode(name, name) for name in ("web", "redis")))
     readings = Readings(system, True, 1.0, [{"caller": "web", "callee": "redis", **observed}])
     assert f"web calls redis ({expected})" in profile_of([readings], 1).lines()
