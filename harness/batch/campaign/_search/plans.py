@@ -7,6 +7,7 @@ from math import ceil
 from random import Random
 from typing import Any
 
+from splitbrain.harness.batch.campaign._costs.sizing import fitted
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import (
     PACES,
@@ -21,6 +22,7 @@ from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Trial
 from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.contracts.workload import LOST_WRITES
 from splitbrain.harness.running.planning import swarm
 from splitbrain.harness.running.planning._script.entries import Entry
 from splitbrain.harness.running.planning._script.trimming import within_load
@@ -82,11 +84,20 @@ LARGE_VALUES = ("4KB", "64KB", "300KB")
 _LARGE_BYTES_MAX = 30_000_000
 """The amount of data that a run with large values plans to write."""
 
+_READING = ("read", "r", "poll", "dequeue")
+"""The operations that a load which only writes leaves out."""
+
 _Generated = RandomSchedule | ScriptedSchedule
 
 
 def plan_of(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth: int) -> Plan:
     """Returns the plan of a draft. `depth` is the number of earlier runs of its schedule."""
+    plan = _unfitted_plan(space, profile, draft, seed, depth)
+    is_users_choice = space.bounds.time_s or space.bounds.interval_s
+    return plan if is_users_choice else fitted(plan, profile, depth)
+
+
+def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth: int) -> Plan:
     random, schedule = Streams(seed).stream("schedule"), draft.schedule
     if isinstance(schedule, TrialSchedule):
         return within_load(Plan.build(_of_trial(space, draft, schedule.trial, depth, random) | {"seed": seed}))
@@ -242,10 +253,21 @@ def _load(
     usual_share = 0.75 if load.symptom else 0.5
     if revealing and random.random() < (usual_share if load.reveals is None else load.reveals):
         options = {**options, **random.choice(revealing)}
+    if load.writes_only and not any(map(measures_time, draft.checked)):
+        options = {**options, **_without_reads(space, draft.workload)}
     return {
         "workload": PluginSpec(name=draft.workload, options={**options, "rate": rate}),
         "concurrency": random.choice(CROWDS if is_crowded else CLIENTS),
     }
+
+
+def _without_reads(space: SearchSpace, workload: str) -> dict[str, Any]:
+    """Returns the options of a load that only writes. There are none unless the final reads show every lost write."""
+    mixes = [options["mix"] for options in space.loads[workload] if "mix" in options]
+    if not mixes or LOST_WRITES not in space.detects.get(workload, ()):
+        return {}
+    mix = {operation: int(operation not in _READING) for operation in mixes[0]}
+    return {"mix": mix} if any(mix.values()) else {}
 
 
 def _with_fewest_keys(variants: Sequence[Mapping[str, Any]]) -> Sequence[Mapping[str, Any]]:

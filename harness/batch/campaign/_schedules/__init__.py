@@ -1,0 +1,40 @@
+"""The fault schedules of a campaign, derived from what it has measured.
+
+Each module has the schedules for one kind of system or one scale, and a function `schedules(subject)` that returns
+those that suit a target. To add a schedule, write a function that returns it, give the defect that it is for in the
+docstring, list it in its module's `schedules`, and add its name to `_search.priors`.
+"""
+
+from __future__ import annotations
+
+from random import Random
+
+from splitbrain.harness.batch.campaign._schedules import (
+    any_system,
+    applications,
+    clocks,
+    groups,
+    outages,
+    regions,
+    single_servers,
+    sweeps,
+)
+from splitbrain.harness.batch.campaign._schedules.probe import probe
+from splitbrain.harness.batch.campaign._schedules.subject import Subject, groups_of
+from splitbrain.harness.batch.campaign._search.schedule import Schedule
+from splitbrain.harness.batch.campaign.profile import Profile
+from splitbrain.harness.batch.campaign.search_space import SearchSpace
+
+__all__ = ["catalogue", "groups_of", "probe"]
+
+_MODULES = (regions, sweeps, applications, groups, single_servers, outages, clocks, any_system)
+
+
+def catalogue(space: SearchSpace, profile: Profile, depth: int, random: Random) -> list[Schedule]:
+    """Returns the schedules that suit a target, for their run number `depth`, which counts from 0.
+
+    The first runs use the values that follow from the measurements, and later runs vary them. The names and the order
+    of the schedules depend on neither `depth` nor `random`.
+    """
+    subject = Subject(space, profile, depth, random)
+    return [schedule for module in _MODULES for schedule in module.schedules(subject)]

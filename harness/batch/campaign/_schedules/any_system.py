@@ -1,0 +1,110 @@
+"""Schedules that suit every kind of system."""
+
+from __future__ import annotations
+
+from itertools import cycle, islice
+
+from splitbrain.harness.batch.campaign._schedules.links import ABOVE, LONGEST_S
+from splitbrain.harness.batch.campaign._schedules.scripts import Step, in_turn
+from splitbrain.harness.batch.campaign._schedules.subject import Subject
+from splitbrain.harness.batch.campaign._search.schedule import (
+    Conditions,
+    Load,
+    RandomSchedule,
+    Schedule,
+    ScriptedSchedule,
+    fault,
+)
+from splitbrain.harness.contracts.units import format_duration
+from splitbrain.harness.contracts.workload import LOST_WRITES
+from splitbrain.harness.running.planning.swarm import LATENCY, STALLS
+
+_LEASES_S = (1.5, 6.0, 3.0, 11.0)
+"""Delays that outlast common leases. A lease that is compared with the clock sets no timer, and cannot be observed."""
+
+_STRAGGLERS_OF_PROGRAMS, _STRAGGLERS_OF_PYTHON = 4, 12
+"""The number of pauses in one run. Time costs far less in a Python store."""
+
+# The other schedules combine faults on purpose. This one finds what their authors did not think of.
+SWARM = RandomSchedule("swarm", others=0.4, conditions=Conditions(nodes=(3, 3, 4, 5)))
+
+# A stalled thread stays between two steps that should be atomic, while other threads save the partial result.
+_CRASH_UNDER_LOAD = RandomSchedule(
+    "crash-under-load",
+    [[fault("kill")]],
+    paces=(0.25, 0.5),
+    load=Load(rates=(200,), symptom=LOST_WRITES),
+    conditions=Conditions(nodes=(3,), slow=[STALLS], is_harsh=True),
+)
+
+# Shutdown code runs only in a planned restart, and each node stops while the previous one is still catching up.
+_ROLLING_RESTART = RandomSchedule(
+    "rolling-restart",
+    [[fault("restart", when="rolling")]],
+    others=0.1,
+    paces=(1, 2),
+    conditions=Conditions(is_harsh=True),
+)
+
+
+def schedules(subject: Subject) -> list[Schedule]:
+    stragglers = [_stragglers(subject)] if len(subject.system.nodes) > 1 else []
+    return [_contention(subject), *stragglers, *_commands(subject), _CRASH_UNDER_LOAD, _ROLLING_RESTART, SWARM]
+
+
+def _contention(subject: Subject) -> Schedule:
+    """Has many clients race for few, fresh keys. Races need no fault, and faults would only lower the throughput."""
+    sizes = (1, 3) if subject.space.is_standalone else (3,)
+    return RandomSchedule(
+        "contention",
+        time_s=subject.first_or_any((4, 7)),
+        load=Load(rates=(400,), crowds=1, crowded_rates=(400,), operations=2800, reveals=1),
+        conditions=Conditions(nodes=(subject.first_or_any(sizes),), variants=0, is_harsh=True),
+    )
+
+
+def _commands(subject: Subject) -> list[Schedule]:
+    """Interrupts each operator command. Maintenance rewrites files, and is rarely tested for a crash halfway.
+
+    Many writes are pending when it does. Without a profile, one run has all commands.
+    """
+    family = subject.first_or_any(("kill", "kill", "power", "partition"))
+    selections = [{"commands": [name]} for name in subject.profile.commands] or [{}]
+    return [
+        RandomSchedule(
+            "interrupted-command",
+            [[fault("operator", **selection)], [fault(family, when="command")]],
+            paces=(0.25, 0.5),
+            about="operator",
+            load=Load(rates=(100,), crowds=0, symptom=LOST_WRITES, writes_only=True),
+            conditions=Conditions(nodes=(3,)),
+        )
+        for selection in selections
+    ]
+
+
+def _stragglers(subject: Subject) -> Schedule:
+    """Pauses or delays one node after another until its locks and leases expire.
+
+    A slow network lengthens the time for which a node holds a lock, and so the chance that a fault finds it holding.
+    """
+    space, random = subject.space, subject.random
+    nodes = space.bounds.nodes or random.choice((3, 3, 5))
+    names = space.system_with(nodes).names
+    timers_s = [seconds for seconds in subject.profile.timers_s if seconds <= LONGEST_S]
+    outages_s = [*_LEASES_S, ABOVE * max(timers_s)] if timers_s else _LEASES_S
+    count = _STRAGGLERS_OF_PROGRAMS if space.runs_programs else _STRAGGLERS_OF_PYTHON
+    steps = []
+    for seconds in islice(cycle(outages_s), count):
+        after_s = random.uniform(0.5, 1.5)
+        steps.append(Step(fault("pause", targets=["one", "one", "primaries"]), seconds, after_s=after_s))
+        if not subject.has_roles:
+            delay = format_duration(round(seconds, 3))
+            late = fault("dependency", behaviours="delay", callers=random.choice(names), callees=names, delay=delay)
+            steps.append(Step(late, min(seconds, 1), after_s=after_s))
+    return ScriptedSchedule(
+        "stragglers",
+        in_turn(steps),
+        load=Load(rates=(100, 200), crowds=0.5, patience=0.75),
+        conditions=Conditions(nodes=(nodes,), slow=[LATENCY], is_harsh=True),
+    )

@@ -1,0 +1,64 @@
+"""Schedules whose clock steps are never undone, for timers and IDs that follow the wall clock."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from splitbrain.harness.batch.campaign._schedules.scripts import Step, in_turn, within
+from splitbrain.harness.batch.campaign._schedules.subject import Subject
+from splitbrain.harness.batch.campaign._search.schedule import Conditions, Load, Schedule, ScriptedSchedule, fault
+
+_BACKWARD, _FORWARD = ("1h", "5m", "2d"), ("1h", "5m")
+"""The sizes of the usual steps. Days forward would rightly delete data that has a retention period."""
+
+_WEEKS = "35d"
+"""The size of a step of weeks. It always changes the month, by which many systems divide their files."""
+
+_STEP_S = 2.0
+"""The time for which a step counts as active. Its effect lasts."""
+
+
+def schedules(subject: Subject) -> list[Schedule]:
+    found = [
+        _steps(subject, "clock-steps", "backward", subject.first_or_any(_BACKWARD), "step back"),
+        _steps(subject, "clock-steps", "forward", subject.first_or_any(_FORWARD), "step forward"),
+        _steps(subject, "clock-weeks", "backward", _WEEKS, "step back by weeks"),
+    ]
+    # Only the simulator can change the clocks before the first request arrives.
+    return [*found, _weeks_ahead(subject)] if subject.space.bounds.cluster == "sim" else found
+
+
+def _step(subject: Subject, direction: str, offset: str, variant: str, **victims: Any) -> Step:
+    step = fault("clock", kinds="step", offset=offset, direction=direction, **victims)
+    return Step(step, _STEP_S, variant, after_s=1 + min(subject.restart_s, 1))
+
+
+def _steps(subject: Subject, name: str, direction: str, offset: str, variant: str) -> Schedule:
+    """Steps the clocks and restarts a node, which reads the old times from its files.
+
+    In a store or a single server, a step also comes last, because the restart revives a node that waits for the old
+    time. An application has other nodes that keep running.
+    """
+    victims: dict[str, Any] = subject.first_or_any([{"together": True}, {"targets": ["one", "primaries"]}])
+    step, restarted = _step(subject, direction, offset, variant, **victims), f"restart after a clock {variant}"
+    if subject.has_roles and subject.space.exposed("kill") != 1:
+        steps = [step, Step(within(subject.stores, "kill", targets="one"), 1, restarted, after_s=3)]
+    else:
+        crash = Step(fault("kill", targets="one"), 0.5, restarted)
+        steps = [crash, step, crash, step]
+    load = Load(rates=(20,))
+    return ScriptedSchedule(name, in_turn(steps), about="clock", load=load, conditions=Conditions(is_harsh=False))
+
+
+def _weeks_ahead(subject: Subject) -> Schedule:
+    """Steps all clocks forward by weeks before the first write, and later corrects them.
+
+    No write is ever older than the clocks, so no retention period can rightly delete it. Credentials may expire, but
+    are valid again in the end; the claims about time are therefore not checked.
+    """
+    variant = "weeks ahead, then corrected"
+    ahead = _step(subject, "forward", _WEEKS, variant, together=True)
+    correction = _step(subject, "backward", _WEEKS, variant, together=True)
+    crash = Step(within(subject.stores, "kill", targets="one"), 0.5, f"restart with clocks {variant}", after_s=2)
+    steps = [Step(ahead.fault, _STEP_S, variant, after_s=0), crash, correction, crash]
+    return ScriptedSchedule("clock-weeks", in_turn(steps), about="clock", load=Load(rates=(20,), crowds=0))

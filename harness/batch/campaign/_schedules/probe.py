@@ -1,0 +1,65 @@
+"""The script of the measuring run that finds out when callers give up, and how long a recovery takes."""
+
+from __future__ import annotations
+
+from random import Random
+
+from splitbrain.harness.batch.campaign._costs.model import USUAL
+from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX
+from splitbrain.harness.batch.campaign._schedules import links
+from splitbrain.harness.batch.campaign._schedules.scripts import Step, duration_s, in_turn, within
+from splitbrain.harness.batch.campaign._schedules.subject import USUAL_NODES, Subject
+from splitbrain.harness.batch.campaign._search.schedule import Conditions, Load, ScriptedSchedule, fault
+from splitbrain.harness.batch.campaign.profile import Profile
+from splitbrain.harness.batch.campaign.search_space import SearchSpace
+
+_RATE = 20
+
+_FAILOVER_S_MAX = 20.0
+"""The longest time for which a leader stays down. A shorter outage of three recovery times usually shows a failover."""
+
+_AFTERWARDS_S = 10.0
+"""About the time for which a run goes on after its last fault."""
+
+_RESTART_S_MAX = 3.0
+"""The time between the restarts of two roles. A longer restart of the first shows in that of the second."""
+
+
+def probe(space: SearchSpace, profile: Profile, budget: float = MEASURING_MAX / 2) -> ScriptedSchedule:
+    """Returns the probe. It has only as many stalls as fit into `budget`, which is in nominal CPU seconds."""
+    subject = Subject(space, profile, 0, Random(profile.first_seed))
+    crashes = [*_failovers(subject), *_restarts(subject)]
+    costs = profile.costs or USUAL
+    left = budget - costs.fixed - len(crashes) * costs.restart
+    per_second = max(costs.loaded(_RATE), costs.loaded(None))
+    stalls = _stalls(subject)
+    while stalls and (duration_s([stalls, crashes]) + _AFTERWARDS_S) * per_second > left:
+        stalls.pop()
+    return ScriptedSchedule(
+        "probe",
+        in_turn([*stalls, *crashes]),
+        load=Load(rates=(_RATE,), crowds=0, is_impatient=True),
+        conditions=Conditions(nodes=(USUAL_NODES,), variants=0, is_harsh=True),
+    )
+
+
+def _stalls(subject: Subject) -> list[Step]:
+    """Returns a stall of each dependency. Those whose timeout is still unknown come first."""
+    unknown_first = sorted(subject.dependencies, key=lambda link: bool(link.timeout_s) and not link.is_guess)
+    return [links.stall(link) for link in unknown_first]
+
+
+def _failovers(subject: Subject) -> list[Step]:
+    lasts_s = min(3 * subject.recovery_s, _FAILOVER_S_MAX)
+    return [Step(within(group, "kill", targets="primaries"), lasts_s) for group in subject.groups]
+
+
+def _restarts(subject: Subject) -> list[Step]:
+    """Returns restarts of an application's outermost caller and of its most called role, or of a whole group."""
+    callees = [link.callee for link in subject.dependencies]
+    if not callees:
+        group = subject.system.select(subject.groups[0]) if subject.groups and subject.has_roles else "all"
+        return [Step(fault("kill", targets=group), 0.1)]
+    callers = [role for role in subject.crashing_roles if any(link.caller == role for link in subject.dependencies)]
+    roles = dict.fromkeys([*callers[:1], max(callees, key=callees.count)])
+    return [Step(fault("kill", targets=subject.system.roles[role]), 0.1, after_s=_RESTART_S_MAX) for role in roles]
