@@ -17,10 +17,10 @@ from statistics import geometric_mean
 
 from benchmarks import task_clock
 from benchmarks.common import MB, SPLITBRAIN, Parser, one_of, positive
-from benchmarks.mutation import race
-from benchmarks.systems.catalog import CORRECT_SHOP, SHOP
+from benchmarks.searching.case import SHOP, Workplace
 from benchmarks.systems.installing import install
 
+THIS, OTHER = "this", "other"
 STARTER, IDLE = "starter", "idle"
 SYSTEMS = ("etcd", "hashicorp-raft", "postgresql", STARTER, SHOP, IDLE)
 IDLE_TARGET = Path(__file__).parent / "systems" / "idle" / "idle.yaml"
@@ -49,7 +49,7 @@ def parser() -> Parser:
     parser.add_argument("--nodes", type=positive, default=40, help="the largest number of idle nodes")
     parser.add_argument("--base", default="debian:bookworm", help="a Debian 12 image with python3 and pip")
     parser.add_argument("--work", type=Path, help="directory that retains the plans and runs")
-    race.add_option(parser)
+    parser.add_argument("--against", type=Path, metavar="PROGRAM", help="the `splitbrain` program to compare with")
     return parser
 
 
@@ -68,8 +68,7 @@ def first_plans(system: str, count: int, splitbrain: Sequence[str], work: Path, 
 
 def target_of(system: str, splitbrain: Sequence[str], work: Path, base_image: str) -> str:
     if system == SHOP:
-        install(SHOP, work, base_image)
-        return str(CORRECT_SHOP.target)
+        return install(SHOP, Workplace(work, base_image)).target
     if system == STARTER:
         subprocess.run([*splitbrain, "new", "target", "kv"], cwd=work, capture_output=True, timeout=600, check=True)
         return str(work / "kv" / "kv.yaml")
@@ -93,8 +92,8 @@ def compare(system: str, plans: Sequence[Path], versions: Mapping[str, Sequence[
         for version in sorted(versions, reverse=number % 2 == 0):
             costs[version] = cost_of(versions[version], ["--plan", str(plan)], work, {})
             print(f"{system:15} plan {number} {version:5} {costs[version]}", flush=True)
-        if race.OTHER in costs:
-            ratios.append(costs[race.THIS].cpu_s / costs[race.OTHER].cpu_s)
+        if OTHER in costs:
+            ratios.append(costs[THIS].cpu_s / costs[OTHER].cpu_s)
     return geometric_mean(ratios) if ratios else None
 
 
@@ -109,7 +108,7 @@ def show_idle(hours: int, nodes_max: int, work: Path) -> None:
 def main() -> None:
     options = parser().parse()
     systems = options.systems or ([IDLE] if options.smoke else SYSTEMS)
-    versions = race.Race(options.against).versions
+    versions = {THIS: SPLITBRAIN} | ({OTHER: (str(options.against.absolute()),)} if options.against else {})
     print(f"this CPU {'can' if 'cpuid_fault' in Path('/proc/cpuinfo').read_text() else 'cannot'} make CPUID fault")
     with tempfile.TemporaryDirectory(prefix="splitbrain-cost-") as temporary:
         work = (options.work or Path(temporary)).resolve()
@@ -118,7 +117,7 @@ def main() -> None:
             if system == IDLE:
                 show_idle(options.hours, options.nodes, work)
                 continue
-            plans = first_plans(system, options.plans, versions.get(race.OTHER, SPLITBRAIN), work, options.base)
+            plans = first_plans(system, options.plans, versions.get(OTHER, SPLITBRAIN), work, options.base)
             if ratio := compare(system, plans, versions, work):
                 print(f"{system:15} this / other: {ratio:.2f}", flush=True)
 

@@ -1,72 +1,92 @@
-"""Measures how much CPU time the default campaign needs to find the bugs of systems that are not bundled.
+"""Measures which known bugs the default campaign finds, and how much CPU time it needs.
 
-A NAME is one bug, or a group: `shop`, `ledger` or `held-out` (`benchmarks/systems/`). Each bug gets a campaign of its
-own, which ends when a run shows the bug or when it has used `--budget`. The control `correct-shop` runs only when it is
-named, and ends at any violation.
+A NAME is a bug, a control or a group: `shop`, `queues`, `ledger`, `clocks`, `mutants`, `held-out`, `defects` or
+`controls`. Each bug gets one campaign for each of `--repeat` first seeds. The campaign ends when a run shows that bug,
+or when it has used its budget. A bug is found if most of its campaigns find it. A control has no known bug, and its
+campaign goes on after a failure.
+
+Each run becomes a row of `--results`. A campaign or run is not repeated if the file has its rows, so an interrupted
+benchmark resumes. The figures at the end come from all rows in the file.
+
+`--schedules` runs every schedule once for each first seed instead, and never stops at a hit. These rows give offline
+estimates for the order of the search's priors, and for an order that is fitted without the bug that it is scored on.
 """
 
 from __future__ import annotations
 
-import os
-import subprocess
 import tempfile
 from collections.abc import Sequence
-from functools import partial
+from dataclasses import replace
 from pathlib import Path
 
 from benchmarks.common import Parser, one_of, positive
-from benchmarks.mutation import race
-from benchmarks.mutation.first_violation import Search, search
-from benchmarks.systems.catalog import BUGS, CORRECT_SHOP, SHOP, Bug
-from benchmarks.systems.installing import install
+from benchmarks.searching import campaigns, defects, installation, mutants, rows, systems
+from benchmarks.searching.case import Case, Subject, Workplace
+from benchmarks.searching.installation import Installation
+from benchmarks.searching.outcomes import Outcome
+from benchmarks.searching.summary import describe, summary
 from splitbrain.harness.batch.selftest import APART
 
-SMOKE_BUG = "nsq-1"
+CASES = (*systems.cases(), *mutants.cases(), *defects.cases())
+RESULTS = Path(__file__).parent / "results" / "search.csv"
+SMOKE_BUG = "hashicorp-raft/local-reads"
+
+FRESH_SEED = 11_001
+"""The search was tuned with lower seeds. To tune it, use seeds below 1000 and another file of results."""
 
 
 def parser() -> Parser:
-    parser = Parser(__doc__, runs=1)
-    known = dict.fromkeys(name for one in (*BUGS, CORRECT_SHOP) for name in (one.group, one.name))
-    parser.add_argument("names", nargs="*", metavar="NAME", type=one_of(*known), help="by default, all bugs")
-    parser.add_argument("--budget", type=positive, help="CPU seconds per campaign; 300 for the shop, otherwise 150")
-    parser.add_argument("--runs", type=positive, default=APART, help="maximum number of runs per campaign")
-    parser.add_argument("--seed", type=positive, default=1, help="first seed")
-    race.add_option(parser)
-    parser.add_argument(
-        "--base", default="debian:bookworm", help="a Debian 12 image with python3 and pip, for the shop"
-    )
+    parser = Parser(__doc__, repeat=1, runs=1, results=None)
+    known = dict.fromkeys(name for case in CASES for name in (case.group, case.name))
+    parser.add_argument("names", nargs="*", metavar="NAME", type=one_of(*known), help="by default, all")
+    parser.add_argument("--seed", type=positive, default=FRESH_SEED, help="first seed of the first campaign")
+    parser.add_argument("--repeat", type=positive, default=3, help=f"first seeds for each bug, {APART} apart")
+    parser.add_argument("--budget", type=positive, help="CPU seconds per campaign; 150, or 300 for a published defect")
+    parser.add_argument("--runs", type=positive, help="maximum number of runs per campaign, after the measuring runs")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--against", type=Path, metavar="PROGRAM", help="a `splitbrain` program to run in turn")
+    mode.add_argument("--schedules", action="store_true", help="run single schedules instead of campaigns")
+    mode.add_argument("--install", action="store_true", help="only install and build the systems")
+    mode.add_argument("--report", action="store_true", help="only print the figures of the stored rows")
+    parser.add_argument("--results", type=Path, default=RESULTS, metavar="FILE", help="the CSV file of rows")
     parser.add_argument("--work", type=Path, help="directory that retains the programs and runs")
+    parser.add_argument("--base", default="debian:bookworm", help="a Debian 12 image with python3 and pip")
     return parser
 
 
-def unpack_images(splitbrain: tuple[str, ...], bug: Bug, runs: Path) -> None:
-    """Runs the shop once, so that no campaign is charged for unpacking its images."""
-    words = [*splitbrain, "run", str(bug.target), "--nemesis", "none", "--time", "1s", "--runs", str(runs)]
-    subprocess.run(words, capture_output=True, timeout=1800, check=False)
+def chosen(names: Sequence[str], budget_s: int | None, runs_max: int | None) -> list[Case]:
+    named = [case for case in CASES if not names or case.group in names or case.name in names]
+    return [replace(case, budget_s=budget_s or case.budget_s, runs_max=runs_max or case.runs_max) for case in named]
+
+
+def measure_campaign(case: Case, version: Installation, first_seed: int, workplace: Workplace, results: Path) -> None:
+    key = campaigns.key_of(case, version, first_seed)
+    campaign = [row for row in rows.read(results) if row.key == key]
+    if not campaign:
+        subject: Subject = case.install(workplace)
+        runs = workplace.folder / "runs" / version.version / case.name / str(first_seed)
+        campaign = campaigns.run_campaign(case, subject, version, first_seed, runs)
+        rows.append(results, campaign)
+    print(f"{case.name:42} {first_seed:6} {version.version:8} {describe(case, Outcome(tuple(campaign)))}", flush=True)
 
 
 def main() -> None:
     options = parser().parse()
-    names = set(options.names or ([SMOKE_BUG] if options.smoke else ()))
-    bugs = [one for one in BUGS if not names or {one.group, one.name} & names]
-    bugs += [CORRECT_SHOP] if CORRECT_SHOP.name in names else []
-    both = race.Race(options.against)
+    cases = chosen(options.names or ([SMOKE_BUG] if options.smoke else []), options.budget, options.runs)
+    versions = [installation.this(), *([installation.other(options.against)] if options.against else [])]
+    first_seeds = range(options.seed, options.seed + APART * options.repeat, APART)
     with tempfile.TemporaryDirectory(prefix="splitbrain-search-") as temporary:
-        work = (options.work or Path(temporary)).resolve()
-        programs = {system: install(system, work, options.base) for system in dict.fromkeys(one.system for one in bugs)}
-
-        def search_for(bug: Bug, version: str, splitbrain: Sequence[str]) -> Search:
-            env = {**os.environ, **bug.environment, "PATH": f"{programs[bug.system]}{os.pathsep}{os.environ['PATH']}"}
-            runs = work / "runs" / version / bug.name
-            budget_s = options.budget or (300 if bug.system == SHOP else 150)
-            is_sought = partial(bug.is_shown, runs)
-            return search(str(bug.target), runs, options.seed, budget_s, options.runs, env, is_sought, splitbrain)
-
-        for splitbrain in both.versions.values() if SHOP in programs else ():
-            unpack_images(splitbrain, CORRECT_SHOP, work / "runs")
-        for bug in bugs:
-            both.run(bug.name, partial(search_for, bug))
-    both.summarize()
+        workplace = Workplace((options.work or Path(temporary)).resolve(), options.base)
+        results = options.results or Path(temporary) / RESULTS.name
+        if options.install:
+            for case in cases:
+                print(f"{case.name:42} {case.install(workplace).target}", flush=True)
+            return
+        for first_seed in () if options.report else first_seeds:
+            for case in cases:
+                for version in versions:
+                    measure_campaign(case, version, first_seed, workplace, results)
+        print("\n".join(summary(cases, rows.read(results))))
 
 
 if __name__ == "__main__":

@@ -6,9 +6,11 @@ import ctypes
 import os
 import struct
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 _PERF_EVENT_OPEN = 298
 _SOFTWARE, _TASK_CLOCK = 1, 1
@@ -26,20 +28,31 @@ class Measured:
 
 
 def measure(words: Sequence[str], folder: Path, variables: Mapping[str, str] | None = None) -> Measured:
-    """Runs a command in `folder`. Needs root, or `kernel.perf_event_paranoid` of at most 2."""
-    held = ["sh", "-c", 'read go && exec "$@"', "sh", *words]
-    env = {**os.environ, **(variables or {})}
-    with subprocess.Popen(held, cwd=folder, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
-        assert process.stdin and process.stdout
-        counter = _open_counter(process.pid)
-        process.stdin.write(b"\n")
-        process.stdin.close()
+    """Runs a command in `folder` to its end."""
+    with counting(words, folder, variables or {}, stdout=subprocess.PIPE) as (process, read_cpu_s):
+        assert process.stdout
         output = process.stdout.read().decode()
         _, status, usage = os.wait4(process.pid, 0)
         process.returncode = os.waitstatus_to_exitcode(status)
-    with os.fdopen(counter, "rb") as file:
-        [nanoseconds] = struct.unpack("Q", file.read(8))
-    return Measured(nanoseconds / 1e9, usage.ru_maxrss * 1024, output)
+        return Measured(read_cpu_s(), usage.ru_maxrss * 1024, output)
+
+
+@contextmanager
+def counting(
+    words: Sequence[str], folder: Path, variables: Mapping[str, str], **streams: Any
+) -> Iterator[tuple[subprocess.Popen[bytes], Callable[[], float]]]:
+    """Starts a command in `folder`. Yields its process, and a function that returns the CPU seconds used so far.
+
+    Needs root, or `kernel.perf_event_paranoid` of at most 2.
+    """
+    held = ["sh", "-c", 'read go && exec "$@"', "sh", *words]
+    env = {**os.environ, **variables}
+    with subprocess.Popen(held, cwd=folder, env=env, stdin=subprocess.PIPE, **streams) as process:
+        assert process.stdin
+        with os.fdopen(_open_counter(process.pid), "rb", buffering=0) as counter:
+            process.stdin.write(b"\n")
+            process.stdin.close()
+            yield process, lambda: struct.unpack("Q", counter.read(8))[0] / 1e9
 
 
 def _open_counter(pid: int) -> int:

@@ -7,17 +7,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from benchmarks.mutation.first_violation import is_logged
+from benchmarks.searching.case import CLOCKS, LEDGER, QUEUES, SHOP, is_logged
 from splitbrain.harness.batch.campaign.record import Run
-
-SHOP, LEDGER, HELD_OUT = "shop", "ledger", "held-out"
 
 
 @dataclass(frozen=True, slots=True)
 class Bug:
-    """A bug, and the circumstantial evidence for it. The last three fields are regular expressions.
+    """A bug, and the circumstantial evidence for it.
 
-    `symptom` matches a failure's claim, anomaly and message, `fault` an applied fault, and `logged` a log of the run.
+    Four regular expressions describe the evidence. `symptom` matches a failure's claim, anomaly and message, `fault`
+    the family of an applied fault, `injected` the run's file of faults, and each of `logged` a log of the run.
     """
 
     name: str
@@ -25,19 +24,20 @@ class Bug:
     system: str
     symptom: str
     fault: str = ""
-    logged: str = ""
+    logged: tuple[str, ...] = ()
+    injected: str = ""
     environment: Mapping[str, str] = field(default_factory=dict)
 
-    @property
-    def target(self) -> Path:
-        return Path(__file__).parent / self.system / f"{'fault-test' if self.system == SHOP else self.system}.yaml"
-
     def is_shown(self, runs: Path, run: Run) -> bool:
-        return (
-            any(re.search(self.symptom, f"{one.claim} {one.anomaly} {one.message}") for one in run.failures)
-            and (not self.fault or any(re.fullmatch(self.fault, one) for one in run.applied))
-            and is_logged(self.logged, runs, run)
-        )
+        failures = (f"{failure.claim} {failure.anomaly} {failure.message}" for failure in run.failures)
+        if not any(re.search(self.symptom, failure) for failure in failures):
+            return False
+        if self.fault and not any(re.fullmatch(self.fault, family) for family in run.applied):
+            return False
+        faults = runs / run.folder / "faults.jsonl"
+        if self.injected and not (faults.exists() and re.search(self.injected, faults.read_text())):
+            return False
+        return all(is_logged(pattern, runs, run) for pattern in self.logged)
 
 
 _INVARIANTS = {
@@ -54,17 +54,27 @@ _INVARIANTS = {
 }
 
 BUGS = (
-    *(Bug(name, SHOP, SHOP, "^exit-codes", "", f"FAILED {text}", {"BUG": name}) for name, text in _INVARIANTS.items()),
-    Bug("nsq-1", LEDGER, "nsq", "^total-queue lost", "kill", r"000000\.dat - |readPos > writePos"),
-    Bug("nsq-3", LEDGER, "nsq", "^(recovers|works-again)", "clock", "time has gone backwards"),
-    Bug(
-        "valkey-1", LEDGER, "valkey", "^(converges|set-final)", "clock", r"Delay next BGSAVE(?!(?s:.*)Starting BGSAVE)"
+    *(
+        Bug(name, SHOP, SHOP, "^exit-codes", logged=(f"FAILED {invariant}",), environment={"BUG": name})
+        for name, invariant in _INVARIANTS.items()
     ),
-    Bug("meilisearch-2", LEDGER, "meilisearch", "^set-full lost", "power", "Failure to delete the content files"),
-    Bug("temporal-1", HELD_OUT, "temporal", "FAILED timers fire", "clock"),
-    Bug("prometheus-2", HELD_OUT, "prometheus", "FAILED scrapes have their own times", "clock"),
-    Bug("restate-1", HELD_OUT, "restate", "FAILED invocations finish", "clock"),
+    Bug("psycopg-pool", QUEUES, "psycopg-pool", "no-service.*504"),
+    Bug("rq-dequeue", QUEUES, "rq", "^exit-codes", logged=("LOST: ", "in (prepare_job_execution|dequeue_any)")),
+    Bug("rq-half-open", QUEUES, "rq", "^exit-codes", logged=("STUCK: ",), injected='vanish|"family": "power"'),
+    Bug("bullmq", QUEUES, "bullmq", "^exit-codes", logged=("STUCK: ", "worker: connect ECONNREFUSED")),
+    Bug("redis-py", QUEUES, "redis-py", "above-bounds"),
+    Bug("nsq-1", LEDGER, "nsq", "^total-queue lost", "kill", (r"000000\.dat - |readPos > writePos",)),
+    Bug("nsq-3", LEDGER, "nsq", "^(recovers|works-again)", "clock", ("time has gone backwards",)),
+    Bug(
+        "valkey-1",
+        LEDGER,
+        "valkey",
+        "^(converges|set-final)",
+        "clock",
+        (r"Delay next BGSAVE(?!(?s:.*)Starting BGSAVE)",),
+    ),
+    Bug("meilisearch-2", LEDGER, "meilisearch", "^set-full lost", "power", ("Failure to delete the content files",)),
+    Bug("temporal-1", CLOCKS, "temporal", "FAILED timers fire", "clock"),
+    Bug("prometheus-2", CLOCKS, "prometheus", "FAILED scrapes have their own times", "clock"),
+    Bug("restate-1", CLOCKS, "restate", "FAILED invocations finish", "clock"),
 )
-
-CORRECT_SHOP = Bug("correct-shop", SHOP, SHOP, "", environment={"BUG": ""})
-"""The control. It shows nothing, so any failure is a false alarm."""

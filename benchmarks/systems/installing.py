@@ -5,9 +5,24 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import sys
+from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 
-from benchmarks.systems.catalog import SHOP
+from benchmarks.searching.case import SHOP, Subject, Workplace, digest
+
+AFFECTED, FIXED = "affected", "fixed"
+LIBRARIES = {
+    "bullmq": {AFFECTED: "bullmq@6.1.2 ioredis@5.11.1", FIXED: "bullmq@6.3.4 ioredis@5.11.1"},
+    "psycopg-pool": {
+        AFFECTED: "psycopg-pool==3.1.6 psycopg[binary]==3.2.3 aiohttp==3.9.5",
+        FIXED: "psycopg-pool==3.1.7 psycopg[binary]==3.2.3 aiohttp==3.9.5",
+    },
+    "redis-py": {AFFECTED: "redis==3.0.1", FIXED: "redis==3.1.0"},
+    "rq": {AFFECTED: "rq==1.12.0 redis==4.6.0 click==8.1.7", FIXED: "rq==1.16.2 redis==4.6.0 click==8.1.7"},
+}
+"""The packages of the applications that test a library. Their compose files mount the directory `PACKAGES`."""
 
 _CONDA = {
     "valkey": "valkey-server=9.1.0",
@@ -25,25 +40,60 @@ _IMAGES = {
 }
 
 
-def install(system: str, work: Path, base_image: str) -> Path:
-    """Installs a system below `work`, or builds its images. Returns the directory of its programs."""
-    prefix = work / "installed" / system
-    if system == SHOP:
-        for name, context in _IMAGES.items():
-            options = ["--quiet", "--network", "host", "--build-arg", f"BASE={base_image}", "--tag", name]
-            _run(Path(__file__).with_name(SHOP), "docker", "build", *options, context)
-    elif not (prefix / "complete").exists():
+def install(system: str, workplace: Workplace, version: str = AFFECTED) -> Subject:
+    """Installs a system below the workplace's folder, and builds the images that it needs.
+
+    Only the systems in `LIBRARIES` have a `version`.
+    """
+    folder = Path(__file__).with_name(system)
+    installed = workplace.folder / "installed"
+    if system != SHOP and system not in LIBRARIES:
+        prefix = _once(installed / system, partial(_install_programs, system))
+        return Subject(str(folder / f"{system}.yaml"), {"PATH": f"{prefix / 'bin'}{os.pathsep}{os.environ['PATH']}"})
+    _once(installed / "images", lambda _prefix: _build_images(workplace.base_image))
+    variables = {"BASE": workplace.base_image}
+    if system in LIBRARIES:
+        packages = LIBRARIES[system][version].split()
+        prefix = installed / f"{system}-{digest(packages)}"
+        variables["PACKAGES"] = str(_once(prefix, partial(_install_packages, packages)))
+    return Subject(str(folder / "fault-test.yaml"), variables)
+
+
+def _once(prefix: Path, fill: Callable[[Path], None]) -> Path:
+    """Calls `fill`, unless an earlier call has completed the directory."""
+    if not (prefix / "complete").exists():
         prefix.parent.mkdir(parents=True, exist_ok=True)
-        if system == "nsq":
-            _build_nsq(prefix)
-        elif system == "prometheus":
-            _unpack_debian(system, prefix)
-        elif system == "restate":
-            _install_restate(prefix)
-        else:
-            _install_conda(_CONDA[system], prefix)
+        fill(prefix)
+        prefix.mkdir(exist_ok=True)
         (prefix / "complete").touch()
-    return prefix / "bin"
+    return prefix
+
+
+def _build_images(base_image: str) -> None:
+    for name, context in _IMAGES.items():
+        options = ["--quiet", "--network", "host", "--build-arg", f"BASE={base_image}", "--tag", name]
+        _run(Path(__file__).with_name(SHOP), "docker", "build", *options, context)
+
+
+def _install_packages(packages: Sequence[str], prefix: Path) -> None:
+    """Installs npm packages, or Python packages for the Python of Debian 12."""
+    if "@" in packages[0]:
+        options = ["--prefix", str(prefix), "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier"]
+        _run(prefix.parent, "npm", "install", *options, *packages)
+    else:
+        options = ["--target", str(prefix), "--python-version", "3.11", "--only-binary", ":all:"]
+        _run(prefix.parent, sys.executable, "-m", "pip", "install", "--disable-pip-version-check", *options, *packages)
+
+
+def _install_programs(system: str, prefix: Path) -> None:
+    if system == "nsq":
+        _build_nsq(prefix)
+    elif system == "prometheus":
+        _unpack_debian(system, prefix)
+    elif system == "restate":
+        _install_restate(prefix)
+    else:
+        _install_conda(_CONDA[system], prefix)
 
 
 def _build_nsq(prefix: Path) -> None:

@@ -48,7 +48,6 @@ SMOKE = [
         marks=(needs("go"), pytest.mark.process),
     ),
     smoke("cost", r"idle, 4 nodes, 1 h: # s, nodes #%, # calls, pass, # MB"),
-    smoke("defects", "pysyncobj-restart this (found|missed) # runs # s", marks=(pytest.mark.network,)),
     smoke("engines", "1 of 1 seeds: pass as objects, pass as processes"),
     smoke("faults process", *FAULTS, marks=(pytest.mark.process,)),
     smoke("faults docker", *FAULTS, "datagrams per second, 100 ms delay #", marks=(pytest.mark.docker,)),
@@ -63,9 +62,6 @@ SMOKE = [
         "the records are equal",
         marks=(pytest.mark.ray, pytest.mark.alone),
     ),
-    smoke(
-        "mutants", "local-reads from seed 1 this (found|missed) # runs # s", "[01] of 1 mutants", marks=(needs("go"),)
-    ),
     smoke("overhead", "etcd 10 # # #%", "redis 10 # # #%", marks=(pytest.mark.process, needs("etcd", "redis-server"))),
     smoke(
         "programs",
@@ -77,7 +73,11 @@ SMOKE = [
     smoke("recorder", "memory # # # 0", "file # # # [1-9]", "read # # # [1-9]"),
     smoke("timeline", "2,000 log lines: # MB", "opened in # s", marks=(pytest.mark.browser,)),
     smoke("report", "5,000 operations: # MB", "generated in # s", "opened in # s", marks=(pytest.mark.browser,)),
-    smoke("search", "nsq-1 this (found|missed) # runs # s", "this: [01] of 1 found", marks=(pytest.mark.network,)),
+    smoke(
+        "search", r"local-reads 11001 \S+ (found|missed) # runs # s", "mutants: [01] of 1 bugs", marks=(needs("go"),)
+    ),
+    smoke("search nsq-1", "ledger: [01] of 1 bugs found", marks=(pytest.mark.network,)),
+    smoke("search pysyncobj-restart", "defects: [01] of 1 bugs found", marks=(pytest.mark.network,)),
     smoke("seeds", "verdicts: {'pass': 1}", "wall: median # s"),
     smoke("serve", f"before indexing {LATENCY}", f"two concurrent searches {LATENCY}"),
     smoke("simulator", r"[1-9]\d* ok ops", "median #x real time"),

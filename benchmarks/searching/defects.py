@@ -1,15 +1,13 @@
-"""Measures how much CPU time the default campaign needs to find a published defect in the affected version.
+"""The cases of published defects that a later version fixed (`splitbrain bugs`).
 
-A NAME is a defect that a later version fixed (`splitbrain bugs`). A campaign ends when a run shows that defect, or when
-it has used `--budget`. Old versions have other defects too, so a run counts only if it has the symptom and the
-circumstances of the published one, and if its plan does not cause the symptom in the fixed version.
+Old versions have other defects too, so a run counts only if it has the symptom and the circumstances of the published
+one, and if its plan does not cause the symptom in the fixed version.
 """
 
 from __future__ import annotations
 
 import json
 import subprocess
-import tempfile
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -17,18 +15,18 @@ from pathlib import Path
 
 import yaml
 
-from benchmarks.common import SPLITBRAIN, Parser, one_of, positive
-from benchmarks.mutation import race
-from benchmarks.mutation.first_violation import Search, is_logged, search
+from benchmarks.common import SPLITBRAIN
+from benchmarks.searching.case import DEFECTS, Case, Subject, Workplace, digest, is_logged
 from splitbrain.harness.batch.campaign.record import Run
 from splitbrain.harness.batch.published import catalog
-from splitbrain.harness.batch.selftest import APART
-from splitbrain.harness.contracts.faults import RESTARTS
 from splitbrain.harness.running.execution.installing import download
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 
-SMOKE_DEFECT = "pysyncobj-restart"
+_RESTARTS = ("kill", "power", "corruption")
+
+BUDGET_S = 300
+"""Twice the usual budget, because whole databases cost more per run than the libraries do."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,17 +48,39 @@ class Circumstances:
         return has_faults and self.is_single in (None, run.nodes == 1) and is_logged(self.logged, runs, run)
 
 
-DEFECTS = {
-    "etcd-crash-in-defragmentation": Circumstances([["operator"], RESTARTS], logged="defragmenting"),
-    "etcd-members-disagree": Circumstances([RESTARTS], without=["operator"]),
-    "etcd-single-member": Circumstances([RESTARTS], is_single=True),
+CIRCUMSTANCES = {
+    "etcd-crash-in-defragmentation": Circumstances([["operator"], _RESTARTS], logged="defragmenting"),
+    "etcd-members-disagree": Circumstances([_RESTARTS], without=["operator"]),
+    "etcd-single-member": Circumstances([_RESTARTS], is_single=True),
     "etcd-watch-back-in-time": Circumstances(logged="(?i)applying snapshot"),
-    "nats-stream-vanishes": Circumstances([RESTARTS], logged="Detected orphaned stream"),
+    "nats-stream-vanishes": Circumstances([_RESTARTS], logged="Detected orphaned stream"),
     "postgresql-unseen-insert": Circumstances(is_single=None),
-    "pysyncobj-restart": Circumstances([RESTARTS]),
-    "zookeeper-hole-in-log": Circumstances([RESTARTS], without=["power"]),
+    "pysyncobj-restart": Circumstances([_RESTARTS]),
+    "zookeeper-hole-in-log": Circumstances([_RESTARTS], without=["power"]),
 }
 """The fixed defects, except those of upgrades, which a campaign of one version cannot find."""
+
+
+def cases() -> list[Case]:
+    return [
+        Case(
+            name=bug.name,
+            group=DEFECTS,
+            system=target_of(bug, bug.broken),
+            definition=digest(CIRCUMSTANCES[bug.name], bug.broken.version, bug.repaired.version, bug.shows_as),
+            install=partial(install, bug),
+            is_shown=partial(shows, bug),
+            budget_s=BUDGET_S,
+        )
+        for bug in map(catalog.load, CIRCUMSTANCES)
+    ]
+
+
+def install(bug: catalog.PublishedBug, _workplace: Workplace) -> Subject:
+    workload = bug.plan_of(bug.broken, 0).workload.name
+    for release in (bug.broken, bug.repaired):
+        download(resolve(Plan.build({"target": target_of(bug, release), "workload": workload})))
+    return Subject(target_of(bug, bug.broken))
 
 
 def target_of(bug: catalog.PublishedBug, release: catalog.Release) -> str:
@@ -69,7 +89,7 @@ def target_of(bug: catalog.PublishedBug, release: catalog.Release) -> str:
 
 def shows(bug: catalog.PublishedBug, runs: Path, run: Run) -> bool:
     """Returns whether a run of the affected version shows the published defect."""
-    if not run.failures or not DEFECTS[bug.name].fit(runs, run) or not has_symptom(bug, runs / run.folder):
+    if not run.failures or not CIRCUMSTANCES[bug.name].fit(runs, run) or not has_symptom(bug, runs / run.folder):
         return False
     plan = yaml.safe_load((runs / run.folder / "plan.yaml").read_text())
     options = plan["target"] if isinstance(plan["target"], dict) else {}
@@ -87,36 +107,3 @@ def has_symptom(bug: catalog.PublishedBug, folder: Path) -> bool:
     checkers = {one["expect"] if isinstance(one["expect"], str) else next(iter(one["expect"])) for one in failed}
     anomalies = {anomaly["type"] for one in failed for anomaly in one["anomalies"]}
     return not (checkers | anomalies).isdisjoint(bug.shows_as)
-
-
-def parser() -> Parser:
-    parser = Parser(__doc__, runs=1)
-    parser.add_argument("names", nargs="*", metavar="NAME", type=one_of(*DEFECTS), help="by default, all")
-    parser.add_argument("--budget", type=positive, default=600, help="CPU seconds per campaign")
-    parser.add_argument("--runs", type=positive, default=APART, help="maximum number of runs per campaign")
-    parser.add_argument("--seed", type=positive, default=1, help="first seed")
-    parser.add_argument("--work", type=Path, help="directory that retains the runs")
-    race.add_option(parser)
-    return parser
-
-
-def main() -> None:
-    options = parser().parse()
-    both = race.Race(options.against)
-
-    def search_for(bug: catalog.PublishedBug, work: Path, version: str, splitbrain: Sequence[str]) -> Search:
-        runs, target = work / version / bug.name, target_of(bug, bug.broken)
-        is_sought = partial(shows, bug, runs)
-        return search(target, runs, options.seed, options.budget, options.runs, None, is_sought, splitbrain)
-
-    with tempfile.TemporaryDirectory(prefix="splitbrain-defects-") as temporary:
-        for bug in map(catalog.load, options.names or ([SMOKE_DEFECT] if options.smoke else DEFECTS)):
-            workload = bug.plan_of(bug.broken, 0).workload.name
-            for release in (bug.broken, bug.repaired):  # not measured
-                download(resolve(Plan.build({"target": target_of(bug, release), "workload": workload})))
-            both.run(bug.name, partial(search_for, bug, (options.work or Path(temporary)).resolve()))
-    both.summarize()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,0 +1,59 @@
+"""Runs the default campaign on a case, as a user would."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from benchmarks.searching.case import Case, Subject, digest
+from benchmarks.searching.installation import Installation
+from benchmarks.searching.rows import CAMPAIGN, MEASURING, UNFINISHED, Row
+from benchmarks.searching.watching import NAME, Watched, watch
+
+
+def key_of(case: Case, installation: Installation, first_seed: int) -> str:
+    """Returns a digest of everything that decides the result of a campaign."""
+    return digest(case.name, case.definition, case.budget_s, case.runs_max, installation.version, first_seed)
+
+
+def run_campaign(case: Case, subject: Subject, installation: Installation, first_seed: int, runs: Path) -> list[Row]:
+    """Runs a campaign until it shows the bug or reaches a limit of the case. A control does not stop at a failure."""
+    options = ["--name", NAME, "--runs", str(runs), "--jobs", "1", "--from-seed", str(first_seed)]
+    options += ["--seeds", str(case.runs_max)]
+    if installation.has_cpu_budget:
+        options += ["--cpu-budget", f"{case.budget_s}s"]
+
+    def is_enough(watched: Sequence[Watched], cpu_s: float) -> bool:
+        searching_runs = sum(not entry.run.is_measuring for entry in watched)
+        if cpu_s >= case.budget_s or searching_runs >= case.runs_max:
+            return True
+        return not case.is_control and any(entry.is_known_hit for entry in watched)
+
+    words = [*installation.command, "campaign", subject.target, *options]
+    watched, total_s = watch(words, runs, subject.variables, case.is_shown, is_enough)
+    key = key_of(case, installation, first_seed)
+    blank = Row(installation.version, case.name, CAMPAIGN, key, first_seed, case.budget_s)
+    rows, previous_s = [], 0.0
+    for entry in watched:
+        rows.append(row_of(blank, entry, previous_s))
+        previous_s = entry.at_cpu_s
+        if rows[-1].hit and not case.is_control:
+            return rows
+    return [*rows, replace(blank, schedule=UNFINISHED, cpu_s=round(total_s - previous_s, 2))]
+
+
+def row_of(blank: Row, entry: Watched, previous_s: float) -> Row:
+    """Fills a row with the result of a run. The previous run ended at the CPU time `previous_s`."""
+    run = entry.run
+    return replace(
+        blank,
+        schedule=MEASURING if run.is_measuring else run.schedule,
+        seed=run.seed,
+        verdict=run.verdict.value,
+        hit=int(entry.examination.result()),
+        failures=" ".join(sorted({f"{failure.claim}/{failure.anomaly}" for failure in run.failures})),
+        ops=run.ops,
+        calls=run.calls,
+        cpu_s=round(entry.at_cpu_s - previous_s, 2),
+    )

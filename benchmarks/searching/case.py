@@ -1,0 +1,69 @@
+"""What the benchmark needs to know about a bug: how to set it up, and how to recognize it in a run."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from hashlib import sha256
+from pathlib import Path
+
+from splitbrain.harness.batch.campaign.record import Run
+from splitbrain.harness.batch.selftest import APART
+
+SHOP, QUEUES, LEDGER, CLOCKS = "shop", "queues", "ledger", "clocks"
+MUTANTS, HELD_OUT, DEFECTS, CONTROLS = "mutants", "held-out", "defects", "controls"
+
+
+@dataclass(frozen=True, slots=True)
+class Workplace:
+    """The directory for programs and runs, and a Debian 12 image with python3 and pip."""
+
+    folder: Path
+    base_image: str
+
+
+@dataclass(frozen=True, slots=True)
+class Subject:
+    """An installed system: the argument of `splitbrain campaign`, and the environment variables that it needs."""
+
+    target: str
+    variables: Mapping[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class Case:
+    """A bug, or a control that should have none.
+
+    `is_shown` receives the runs directory and a run. `definition` changes whenever the bug's system or its recognition
+    does, so that stored results are measured again.
+    """
+
+    name: str
+    group: str
+    system: str
+    definition: str
+    install: Callable[[Workplace], Subject]
+    is_shown: Callable[[Path, Run], bool]
+    budget_s: int = 150
+    runs_max: int = APART
+
+    @property
+    def is_control(self) -> bool:
+        return self.group == CONTROLS
+
+
+def has_failed(_runs: Path, run: Run) -> bool:
+    """Returns whether a run has any violation, which is what a control must not show."""
+    return bool(run.failures)
+
+
+def is_logged(pattern: str, runs: Path, run: Run) -> bool:
+    """Returns whether a regular expression is empty, or matches a log of the run."""
+    logs = (runs / run.folder).glob("logs/*/*")
+    return not pattern or any(re.search(pattern, log.read_text(errors="replace")) for log in logs)
+
+
+def digest(*parts: object) -> str:
+    """Returns a short hash of values whose `repr` is the same in every process."""
+    return sha256(repr(parts).encode()).hexdigest()[:10]

@@ -1,0 +1,50 @@
+"""The versions of splitbrain that the benchmark runs."""
+
+from __future__ import annotations
+
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+from benchmarks.common import SPLITBRAIN
+from benchmarks.searching.case import digest
+
+_ROOT = Path(__file__).parents[2]
+_PRODUCT = ("core", "src", "harness", "checkers", "workloads", "nemeses", "targets")
+"""The directories whose contents can change the result of a campaign."""
+
+
+@dataclass(frozen=True, slots=True)
+class Installation:
+    """A `splitbrain` command. `version` is its name in the stored rows."""
+
+    version: str
+    command: tuple[str, ...]
+    has_cpu_budget: bool = True
+
+
+def this() -> Installation:
+    """Returns this checkout, named by the last commit that changed the product, and by its uncommitted changes."""
+    commit = _output("git", "log", "-1", "--format=%H", "--", *_PRODUCT)[:8] or _release(*SPLITBRAIN)
+    changes = _output("git", "diff", "HEAD", "--", *_PRODUCT)
+    return Installation(f"{commit}+{digest(changes)}" if changes else commit, SPLITBRAIN)
+
+
+def other(program: Path) -> Installation:
+    """Returns another installation, named by its release."""
+    command = str(program.absolute())
+    return Installation(_release(command), (command,), "--cpu-budget" in _output(command, "campaign", "--help"))
+
+
+def _release(*command: str) -> str:
+    if not (words := _output(*command, "--version").split()):
+        raise SystemExit(f"{' '.join(command)} --version printed nothing, expected the version of splitbrain")
+    return words[-1]
+
+
+def _output(*words: str) -> str:
+    """Returns what a command prints, or nothing if it cannot be started."""
+    try:
+        return subprocess.run(words, cwd=_ROOT, capture_output=True, text=True, timeout=120, check=False).stdout
+    except OSError:
+        return ""

@@ -1,0 +1,74 @@
+"""The cases of `benchmarks/systems/`: the bugs of applications and servers, and their controls."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import cache, partial
+from pathlib import Path
+
+from benchmarks.searching.case import CONTROLS, SHOP, Case, Subject, Workplace, digest, has_failed
+from benchmarks.systems import catalog, installing
+from benchmarks.systems.installing import AFFECTED, FIXED, LIBRARIES
+
+_SHOP_RUNS, _SHOP_BUDGET_S = 50, 3000
+"""The correct shop gets a number of runs, and a budget that does not cut them short."""
+
+_FIXED_BUDGET_S = 100
+
+_PATIENT = {"PATIENCE_S": "500"}
+"""How long the job queues' test waits for the last job. The fixed rq notices a vanished Redis only after 415 s."""
+
+
+def cases() -> list[Case]:
+    return [*map(_case_of, catalog.BUGS), _correct_shop(), *map(_fixed_library, LIBRARIES)]
+
+
+def _case_of(bug: catalog.Bug) -> Case:
+    return Case(
+        name=bug.name,
+        group=bug.group,
+        system=bug.system,
+        definition=digest(bug, _definition(bug.system, AFFECTED)),
+        install=partial(_install, bug.system, AFFECTED, bug.environment),
+        is_shown=bug.is_shown,
+    )
+
+
+def _correct_shop() -> Case:
+    return Case(
+        name="correct-shop",
+        group=CONTROLS,
+        system=SHOP,
+        definition=_definition(SHOP, FIXED),
+        install=partial(_install, SHOP, FIXED, {"BUG": ""}),
+        is_shown=has_failed,
+        budget_s=_SHOP_BUDGET_S,
+        runs_max=_SHOP_RUNS,
+    )
+
+
+def _fixed_library(system: str) -> Case:
+    return Case(
+        name=f"fixed-{system}",
+        group=CONTROLS,
+        system=system,
+        definition=_definition(system, FIXED),
+        install=partial(_install, system, FIXED, _PATIENT if system == "rq" else {}),
+        is_shown=has_failed,
+        budget_s=_FIXED_BUDGET_S,
+    )
+
+
+def _install(system: str, version: str, environment: Mapping[str, str], workplace: Workplace) -> Subject:
+    subject = installing.install(system, workplace, version)
+    return Subject(subject.target, {**subject.variables, **environment})
+
+
+@cache
+def _definition(system: str, version: str) -> str:
+    """Returns a digest of a system's files and packages."""
+    root = Path(catalog.__file__).parent
+    folders = [system, "jobs"] if system in LIBRARIES else [system]
+    files = sorted(file for folder in folders for file in (root / folder).rglob("*") if file.is_file())
+    contents = [file.read_bytes() for file in files if "__pycache__" not in file.parts]
+    return digest(contents, LIBRARIES.get(system, {}).get(version))
