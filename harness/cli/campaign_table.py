@@ -1,21 +1,27 @@
-"""The text output of `splitbrain campaign`: distinct failures, confidence in each claim, coverage and totals."""
+"""The text output of `splitbrain campaign`: distinct failures, confidence in each claim, experiments and totals."""
 
 from __future__ import annotations
 
 import shlex
+from collections import Counter
+from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.cli import show
+from splitbrain.harness.cli._experiment_lines import experiment_lines
 from splitbrain.harness.contracts.verdict import Verdict
 
 if TYPE_CHECKING:
     from rich.console import Console
 
 EARLIER_MAX = 20
-_UNCHECKED_MAX = 30
+_UNCHECKED_MAX = 6
 _LOG_NOTES_MAX = 8
 _UNPROVEN_MAX = 3
+_MEASUREMENTS_MAX = 12
+_EVIDENCE_MAX = 8
+_SYMPTOMS_MAX = 5
 
 
 def show_answer(found: dict[str, Any], runs_root: Path) -> None:
@@ -23,8 +29,6 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
     out = show.console()
     if not out.is_terminal:
         out.width = 200  # wrapped columns would be hard to search in a log
-    for target, profile in found.get("profiles", {}).items():
-        _profile(out, target, profile, is_new=bool(found["measuring"]["runs"]))
     for failure in found["failures"]:
         if failure["here"]:
             _failure(out, failure, runs_root)
@@ -40,20 +44,33 @@ def show_answer(found: dict[str, Any], runs_root: Path) -> None:
         )
     if found["claims"]:
         _claims(out, found)
-    _coverage(out, found)
-    _log_notes(out, found["log_notes"])
     _unchecked(out, found["unchecked"])
     for run in found.get("unproven", ())[:_UNPROVEN_MAX]:
         out.print(f"not proven  {show.plain(run['target'])}, seed {run['seed']}: {show.plain(run['why'])}")
     show.never_hit(out, found["never_hit"])
+    _labelled(out, experiment_lines(found))
+    _log_notes(out, found["log_notes"])
+    for target, profile in found.get("profiles", {}).items():
+        _profile(out, target, profile, is_new=bool(found["measuring"]["runs"]))
+    out.print()
+    if found.get("page"):
+        out.print(f"page: {show.plain(found['page'])}")
     _sum(out, found)
 
 
-def _profile(out: Console, target: str, profile: dict[str, Any], *, is_new: bool) -> None:
-    out.print(f"[bold]{show.plain(target)}[/], as measured{'' if is_new else ' earlier'}:")
-    for line in (*profile["lines"], *(f"note: {note}" for note in profile["notes"])):
-        out.print(f"  {show.plain(line)}")
+def _labelled(out: Console, lines: Iterable[tuple[str, str]]) -> None:
     out.print()
+    for label, text in lines:
+        out.print(f"{label:<13}{show.plain(text)}")
+
+
+def _profile(out: Console, target: str, profile: dict[str, Any], *, is_new: bool) -> None:
+    out.print(f"\n[bold]{show.plain(target)}[/], as measured{'' if is_new else ' earlier'}:")
+    lines = [*(f"note: {note}" for note in profile["notes"]), *profile["lines"]]
+    for line in lines[:_MEASUREMENTS_MAX]:
+        out.print(f"  {show.plain(line)}")
+    if more := lines[_MEASUREMENTS_MAX:]:
+        out.print(f"  {len(more)} more, which the page lists")
 
 
 def _failure(out: Console, failure: dict[str, Any], runs_root: Path) -> None:
@@ -62,6 +79,9 @@ def _failure(out: Console, failure: dict[str, Any], runs_root: Path) -> None:
     times = _times(failure["here"]) + (f", {before} before" if before else "")
     out.print(f"{show.verdict('fail')}  {_named(failure)}: {new}{times}, first with seed {failure['first_seed']}")
     out.print(f"  {show.plain(failure['message'])}")
+    if not failure["cause"]:  # which already sums up the evidence
+        for line in failure.get("evidence", ())[-_EVIDENCE_MAX:]:
+            out.print(f"    {show.plain(line)}")
     if failure["needs"] and failure["times"] > 1:
         out.print(f"  all its runs had {show.plain(' and '.join(failure['needs']))}")
     under = ", ".join(failure["nemeses"]) or "no faults"
@@ -70,8 +90,11 @@ def _failure(out: Console, failure: dict[str, Any], runs_root: Path) -> None:
         out.print(f"  replay:   {show.plain(failure['command'])}")
     if failure["run"]:
         out.print(f"  report:   {show.plain(runs_root / failure['run'])}/report.html")
-    for symptom in failure.get("also", ()):
+    symptoms = sorted(failure.get("also", ()), key=lambda symptom: not symptom["new"])
+    for symptom in symptoms[:_SYMPTOMS_MAX]:
         out.print(f"  also:     {show.plain(_symptom(symptom, runs_root))}")
+    if more := symptoms[_SYMPTOMS_MAX:]:
+        out.print(f"  also:     {len(more)} more, which the page lists")
     out.print()
 
 
@@ -90,13 +113,21 @@ def _named(failure: dict[str, Any]) -> str:
 
 def _claims(out: Console, found: dict[str, Any]) -> None:
     table = show.table(
-        "verdict", "target", "claim", "runs", "clean", "violated", "inconclusive", "errors", "confidence"
+        "verdict", "target", "claim", "tried", "runs", "clean", "violated", "inconclusive", "errors", "confidence"
     )
+    total: Counter[tuple[str, str]] = Counter()
+    tried: Counter[tuple[str, str]] = Counter()
+    for target, account in found.get("experiments", {}).items():
+        for experiment in account["each"]:
+            total[target, experiment["claim"]] += 1
+            tried[target, experiment["claim"]] += experiment["state"] != "untried"
     for claim in found["claims"]:
+        which = claim["target"], claim["claim"]
         table.add_row(
             show.verdict(claim["verdict"]) if claim["verdict"] else "-",
             show.plain(claim["target"]),
             show.plain(claim["claim"]),
+            f"{tried[which]}/{total[which]}" if total[which] else "-",
             *(str(claim[name]) for name in ("runs", "clean", "violated")),
             *map(str, (claim["unanswered"] - claim["errors"], claim["errors"])),
             show.plain(claim["sure"]),
@@ -105,18 +136,6 @@ def _claims(out: Console, found: dict[str, Any]) -> None:
     for limit in found["limits"]:
         shown = f"shown in {limit['shown']} of {_runs(limit['runs'])}"
         out.print(f"known limit  {show.plain(limit['target'])}: {show.plain(limit['claim'])}: {shown}")
-
-
-def _coverage(out: Console, found: dict[str, Any]) -> None:
-    mixed = found["coverage"]
-    workloads = ", ".join(f"{show.plain(name)} {runs}" for name, runs in mixed["workloads"].items())
-    faults = ", ".join(f"{show.plain(name)} {one['applied']}/{one['runs']}" for name, one in mixed["faults"].items())
-    nodes = ", ".join(f"{nodes} in {runs}" for nodes, runs in mixed["nodes"].items())
-    out.print(f"workloads  {workloads or 'none'}")
-    out.print(f"faults     {faults or 'none'}  (runs in which the fault took effect / runs that included it)")
-    out.print(f"nodes      {nodes or 'none'};  {mixed['mixes']} different combinations of workload and faults")
-    for one in found["untried"]:
-        out.print(f"not tried  {show.plain(one['target'])}: {show.plain(one['family'])}: {show.plain(one['why'])}")
 
 
 def _log_notes(out: Console, notes: list[dict[str, Any]]) -> None:
@@ -132,11 +151,15 @@ def _log_notes(out: Console, notes: list[dict[str, Any]]) -> None:
 
 
 def _unchecked(out: Console, claims: list[dict[str, str]]) -> None:
-    for one in claims[:_UNCHECKED_MAX]:
-        target, claim, workload = (show.plain(one[name]) for name in ("target", "claim", "workload"))
-        out.print(f"not checked  {target}: {claim}: no run had the workload {workload} and only faults that it covers")
-    if len(claims) > _UNCHECKED_MAX:
-        out.print(f"not checked  {len(claims) - _UNCHECKED_MAX} more claims, which --json lists")
+    by_workload: dict[tuple[str, str], list[str]] = {}
+    for claim in claims:
+        by_workload.setdefault((claim["target"], claim["workload"]), []).append(claim["claim"])
+    for (target, workload), ids in list(by_workload.items())[:_UNCHECKED_MAX]:
+        covers = "it covers" if len(ids) == 1 else "they cover"
+        line = f"{target}: {', '.join(ids)}: no run had the workload {workload} and only faults that {covers}"
+        out.print(f"not checked  {show.plain(line)}")
+    if more := sum(map(len, list(by_workload.values())[_UNCHECKED_MAX:])):
+        out.print(f"not checked  {more} more, which the page and --json list")
 
 
 def _sum(out: Console, found: dict[str, Any]) -> None:
@@ -148,6 +171,9 @@ def _sum(out: Console, found: dict[str, Any]) -> None:
     failures = f"; {len(seen)} distinct failure{'s' if len(seen) != 1 else ''}, {new} new" if seen else ""
     if left := len(found["unchecked"]):
         failures += f"; {left} claim{'s' if left != 1 else ''} not checked: continue the campaign"
+    accounts = found.get("experiments", {}).values()
+    if untried := sum(account["untried"] for account in accounts):
+        failures += f"; {untried:,} of {sum(account['total'] for account in accounts):,} experiments not tried"
     if found.get("stopped"):
         failures += "; stopped early"
     total = found["total"]

@@ -15,8 +15,8 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
-from splitbrain.harness.batch.gate import confidence
 from splitbrain.harness.contracts.errors import SplitbrainError
+from splitbrain.reports._campaign.page import context as campaign_context
 from splitbrain.reports.serve import campaign_chart, download, gates, links, pair, trends
 from splitbrain.reports.serve.campaigns import Campaigns
 from splitbrain.reports.serve.facts import RunFacts
@@ -202,13 +202,9 @@ class Site:
 
     def campaign(self, request: Request) -> Response:
         found = self.campaigns.one(request.path_params["name"])
-        return page(
-            "campaign",
-            campaign=found,
-            failures=self.campaigns.failures(found),
-            over_time=campaign_chart.over_time,
-            at_most=confidence.percent,
-        )
+        shown = campaign_context(found.document, found.profiles) if found.document else {}
+        address_of = self.campaigns.address_of
+        return page("campaign", campaign=found, over_time=campaign_chart.over_time, address_of=address_of, **shown)
 
     def _run(self, request: Request) -> tuple[RunName, RunFacts]:
         name = _name(request)

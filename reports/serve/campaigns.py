@@ -17,6 +17,7 @@ from splitbrain.harness.batch.campaign.findings import document, findings, unche
 from splitbrain.harness.batch.campaign.record import FILE, FOLDER, Record, Run, lines
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.renamed import renamed_attributes
+from splitbrain.reports.serve import links
 from splitbrain.reports.serve.store import Missing, RunName, Store, entries, named
 from splitbrain.reports.text import show
 
@@ -80,6 +81,12 @@ class CampaignFacts:
         return ", ".join(names[:TARGETS_MAX]) + more
 
     @property
+    def profiles(self) -> dict[str, Any]:
+        """The latest measurements of each target, as they are stored."""
+        named = (line for line in self.record.profiles if isinstance(line.get("target"), str))
+        return {line["target"]: line.get("measured") for line in named}
+
+    @property
     def open(self) -> int:
         """The number of distinct failures in the campaign's latest invocation."""
         return sum(failure["here"] > 0 for failure in self.document["failures"]) if self.document else 0
@@ -129,6 +136,11 @@ class Campaigns:
         folders = list(dict.fromkeys(run.folder for run in reversed(runs) if run.folder))
         kept = [name for folder in folders[:KEPT_MAX] if (name := self._kept(folder))]
         return FailureFacts(failure, self._kept(failure["run"]), kept, max(len(folders) - KEPT_MAX, 0))
+
+    def address_of(self, folder: str) -> str:
+        """Returns the address of a run's page, or "" if the run is gone."""
+        name = self._kept(folder)
+        return links.run_address(name) if name else ""
 
     def _kept(self, folder: str) -> RunName | None:
         with suppress(Missing):

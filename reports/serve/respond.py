@@ -17,7 +17,7 @@ from splitbrain.reports.serve.guard import report_policy
 from splitbrain.reports.serve.store import Missing
 
 SHELL = Shell(
-    styles=(*STYLES, "serve/serve.css"),
+    styles=(*STYLES, "serve/serve.css", "campaign/campaign.css"),
     scripts=(SCRIPT, "serve/serve.js"),
     allows="form-action 'self'; connect-src 'self'",
 )

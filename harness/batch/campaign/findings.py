@@ -10,7 +10,8 @@ contains:
     skipped       the number of seeds that this call skipped, because they would have repeated a failure
     failures[]    fingerprint, target, claim, workload, anomaly, subject, cause, message, times, here (times in this
                   call), new (it has a symptom that was first seen in this call), first_seed, last_at_s, needs (the
-                  kinds of fault common to its runs), nemeses, command, run, first_run (paths)
+                  kinds of fault common to its runs), nemeses, command, run, first_run, runs (paths, the latest
+                  first), and from the command evidence (lines that the smallest run quotes)
       also[]      its other symptoms: fingerprint, claim, workload, anomaly, message, times, here, new, seed, run
     claims[]      target, claim, runs, clean, excused (clean runs that add no confidence), violated, unanswered
                   (inconclusive runs and errors), errors, here (runs of this call), verdict (of this call), bound (null
@@ -20,9 +21,11 @@ contains:
     limits[]      target, claim, runs, shown
     problems[]    harness errors in this call: seed, target, why, run
     coverage      workloads {name: runs}, faults {family: {runs, applied}}, nodes {number: runs}, mixes (distinct)
-    untried[]     target, family, why
+    experiments   by target: what was tried, and what was not (`harness.batch.campaign._overview.document`)
+    untried[]     fault families: target, family, why, and is_possible if a longer campaign may try it
     never_hit[]   assertions and test commands that no run satisfied: target, kind, message, location
     profiles      added by the command: what was measured of each target (`harness.batch.campaign.profile`)
+    page          added by the command: the path of the campaign page
     log_notes[]   errors that were logged only under faults: target, line, runs, failed, first_seed, nemeses
 
 Verdicts and the exit code cover only the current call, so a bug that has since been fixed does not fail a CI job.
@@ -38,6 +41,7 @@ from functools import cache
 from typing import Any
 
 from splitbrain.harness.batch._failure_identity import OUTAGES, Identity
+from splitbrain.harness.batch.campaign._overview.document import experiments, untried_faults
 from splitbrain.harness.batch.campaign._unproven import unproven
 from splitbrain.harness.batch.campaign.log_notes import log_notes
 from splitbrain.harness.batch.campaign.reached import never_hit
@@ -45,11 +49,13 @@ from splitbrain.harness.batch.campaign.record import FORMAT, ClaimKey, Failure, 
 from splitbrain.harness.batch.campaign.unchecked import unchecked
 from splitbrain.harness.batch.gate.answer import fingerprint
 from splitbrain.harness.batch.gate.confidence import bound, sentence
+from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.faults.description import Effect, installed_description
 from splitbrain.harness.contracts.observations import CRASH, FAILED_RESTART, NO_CRASH, NO_RECOVERY
 from splitbrain.harness.contracts.verdict import Verdict
 
 PROBLEMS_MAX = 20
+_RUNS_LISTED = 12
 
 _KINDS = {
     "damaged files": (Effect.DAMAGES,),
@@ -132,6 +138,7 @@ class Finding:
             "command": smallest.command,
             "run": smallest.folder,
             "first_run": first.folder,
+            "runs": [run.folder for run in reversed(self.runs) if run.folder][:_RUNS_LISTED],
             "also": [{name: symptom[name] for name in _OF_A_SYMPTOM} for symptom in others],
         }
 
@@ -180,6 +187,8 @@ def _without_consequences(found: Sequence[Finding]) -> list[Finding]:
 @cache
 def _kind(family: str) -> str:
     """Returns the kind of a fault family. One defect often shows under all families of a kind."""
+    if family not in plugins.names("nemeses"):  # the record may come from another installation
+        return family
     description = installed_description(family)
     return next((kind for kind, effects in _KINDS.items() if description.has(*effects)), family)
 
@@ -269,8 +278,16 @@ def document(
     left = unchecked_in(record, call)
     worst = verdict(here, call, left)
     doubtful = unproven(here) or [run for run in here if run.doubt and worst is Verdict.INCONCLUSIVE]
-    found = [finding.to_json(call) for finding in findings(record.runs)]
+    distinct = findings(record.runs)
+    found = [finding.to_json(call) for finding in distinct]
     found.sort(key=lambda one: (not one["here"], not one["new"], -one["times"]))
+    symptoms = [(finding, symptom) for finding in distinct for symptom in (finding, *finding.also.values())]
+    tried = experiments(record, ((whole.fingerprint, part.failure.claim, part.runs) for whole, part in symptoms))
+    impossible = [
+        {"target": target, "family": family, "why": why}
+        for target, families in (missing or {}).items()
+        for family, why in families.items()
+    ]
     return {
         "format": FORMAT,
         "name": name,
@@ -295,11 +312,8 @@ def document(
             if run.problem
         ][:PROBLEMS_MAX],
         "coverage": coverage(searched),
-        "untried": [
-            {"target": target, "family": family, "why": why}
-            for target, families in (missing or {}).items()
-            for family, why in families.items()
-        ],
+        "experiments": tried,
+        "untried": [*untried_faults(tried), *impossible],
         "never_hit": never_hit(record.runs),
         "log_notes": log_notes(record.runs),
     }

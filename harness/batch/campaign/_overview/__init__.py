@@ -1,0 +1,1 @@
+"""Presents the account of experiments, for the JSON document, the terminal and the campaign page."""

@@ -1,0 +1,82 @@
+"""The item `experiments` of a campaign's JSON document. For each target whose record has an account, it contains:
+
+total, tried, failed, untried   numbers of experiments; those that `failed` are among the `tried`
+why_untried       {reason: number of experiments}
+unaccounted_runs  the number of runs that did not record their experiments, and are not counted
+gaps[]            kind, claims, faults, places, experiments (`harness.batch.campaign._overview.gaps`)
+impossible[]      family, why, schedules (empty if the family cannot be used at all)
+each[]            workload, claim, family, variant, place {kind, role, callee, name}, state (failed, tried, untried),
+                  passed and failed (numbers of runs), why (it is untried), failures (fingerprints)
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+from dataclasses import asdict
+from typing import Any
+
+from splitbrain.harness.batch.campaign._overview.gaps import NO_FAULTS, GapKind, gaps
+from splitbrain.harness.batch.campaign._search.account import Account, Outcome, State, Tally, accounts, outcomes
+from splitbrain.harness.batch.campaign._search.experiments import Experiment
+from splitbrain.harness.batch.campaign.record import Record, Run
+
+Shown = tuple[str, str, Iterable[Run]]
+"""The fingerprint of a distinct failure, a claim that it violates, and the runs that show it."""
+
+
+def experiments(record: Record, failures: Iterable[Shown]) -> dict[str, Any]:
+    """Returns the JSON object that the module docstring describes."""
+    failed: dict[str, dict[Experiment, set[str]]] = {}
+    for fingerprint, claim, runs in failures:
+        for run in runs:
+            for experiment, outcome in outcomes(run):
+                if outcome is Outcome.FAILED and experiment.claim == claim:
+                    failed.setdefault(run.target, {}).setdefault(experiment, set()).add(fingerprint)
+    # Without a scope, nothing says which experiments are missing.
+    known = {target: account for target, account in accounts(record).items() if target in record.scopes}
+    return {target: _account(account, failed.get(target, {})) for target, account in known.items()}
+
+
+def untried_faults(by_target: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """Returns the fault families that a campaign could have tried but has not, given the result of `experiments`."""
+    return [
+        {"target": target, "family": family, "why": "no run has judged a claim under it", "is_possible": True}
+        for target, account in by_target.items()
+        for gap in account["gaps"]
+        if gap["kind"] == GapKind.FAULT
+        for family in gap["faults"]
+        if family != NO_FAULTS
+    ]
+
+
+def _account(account: Account, failures: Mapping[Experiment, set[str]]) -> dict[str, Any]:
+    tallies = account.experiments
+    states = Counter(tally.state for tally in tallies.values())
+    return {
+        "total": len(tallies),
+        "tried": states[State.TRIED] + states[State.FAILED],
+        "failed": states[State.FAILED],
+        "untried": states[State.UNTRIED],
+        "why_untried": dict(Counter(filter(None, (tally.why_untried for tally in tallies.values())))),
+        "unaccounted_runs": account.unaccounted_runs,
+        "gaps": [asdict(gap) for gap in gaps(tallies)],
+        "impossible": [impossible.model_dump(mode="json") for impossible in account.impossible],
+        "each": [_experiment(experiment, tally, failures.get(experiment, ())) for experiment, tally in tallies.items()],
+    }
+
+
+def _experiment(experiment: Experiment, tally: Tally, failures: Iterable[str]) -> dict[str, Any]:
+    family, variant, place = experiment.disturbance
+    return {
+        "workload": experiment.workload,
+        "claim": experiment.claim,
+        "family": family,
+        "variant": variant,
+        "place": place._asdict(),
+        "state": tally.state.value,
+        "passed": tally.passed,
+        "failed": tally.failed,
+        "why": tally.why_untried,
+        "failures": sorted(failures),
+    }

@@ -1,0 +1,63 @@
+"""The sentences in which the terminal and the campaign page tell what is untried, and what to do about it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from splitbrain.harness.batch.campaign._overview.gaps import GapKind
+from splitbrain.harness.batch.campaign._search.account import Outcome
+
+_GAPS = {
+    GapKind.FAULT: "{faults}, with any claim",
+    GapKind.CLAIM: "{claims}, under any fault",
+    GapKind.CLAIM_UNDER_FAULT: "{claims} under {faults}",
+    GapKind.VARIANT: "{faults}, with any claim",
+    GapKind.CLAIM_UNDER_VARIANT: "{claims} under {faults}",
+    GapKind.PLACE: "any fault that is aimed at {places}",
+    GapKind.REQUEST: "any fault that is aimed at {requests}",
+    GapKind.COMBINATION: "some combinations of a claim, a fault and a place",
+}
+
+_ADVICE = {
+    Outcome.NOT_REACHED: "not reached yet: run the command again, and the campaign continues with them",
+    Outcome.NO_EFFECT: "attempted, but the fault did not take effect: a longer or busier load gives it more chances",
+    Outcome.UNJUDGED: "attempted, but the claim was not judged: --keep all saves such runs, whose reports say why",
+}
+
+
+def describe(gap: Mapping[str, Any], names_max: int) -> str:
+    """Returns what a gap leaves untried. Each list is cut after `names_max` names, except that of whole faults."""
+    limit = len(gap["faults"]) if gap["kind"] == GapKind.FAULT else names_max
+    lists = {name: _listed(gap[name], limit) for name in ("claims", "faults", "places")}
+    return _GAPS[gap["kind"]].format(**lists, requests=_requests(gap["places"]))
+
+
+def _requests(names: Sequence[str]) -> str:
+    return names[0] if len(names) == 1 else f"{len(names):,} kinds of request, such as {' and '.join(names[:2])}"
+
+
+def advice(account: Mapping[str, Any]) -> list[str]:
+    """Returns a sentence for each reason why experiments are untried, given an item of the JSON's `experiments`."""
+    reasons = account["why_untried"]
+    return [f"{reasons[reason]:,} {remedy}" for reason, remedy in _ADVICE.items() if reasons.get(reason)]
+
+
+def impossible(document: Mapping[str, Any]) -> dict[str, list[str]]:
+    """Returns, by target, a sentence for each reason why a campaign cannot use some faults."""
+    faults = [fault for fault in document["untried"] if not fault.get("is_possible")]
+    for target, account in document.get("experiments", {}).items():
+        faults += [fault | {"target": target} for fault in account["impossible"]]
+    names: dict[tuple[str, str], dict[str, None]] = {}
+    for fault in faults:
+        where = f" in {', '.join(fault['schedules'])}" if fault.get("schedules") else ""
+        names.setdefault((fault["target"], fault["why"]), {})[fault["family"] + where] = None
+    sentences: dict[str, list[str]] = {}
+    for (target, why), families in names.items():
+        sentences.setdefault(target, []).append(f"{', '.join(families)}: {why}")
+    return sentences
+
+
+def _listed(names: Sequence[str], names_max: int) -> str:
+    more = len(names) - names_max
+    return ", ".join(names) if more <= 1 else f"{', '.join(names[:names_max])} and {more:,} more"

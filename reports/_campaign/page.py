@@ -1,0 +1,124 @@
+"""Prepares a campaign's JSON document for the templates in `templates/campaign/`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+
+from splitbrain.harness.batch.campaign._overview.sentences import advice, describe, impossible
+from splitbrain.harness.batch.campaign.profile import Profile
+from splitbrain.harness.batch.gate.confidence import percent
+from splitbrain.reports._campaign import diagram
+from splitbrain.reports._campaign.system import System
+from splitbrain.reports._campaign.tallies import Grid, Sum, entries
+from splitbrain.reports.data import installed_version
+from splitbrain.reports.page import STYLES, Shell, render, write
+from splitbrain.reports.text import count
+
+STYLE = "campaign/campaign.css"
+
+_FAILURES_MAX, _TARGETS_MAX = 100, 40
+_NAMES_MAX = 12
+"""The number of names in a list of untried things. The tables below it have them all."""
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """What the page shows of one target. `account` is None if its record has no account of experiments."""
+
+    name: str
+    anchor: str
+    profile: Profile
+    system: System
+    diagram: diagram.Diagram
+    account: Mapping[str, Any] | None
+    sum: Sum
+    grid: Grid
+    gaps: Sequence[tuple[str, int]]
+    advice: Sequence[str]
+    impossible: Sequence[str]
+
+
+def write_campaign(path: Path, document: Mapping[str, Any], runs_root: Path) -> Path:
+    """Writes the page of a campaign to a file in `runs_root/campaigns/NAME`. Raises `RecordingError`."""
+    text = render(
+        "campaign/file.html.j2",
+        footer=f"splitbrain {installed_version()} - campaign {document['name']}",
+        shell=Shell(styles=(*STYLES, STYLE)),
+        version=installed_version(),
+        address_of=partial(_report_address, runs_root),
+        **context(document, document.get("profiles", {})),
+    )
+    return write(path, text)
+
+
+def _report_address(runs_root: Path, folder: str) -> str:
+    """Returns the relative address of a run's report, or "" if the run is gone or lies outside `runs_root`."""
+    parts = folder.split("/")
+    if len(parts) != 2 or not set(parts).isdisjoint(("", ".", "..")):
+        return ""
+    with suppress(OSError):  # such as a name that is too long
+        if (runs_root / folder / "report.html").is_file():
+            return f"../../{quote(folder)}/report.html"
+    return ""
+
+
+def context(document: Mapping[str, Any], profiles: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the variables of `campaign/body.html.j2`, except `address_of`. `profiles` are as in the JSON document."""
+    judged = (claim["target"] for claim in document["claims"])
+    names = list(dict.fromkeys((*document["experiments"], *profiles, *judged)))
+    failures = document["failures"][:_FAILURES_MAX]
+    accounts = document["experiments"].values()
+    tried, total = (sum(account[name] for account in accounts) for name in ("tried", "total"))
+    return {
+        "document": document,
+        "headline": _headline(document, tried, total),
+        "tried": tried,
+        "total": total,
+        "failures": failures,
+        "failure_numbers": {failure["fingerprint"]: number for number, failure in enumerate(failures, 1)},
+        "targets": [
+            _target(name, f"target-{number}", document, profiles.get(name))
+            for number, name in enumerate(names[:_TARGETS_MAX], 1)
+        ],
+        "targets_left_out": len(names[_TARGETS_MAX:]),
+        "card": {"width": diagram.WIDTH, "row": diagram.ROW},
+        "at_most": percent,
+    }
+
+
+def _headline(document: Mapping[str, Any], tried: int, total: int) -> str:
+    if seen := sum(failure["here"] > 0 for failure in document["failures"]):
+        return count(seen, "distinct failure")
+    if document["verdict"] == "error":
+        return "The harness failed"
+    if document["verdict"] != "pass":
+        return "Not enough evidence"
+    if document["failures"]:
+        return "No violation this time"
+    return f"No violation in {tried:,} of {count(total, 'experiment')}" if total else "No violation was found"
+
+
+def _target(name: str, anchor: str, document: Mapping[str, Any], measured: Any) -> Target:
+    account = document["experiments"].get(name)
+    profile = Profile.from_json(measured) or Profile()
+    experiments = entries(account["each"]) if account else []
+    system = System(anchor, profile, experiments)
+    return Target(
+        name=name,
+        anchor=anchor,
+        profile=profile,
+        system=system,
+        diagram=diagram.diagram(system),
+        account=account,
+        sum=Sum.of(experiments),
+        grid=Grid.of("Fault", experiments, lambda entry: (entry.fault, entry.claim)),
+        gaps=[(describe(gap, _NAMES_MAX), gap["experiments"]) for gap in account["gaps"]] if account else [],
+        advice=advice(account) if account else [],
+        impossible=impossible(document).get(name, []),
+    )
