@@ -11,6 +11,7 @@ from splitbrain.harness.batch.campaign._services import Service
 from splitbrain.harness.contracts.units import format_duration
 
 _ITEMS_MAX = 200
+_GUESSED_RESTART_S_MAX = 10
 
 _Seconds = Annotated[float, Field(gt=0, le=86_400)]
 _Name = Annotated[str, Field(max_length=200)]
@@ -54,6 +55,7 @@ class Profile(_Stored):
         run_cost_s: The wall time of a short run. No plan depends on it.
         failover_s: The time from the leader's crash to the next successful write.
         restart_s: The time from a restart to the next successful write, or served request of the test commands.
+        start_s: The time that the first start of the whole system took.
         load_s: The time after which the test commands end the load, if they ignore the plan's `time`.
         large_values: The workloads for which large values were seen to work.
     """
@@ -73,6 +75,12 @@ class Profile(_Stored):
     services: tuple[Service, ...] = Field(default=(), max_length=_ITEMS_MAX)
     commands: _Names = ()
     costs: Costs | None = None
+    start_s: _Seconds | None = None
+
+    @property
+    def expected_restart_s(self) -> float:
+        """The time of a restart. If none was measured, a part of the first start, which also waits for other nodes."""
+        return self.restart_s or min((self.start_s or 0) / 2, _GUESSED_RESTART_S_MAX)
 
     def to_json(self) -> dict[str, Any]:
         """Returns the profile as it is stored, with the sentences that describe it in `lines` and `notes`."""

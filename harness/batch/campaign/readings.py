@@ -96,7 +96,7 @@ class Instruments:
             report.get("dependencies", self._links),
             report.get("disks") or None,
             dict(self._timers_s),
-            _durations_s(self.experiment, outcome.history),
+            _durations_s(self.experiment, outcome.history) | _start_s(outcome),
             self._spent(outcome, outcome.history, report.get("activity")),
             list(optional(self.experiment.target, "operator_commands") or ()),
             self.experiment.plan.workload.name != COMMANDS,
@@ -116,6 +116,12 @@ def _is_all_served(history: History) -> bool:
     """Returns whether no operation is indeterminate, and each kind of operation was served."""
     answers = client_answers(history)
     return Type.INFO not in answers.outcome and len(set(compress(answers.f, answers.served))) == len(answers.fs)
+
+
+def _start_s(outcome: Outcome) -> dict[str, float]:
+    """Returns the duration of the first start in a simulation, whose clock begins at 0."""
+    epoch = outcome.folder.epoch()
+    return {"start_s": epoch.cluster_ns / 1e9} if epoch and outcome.experiment.plan.cluster.name == "sim" else {}
 
 
 def _durations_s(experiment: Experiment, history: History) -> dict[str, float]:

@@ -21,17 +21,21 @@ _DRAINING_NS = 1_000_000_000
 
 @dataclass(frozen=True, slots=True)
 class Prices:
-    """The nominal CPU seconds of one counted unit of work, and of the harness's own work for a run and an operation."""
+    """The nominal CPU seconds of one counted unit of work, and of the harness's own work for a run and an operation.
+
+    `starting` is the factor by which a unit is dearer before the load, when programs compute more between their calls.
+    """
 
     unit: float
+    starting: float
     run: float
     operation: float
 
 
-PROGRAMS = Prices(unit=60e-6, run=1.2, operation=1e-3)
+PROGRAMS = Prices(unit=60e-6, starting=1.5, run=1.2, operation=1e-3)
 """The prices for real programs, whose unit is a forwarded system call."""
 
-PYTHON = Prices(unit=15e-6, run=0.05, operation=1e-4)
+PYTHON = Prices(unit=15e-6, starting=1, run=0.05, operation=1e-4)
 """The prices for Python stores, whose unit is a message or a timer."""
 
 
@@ -87,7 +91,7 @@ def spent_by(plan: Plan, nodes: int, history: History, activity: Activity) -> Sp
     return Spent(
         nodes=nodes,
         prices=activity.prices,
-        start=activity.cost_before(marks["load"]),
+        start=activity.prices.starting * activity.cost_before(marks["load"]),
         load=activity.cost(marks["load"], idle_ns),
         load_s=(marks["heal"] - marks["load"]) / 1e9,
         operations=None if plan.workload.name == COMMANDS else len(answers.between(marks["load"], marks["heal"])),

@@ -133,9 +133,9 @@ def _with_option(plugin: PluginSpec, name: str, value: Any) -> PluginSpec:
 
 def _paced_by_restarts(plan: Plan, profile: Profile) -> Plan:
     """Lets a restarted node serve before the next crash. In a replicated group, the other nodes serve meanwhile."""
-    if profile.groups or not profile.restart_s:
+    if profile.groups or not profile.expected_restart_s:
         return plan
-    least_s = min(profile.restart_s, plan.time / _INTERVALS)
+    least_s = min(profile.expected_restart_s, plan.time / _INTERVALS)
 
     def paced(nemesis: PluginSpec) -> PluginSpec:
         is_too_fast = _restarts(nemesis.name) and _interval_s(nemesis) < least_s

@@ -35,19 +35,27 @@ def schedules(subject: Subject) -> list[Schedule]:
             "dependencies", [[fault("dependency")]], paces=(1, 2), conditions=Conditions(is_harsh=True)
         )
         return [*_crashes_and_slow_replicas(subject), unknown]
-    return [*_crashes_and_slow_replicas(subject), *_slow_calls(subject), *_connections(subject)]
+    return [*_crashes_and_slow_replicas(subject), *_connections(subject), *_stalls(subject)]
 
 
 def _crashes_and_slow_replicas(subject: Subject) -> list[Schedule]:
-    """Crashes each role in turn while one replica lags: work that is acknowledged too early, and lost updates."""
+    """Crashes each role in turn while one replica lags: work that is acknowledged too early, and lost updates.
+
+    If a caller was seen to wait without a timeout, its callee vanishes at the end, which saves a run of its own.
+    """
     crashes = [[_crash(subject, role)] for role in subject.crashing_roles]
     total_s = len(crashes) * (_WORKING_S + subject.restart_s + _OUTAGES_S[1])
     run_s = subject.script_s(RATES[0], _SCRIPT_S_MAX, restarts=len(crashes))
-    scripts = [in_turn(steps) for steps in divided(crashes, total_s, run_s)]
-    return [
-        ScriptedSchedule("crashes-and-slow-replicas", [*_lags(subject, script[-1].end_s), *script])
-        for script in scripts
-    ]
+    vanishing = [step for callee in _suspects(subject) for step in links.vanishing(subject.system, callee, after_s=4)]
+    runs = divided(crashes, total_s, run_s) or [[]]
+    scripts = [[*_lags(subject, duration_s([steps])), *in_turn(steps)] for steps in runs[:-1]]
+    scripts.append([*_lags(subject, duration_s(runs[-1:])), *in_turn([*runs[-1], *vanishing])])
+    return [ScriptedSchedule("crashes-and-slow-replicas", script) for script in scripts if script]
+
+
+def _suspects(subject: Subject) -> list[str]:
+    """Returns the callees for which a caller was seen to wait without a timeout."""
+    return list(dict.fromkeys(link.callee for link in subject.dependencies if link.is_unbounded))
 
 
 def _crash(subject: Subject, role: str) -> Step:
@@ -58,7 +66,7 @@ def _crash(subject: Subject, role: str) -> Step:
     return Step(crash, subject.random.choice(_OUTAGES_S), "short outage", after_s=_WORKING_S + subject.restart_s)
 
 
-def _lags(subject: Subject, duration_s: float) -> list[Episode]:
+def _lags(subject: Subject, crashes_s: float) -> list[Episode]:
     """Returns delays that make one replica of each caller lag behind its peers, although none of its calls times out.
 
     The roles take turns. Otherwise a slow reader would miss a slow writer's race.
@@ -72,7 +80,7 @@ def _lags(subject: Subject, duration_s: float) -> list[Episode]:
         round_trip_s = min(links.tolerated_s(link)[0] for link in own) * _shortening(subject)
         replica = subject.random.choice(subject.system.roles[role])
         lag = links.delay(replica, [link.callee for link in own], round_trip_s, "lagging replica")
-        turn_s = duration_s / len(replicated)
+        turn_s = (crashes_s or links.LONGEST_S) / len(replicated)
         lags.append(Episode(lag.fault, turn * turn_s, turn_s, lag.variant))
     return lags
 
@@ -82,39 +90,35 @@ def _shortening(subject: Subject) -> float:
     return subject.first_or_any((1, 1, 0.6, 0.3))
 
 
-def _slow_calls(subject: Subject) -> list[Schedule]:
-    """Makes one caller's calls take long without timing out, so that its locks and leases expire."""
-    delays = [(link, round_trip_s) for link in subject.dependencies for round_trip_s in links.tolerated_s(link)]
-
-    def blocks(shortening: float) -> list[Block]:
-        return [
-            [links.delay(replica, link.callee, round_trip_s * shortening, "delay below the timeout")]
-            for link, round_trip_s in delays
-            for replica in [subject.random.choice(subject.system.roles[link.caller])]
-        ]
-
-    return _in_runs(subject, "slow-calls", blocks(_shortening(subject)), duration_s(blocks(1)))
-
-
 def _connections(subject: Subject) -> list[Schedule]:
-    """Stalls and breaks each connection, and makes each callee vanish: no timeout, or no reconnection.
+    """Slows and breaks each connection, and makes each callee vanish: expired locks, and no reconnection.
 
-    No caller restarts in these runs, which would revive a stuck one. The sweep has the late replies if it is possible.
+    The broken connections come last, and no caller restarts in these runs, which would revive a stuck one.
     """
-    has_sweep = subject.space.runs_programs
-    disturb = links.stall if has_sweep else links.late_replies
-    blocks: list[Block] = [[disturb(link)] for link in subject.dependencies]
-    behaviours = ("reset", "vanish-caller")
-    blocks += [[links.breakage(link, subject.first_or_any(behaviours))] for link in subject.dependencies]
     callees = dict.fromkeys(link.callee for link in subject.dependencies)
-    # A caller that was seen to wait without a timeout is the likeliest to hang, so its callee has a run of its own.
-    suspects = dict.fromkeys(link.callee for link in subject.dependencies if link.is_unbounded)
-    blocks += [links.vanishing(subject.system, callee) for callee in callees if callee not in suspects]
-    suspected = [links.vanishing(subject.system, callee) for callee in suspects]
-    return [
-        *_in_runs(subject, "missing-timeouts", suspected, duration_s(suspected)),
-        *_in_runs(subject, "connections", blocks, duration_s(blocks)),
-    ]
+    behaviours = ("reset", "vanish-caller")
+    broken: list[Block] = [[links.breakage(link, subject.first_or_any(behaviours))] for link in subject.dependencies]
+    broken += [links.vanishing(subject.system, callee) for callee in callees if callee not in _suspects(subject)]
+    # The sweep holds replies too, but only in a simulation of programs.
+    late = [] if subject.space.runs_programs else [[links.late_replies(link)] for link in subject.dependencies]
+    usual_s = duration_s([*_slow_calls(subject, 1), *late, *broken])
+    return _in_runs(subject, "connections", [*_slow_calls(subject, _shortening(subject)), *late, *broken], usual_s)
+
+
+def _slow_calls(subject: Subject, shortening: float) -> list[Block]:
+    """Returns delays that make one caller's calls take long without timing out, so that its leases expire."""
+    blocks: list[Block] = []
+    for link in subject.dependencies:
+        replica = subject.random.choice(subject.system.roles[link.caller])
+        for round_trip_s in links.tolerated_s(link):
+            blocks.append([links.delay(replica, link.callee, round_trip_s * shortening, "delay below the timeout")])
+    return blocks
+
+
+def _stalls(subject: Subject) -> list[Schedule]:
+    """Stalls all connections of each dependency at once, until pools are exhausted and callers give up."""
+    stalls = [[links.stall(link)] for link in subject.dependencies]
+    return _in_runs(subject, "stalls", stalls, duration_s(stalls))
 
 
 def _in_runs(subject: Subject, name: str, blocks: Sequence[Block], total_s: float) -> list[Schedule]:

@@ -70,7 +70,7 @@ class Subject:
     @property
     def restart_s(self) -> float:
         """The time from a restart until the system serves again, or 0 if it is unknown."""
-        return self.profile.restart_s or 0
+        return self.profile.expected_restart_s
 
     @cached_property
     def crashing_roles(self) -> list[str]:
