@@ -36,7 +36,12 @@ class ExitCodes:
         anomalies: dict[str, Anomaly] = {}
         for invoked, completed in commands(history):
             name, outcome = str(invoked.key), _outcome(completed)
-            if outcome == FAILED and completed and stopping_fault(invoked.node, completed.time, faults):
+            if (
+                outcome == FAILED
+                and completed
+                and invoked.node
+                and stopping_fault(invoked.node, completed.time, faults)
+            ):
                 outcome = INDETERMINATE
             elif outcome == FAILED and completed:
                 anomalies.setdefault(name, _anomaly(invoked, completed))
@@ -89,7 +94,8 @@ def _unproven(planned: Mapping[str, Any], succeeded: set[str], started: set[str]
 
 def _anomaly(invoked: Operation, completed: Operation) -> Anomaly:
     error = completed.error
-    message = f"{invoked.key} exited with status {error['status']} on {invoked.node} at {at(completed.time)}"
+    ending = f"exited with status {error['status']} on {invoked.node}" if invoked.node else "failed"
+    message = f"{invoked.key} {ending} at {at(completed.time)}"
     details = {"command": invoked.key, "node": invoked.node, "status": error["status"], "time_s": completed.time / 1e9}
     return Anomaly(
         "command-failed",

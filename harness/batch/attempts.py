@@ -17,6 +17,7 @@ from splitbrain.harness.batch._spending import process_cpu_s
 from splitbrain.harness.batch.known_failure import KnownFailure
 from splitbrain.harness.batch.parallel import processors
 from splitbrain.harness.batch.worker_processes import Done, WorkerPool
+from splitbrain.harness.contracts import _own_faults
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Status
 from splitbrain.harness.contracts.verdict import Verdict
@@ -90,7 +91,7 @@ def try_plan(
         cpu_s = outcome.folder.simulated_cpu_s() + process_cpu_s() - began_cpu_s
     violated = None if failed else next((one.expect for one in outcome.claims if one.verdict is Verdict.FAIL), None)
     is_outage = any(one.verdict is Verdict.INCONCLUSIVE and one.coverage.get("outage") for one in outcome.claims)
-    result = Attempt(plan, outcome.verdict, failed, _why(outcome), outcome.faults, patterns)
+    result = Attempt(plan, outcome.verdict, failed, _why(outcome), _own_faults.of_plan(outcome.faults), patterns)
     return replace(result, is_covered=is_covered, violated=violated, is_outage=is_outage, cpu_s=cpu_s)
 
 

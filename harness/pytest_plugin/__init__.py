@@ -13,36 +13,50 @@
             ...
         cluster(scenario)
 
-The marker takes the fields of a plan, plus `seeds`. At startup pytest imports only this module; the harness is imported
+    @pytest.mark.splitbrain(target="compose.yaml", seeds=5)
+    def test_the_web_service_outlives_its_database(system):
+        system["db"].kill()                 # a scenario: the test itself is the load of a run
+        ...
+
+The marker takes the fields of a plan, plus `seeds`. At startup pytest imports only the hooks; the harness is imported
 when a test needs it.
 """
 
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
+
+from splitbrain.harness.pytest_plugin import _marker
+from splitbrain.harness.pytest_plugin._scenario import plugin as _scenarios
 
 if TYPE_CHECKING:
     from splitbrain.harness.pytest_plugin.fixtures import RunTest, StartCluster
 
-MARKER = "splitbrain"
+MARKER = _marker.MARKER
 SUFFIXES = (".claims.yaml", ".claims.yml")
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
     group = parser.getgroup("splitbrain", "claims of distributed systems under faults")
     group.addoption(
         "--splitbrain-runs", metavar="DIR", default="runs", help="Directory for failed runs (default: runs)."
     )
     group.addoption("--splitbrain-budget", metavar="TIME", default=None, help="Time limit per claim, such as 60s.")
     group.addoption("--splitbrain-baseline", metavar="FILE", default=None, help="File of accepted violations.")
+    group.addoption(
+        "--splitbrain-cluster", metavar="NAME", help="Cluster of the fixtures, such as docker. Overrides the marker."
+    )
+    group.addoption("--splitbrain-seed", metavar="N", type=int, help="The only seed to run. Overrides the marker.")
+    pluginmanager.register(_scenarios)
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
-        "markers", f"{MARKER}(target, **plan, seeds=1): the plan fields for the `run_test` and `cluster` fixtures"
+        "markers",
+        f"{MARKER}(target, **plan, seeds=1): the plan fields for the `system`, `run_test` and `cluster` fixtures",
     )
 
 
@@ -55,12 +69,8 @@ def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Col
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    marker = metafunc.definition.get_closest_marker(MARKER)
-    if marker and "seeds" in marker.kwargs and "seed" in metafunc.fixturenames:
-        first, seeds = marker.kwargs.get("seed", 0), marker.kwargs["seeds"]
-        if seeds < 1:  # pytest would skip a test without parameters, and the session would pass
-            pytest.fail(f"{MARKER}(seeds={seeds}): a test needs at least one seed", pytrace=False)
-        metafunc.parametrize("seed", range(first, first + seeds))
+    if "seed" in metafunc.fixturenames and not _scenarios.is_scenario(metafunc):
+        _marker.repeat_for_seeds(metafunc)
 
 
 @pytest.fixture
@@ -69,9 +79,7 @@ def seed(request: pytest.FixtureRequest) -> int:
 
     If the marker has no `seeds` argument, returns the marker's `seed` argument, or 0 by default.
     """
-    marker = request.node.get_closest_marker(MARKER)
-    first: int = marker.kwargs.get("seed", 0) if marker else 0
-    return first
+    return _marker.seed_of(request.node)
 
 
 @pytest.fixture
@@ -82,7 +90,9 @@ def run_test(request: pytest.FixtureRequest, seed: int) -> RunTest:
     """
     from splitbrain.harness.pytest_plugin.fixtures import RunTest
 
-    return RunTest(_plan(request, seed), Path(request.config.getoption("--splitbrain-runs")), request.node)
+    return RunTest(
+        _marker.fields_of(request.node, seed), Path(request.config.getoption("--splitbrain-runs")), request.node
+    )
 
 
 @pytest.fixture
@@ -90,16 +100,4 @@ def cluster(request: pytest.FixtureRequest, seed: int) -> StartCluster:
     """Returns a function that starts a cluster and runs a scenario on it (see `fixtures.StartCluster`)."""
     from splitbrain.harness.pytest_plugin.fixtures import StartCluster
 
-    return StartCluster(_plan(request, seed))
-
-
-def _plan(request: pytest.FixtureRequest, seed: int) -> dict[str, Any]:
-    """Returns the plan fields from the test's `splitbrain` marker, with the test's seed added."""
-    marker = request.node.get_closest_marker(MARKER)
-    fields = dict(marker.kwargs) if marker else {}
-    if marker and marker.args:
-        if len(marker.args) > 1 or "target" in fields:
-            pytest.fail(f"{MARKER}(): only the target may be given without a keyword, and only once", pytrace=False)
-        fields["target"] = marker.args[0]
-    fields.pop("seeds", None)
-    return fields | {"seed": seed}
+    return StartCluster(_marker.fields_of(request.node, seed))

@@ -12,9 +12,12 @@ from splitbrain.harness.batch.gate import judged_run
 from splitbrain.harness.batch.gate.judged_run import JudgedRun, Keep
 from splitbrain.harness.batch.worker_processes import WorkerPool
 from splitbrain.harness.contracts.claims import Expectation
-from splitbrain.harness.contracts.cluster import Cluster
-from splitbrain.harness.contracts.errors import HarnessError
+from splitbrain.harness.contracts.cluster import Cluster, SupervisedCluster
+from splitbrain.harness.contracts.errors import HarnessError, Unsupported
+from splitbrain.harness.contracts.target import Built
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.execution._starting import RunningSystem
+from splitbrain.harness.running.execution.installing import installed
 from splitbrain.harness.running.planning import command_line
 from splitbrain.harness.running.planning._admission import admit
 from splitbrain.harness.running.planning._claims import claims_of
@@ -65,7 +68,7 @@ class StartCluster:
 
     The function receives the cluster (see `harness.contracts.cluster`). The cluster is always destroyed afterwards.
     Simulated clusters use virtual time. If the function injects faults, list their families in the marker's `nemeses`,
-    so that the cluster can prepare for those faults.
+    so that the cluster can prepare for those faults. Real programs need a real cluster, or the `system` fixture.
     """
 
     def __init__(self, fields: Mapping[str, Any]) -> None:
@@ -75,18 +78,26 @@ class StartCluster:
         """Starts the cluster, runs `story(cluster)` and returns the result. Exceptions from `story` propagate."""
         # A plan needs an expectation. Every workload supports `availability`, and this fixture never checks it.
         experiment = _admitted(merged({**self._fields, "expect": ["availability"]}, fields, Path.cwd()))
-        cluster = experiment.cluster(f"pytest-{experiment.plan.seed}")
-        needs = frozenset().union(*(nemesis.needs for nemesis in experiment.nemeses))
+        if issubclass(experiment.cluster_class, SupervisedCluster):
+            raise Unsupported(
+                f"the `cluster` fixture cannot simulate the real programs of {experiment.plan.target.name}: use the "
+                '`system` fixture (docs/scenarios.md), or add cluster="docker" or cluster="process" to the marker'
+            )
+        if isinstance(experiment.target, Built):
+            experiment.target.build()
+        with installed(experiment) as ready:
+            cluster = ready.cluster(f"pytest-{ready.plan.seed}")
+            return cluster.run(lambda: _live(ready, cluster, story))
 
-        async def live() -> T:
-            try:
-                await cluster.create(experiment.target, needs)
-                await experiment.target.ready(cluster)
-                return await story(cluster)
-            finally:
-                await cluster.destroy()
 
-        return cluster.run(live)
+async def _live(experiment: Experiment, cluster: Cluster, story: Callable[[Cluster], Awaitable[T]]) -> T:
+    running = RunningSystem(experiment, cluster)
+    try:
+        await running.start(experiment.needs)
+        return await story(cluster)
+    finally:
+        await running.stop_restarting()
+        await cluster.destroy()
 
 
 def _admitted(fields: Mapping[str, Any]) -> Experiment:

@@ -142,12 +142,13 @@ class ProgramsCluster(Cluster):
 
     @classmethod
     def probe(cls) -> Mapping[str, str | None]:
+        return {**cls.capabilities(), "available": _unavailable_reason()}
+
+    @classmethod
+    def capabilities(cls) -> Mapping[str, str | None]:
+        """Returns the part of `probe` that is the same on every machine."""
         missing = dict.fromkeys(_SCARCE, "simulated programs share this machine's memory and use no virtual CPU time")
-        return {
-            **dict.fromkeys((*CAPABILITIES, *DISRUPTION_CAPABILITIES, EXCHANGES, "aimed-faults")),
-            **missing,
-            "available": _unavailable_reason(),
-        }
+        return dict.fromkeys((*CAPABILITIES, *DISRUPTION_CAPABILITIES, EXCHANGES, "aimed-faults")) | missing
 
     @classmethod
     def sweep(cls) -> list[str]:

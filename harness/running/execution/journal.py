@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -30,15 +30,31 @@ class Journal:
         index = self.recorder.event(time, self.process, Type.INFO, f, None, value, node)
         self._report(Operation(f, None, value, self.process, Type.INFO, time, node, None, index))
 
-    def invoke(self, process: int, f: str, key: str, node: str) -> Operation:
+    def invoke(self, process: int, f: str, key: str, node: str | None) -> Operation:
         time, key = self.now(), self.hide({"key": key})["key"]
         index = self.recorder.invoke(time, process, f, key, None, node)
         return self._report(Operation(f, key, None, process, Type.INVOKE, time, node, None, index))
 
-    def complete(self, invocation: Operation, type: Type, error: Any = None) -> None:
-        time, error = self.now(), self.hide(error)
-        index = self.recorder.complete(invocation.index, time, type, None, error)
-        self._report(invocation._replace(type=type, time=time, error=error, index=index))
+    def complete(self, invocation: Operation, type: Type, error: Any = None, value: Any = None) -> None:
+        time, error, value = self.now(), self.hide(error), self.hide(value)
+        index = self.recorder.complete(invocation.index, time, type, value, error)
+        self._report(invocation._replace(type=type, time=time, value=value, error=error, index=index))
+
+    async def perform(
+        self, process: int, op: Operation, work: Callable[[Operation], Awaitable[Mapping[str, Any]]]
+    ) -> Mapping[str, Any]:
+        """Executes and records an operation of a nemesis, as the interpreter does. Errors of `work` propagate."""
+        time, value = self.now(), self.hide(op.value)
+        index = self.recorder.invoke(time, process, op.f, None, value, None)
+        invocation = self._report(Operation(op.f, None, value, process, Type.INVOKE, time, None, None, index))
+        try:
+            result = await work(op)
+        except BaseException as problem:
+            error = {"type": "exception", "class": type(problem).__name__, "message": str(problem)}
+            self.complete(invocation, Type.INFO, error, value=op.value)
+            raise
+        self.complete(invocation, Type.INFO, value=result)
+        return result
 
     def _report(self, op: Operation) -> Operation:
         if self.on_event is not None:

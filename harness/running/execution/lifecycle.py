@@ -11,7 +11,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any, Protocol
 
 from splitbrain.harness._core import Recorder
@@ -24,13 +24,14 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
 from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.quotas import EnforcesQuotas
-from splitbrain.harness.contracts.service import has_system
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
 from splitbrain.harness.running.execution import _distant_clients, interventions
 from splitbrain.harness.running.execution._deadline_reads import settle_time
 from splitbrain.harness.running.execution._observing.quotas import within
 from splitbrain.harness.running.execution._observing.replicas import compare_replicas
 from splitbrain.harness.running.execution._observing.watchdog import WATCHDOG, Watchdog
+from splitbrain.harness.running.execution._scenario.load import ScenarioLoad
+from splitbrain.harness.running.execution._starting import RunningSystem
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.after_load import AfterLoad, IfConnected
 from splitbrain.harness.running.execution.background import Spawn, background
@@ -41,10 +42,8 @@ from splitbrain.harness.running.execution.large_values import PayloadClient
 from splitbrain.harness.running.execution.live_checks import Standings, Stop, Watch, until_violation
 from splitbrain.harness.running.execution.load_phase import injectors_of, load_of
 from splitbrain.harness.running.execution.probes import Probes
-from splitbrain.harness.running.execution.restarts import Restarts
 from splitbrain.harness.running.execution.self_checks import SelfChecks
 from splitbrain.harness.running.execution.settling import settling
-from splitbrain.harness.running.execution.startup import Startup
 from splitbrain.harness.running.execution.streaming import Watched
 from splitbrain.harness.running.planning._secrets.confidential import RedactingRecorder
 from splitbrain.harness.running.planning.experiment import Experiment
@@ -133,36 +132,24 @@ class _Life:
 
     async def live(self) -> None:
         """Creates the cluster, executes the run and removes the cluster."""
-        target, system = self.experiment.target, self.experiment.system
-        if self.experiment.plan.reuse_disks and isinstance(self.cluster, SupervisedCluster):
-            system = replace(system, setup=())
-        in_force = InForce(self.cluster.nodes, keep_quorum=self.experiment.plan.keep_quorum, roles=system.roles)
-        restarts = Restarts(self.cluster, system, in_force)
-        injectors = injectors_of(self.experiment, self.cluster, in_force)
-        created = False
+        is_set_up = self.experiment.plan.reuse_disks and isinstance(self.cluster, SupervisedCluster)
+        running = RunningSystem(self.experiment, self.cluster, is_set_up=is_set_up)
+        injectors: list[FaultInjector] = []  # until the system runs, a failed heal would only hide why it does not
         try:
             self._report_phase("creating")
             async with within(self.experiment.plan.quotas, self.cluster):
-                await self.cluster.create(target, self._needs())
-                if has_system(target):
-                    await Startup(self.cluster, system, in_force, restarts).run(target)
-                    restarts.watch()
-                    created = True
-                else:
-                    created = True
-                    await target.ready(self.cluster)
+                await running.start(self.experiment.needs)
+                injectors += injectors_of(self.experiment, self.cluster, running.in_force)
                 for injector in injectors:
                     await injector.nemesis.setup(self.cluster)
-                await self._play(injectors, in_force)
+                await self._play(injectors, running.in_force)
         finally:
-            await restarts.stop()
-            # If the cluster was not created, there is nothing to heal, and a failed heal would hide the cause.
-            await self._undo(injectors if created else [])
+            await running.stop_restarting()
+            await self._undo(injectors)
 
-    def _needs(self) -> frozenset[str]:
-        return frozenset().union(*(nemesis.needs for nemesis in self.experiment.nemeses))
-
-    async def _play(self, injectors: Sequence[FaultInjector], in_force: InForce) -> None:
+    async def _play(self, all_injectors: list[FaultInjector], in_force: InForce) -> None:
+        """Executes the phases of the run. A scenario adds the injectors of its own faults to `all_injectors`."""
+        injectors = tuple(all_injectors)
         plan, hidden = self.experiment.plan, self.experiment.confidential
         hide = hidden.masks.encode_record
         epoch = self.cluster.now()
@@ -181,6 +168,8 @@ class _Life:
                 watchdog.end()
             await checks.follow(op)
             probes.follow(op)
+            if scenario:
+                scenario.follow(op)
             return await self._mark(op)
 
         async with background() as spawn:
@@ -189,16 +178,23 @@ class _Life:
             checks = SelfChecks(self.experiment, self.cluster, journal, spawn, epoch)
             probes = Probes(self.experiment, journal, spawn, client)
             watchdog = Watchdog(self.cluster, in_force, now, restart=plan.watchdog, is_crash=checks.exits.is_crash)
+            scenario = None
+            if self.experiment.scenario:
+                scenario = ScenarioLoad(
+                    self.experiment, self.cluster, self.folder, in_force, journal, spawn, all_injectors
+                )
             faults = {injector.nemesis.family: injector.perform for injector in injectors}
             spawn(self._flush_for_ever(flushes))
             await checks.begin()
+            if scenario:
+                await scenario.begin()
             spawn(watchdog.watch())
             if plan.branch:
                 spawn(interventions.branch(self.experiment, self.cluster, now))
             question = interventions.question_in(self.folder)
             asking = spawn(interventions.ask(question, self.cluster, self.folder, now)) if question else None
             await interpret(
-                any(self._schedule(injectors, checks, probes), watchdog.operations()),
+                any(self._schedule(injectors, checks, probes, scenario), watchdog.operations()),
                 recorder=RedactingRecorder(self.recorder, hidden) if hidden.masks else self.recorder,
                 nodes=self.experiment.system.serving,
                 concurrency=plan.concurrency,
@@ -214,11 +210,14 @@ class _Life:
             if asking:
                 await asking
 
-    def _schedule(self, injectors: Sequence[FaultInjector], checks: SelfChecks, probes: Probes) -> Generator:
+    def _schedule(
+        self, injectors: Sequence[FaultInjector], checks: SelfChecks, probes: Probes, scenario: ScenarioLoad | None
+    ) -> Generator:
         plan, workload = self.experiment.plan, self.experiment.workload
         compared = [nemesis(HARNESS, Operation(REPLICAS))] if isinstance(self.experiment.target, Replicated) else []
         operations = probes.remembering(workload.generator())
-        load = checks.load(load_of(self.experiment, injectors, self.recorder, operations), injectors)
+        load = load_of(self.experiment, injectors, self.recorder, operations)
+        load = scenario.generator(load, HARNESS) if scenario else checks.load(load, injectors)
         last_checks = [*compared, *checks.final(HARNESS), *probes.final(HARNESS)]
         healed = concat(
             until_violation(self.watch, load) if plan.stop_on_violation else load,

@@ -65,7 +65,7 @@ class SelfChecks:
         self._has_faults = bool(experiment.nemeses)
         target = experiment.target
         self._suite = target.command_suite(plan.node_names) if isinstance(target, HasCommandSuite) else CommandSuite()
-        self._is_workload = plan.workload.name == WORKLOAD
+        self._is_workload = plan.workload.name == WORKLOAD and not experiment.scenario
         self._is_client_guessed = is_guessed(target)
         self._awaits_setup = self._is_workload and self._suite.awaits_setup
         self.exits = ExitObserver(cluster, experiment.system, journal, epoch_ns, self._awaits_setup)
@@ -231,11 +231,11 @@ def _must_be_healthy(experiment: Experiment) -> list[SystemNode]:
     lasting = [node for node in experiment.system.nodes if not node.one_shot]
     if any(claim.expect.name == HEALTHY for claim in experiment.claims):
         return lasting
-    is_default = experiment.nemeses and HEALTHY not in OfTarget(experiment.target).dropped_claims
+    is_default = experiment.may_have_faults and HEALTHY not in OfTarget(experiment.target).dropped_claims
     return [node for node in lasting if node.container and is_default]
 
 
 def _restarting(experiment: Experiment) -> list[SystemNode]:
     """Returns the nodes that a fault may leave in a crash loop."""
-    nodes = experiment.system.nodes if experiment.nemeses else ()
+    nodes = experiment.system.nodes if experiment.may_have_faults else ()
     return [node for node in nodes if node.restart.when != "no" and not node.one_shot]

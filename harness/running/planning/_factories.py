@@ -15,6 +15,8 @@ from splitbrain.harness.running.planning import (
     aiming,
     target_files,
 )
+from splitbrain.harness.running.planning._scenario.description import SCENARIO, Scenario
+from splitbrain.harness.running.planning._scenario.target import with_scenario
 from splitbrain.harness.running.planning._secrets.confidential import Confidential
 from splitbrain.harness.running.planning._secrets.withholding import SECRETS
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
@@ -28,6 +30,8 @@ def checker_factory(name: str) -> Callable[..., Any]:
 
 def make(kind: str, part: PluginSpec, **given: Any) -> Any:
     """Creates a plugin with its options from the plan. Raises `UsageError` for an invalid option."""
+    if kind == "targets" and SCENARIO in part.options:
+        return _with_scenario(part)
     if kind == "targets" and target_files.definition(part.options):
         with _revealed(part, in_templates=True) as revealed:
             return target_files.make(part.name, {name: one for name, one in revealed.items() if name != SECRETS})
@@ -39,6 +43,13 @@ def make(kind: str, part: PluginSpec, **given: Any) -> Any:
         own = {name: value for name, value in part.options.items() if name not in aiming.OPTIONS}
         part = _with_interval_in_seconds(part.model_copy(update={"options": own}))
     return call(factory, part, **given)
+
+
+def _with_scenario(part: PluginSpec) -> Target:
+    of_system = {name: value for name, value in part.options.items() if name != SCENARIO}
+    target = make("targets", part.model_copy(update={"options": of_system}))
+    with _revealed(part) as revealed:
+        return with_scenario(target, Scenario.of(revealed[SCENARIO]))
 
 
 def call(factory: Callable[..., Any], part: PluginSpec, **given: Any) -> Any:

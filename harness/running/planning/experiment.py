@@ -21,7 +21,7 @@ from splitbrain.harness.contracts.checker import Budget, ReadsLogs
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import ChecksOptions, Cluster, SupervisedCluster
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
-from splitbrain.harness.contracts.faults import family_of
+from splitbrain.harness.contracts.faults import family_of, spans
 from splitbrain.harness.contracts.nemesis import MeetsTarget, Nemesis
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.randomness import BranchingStreams, Streams
@@ -29,7 +29,7 @@ from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.contracts.target import MeetsWorkload, Target
-from splitbrain.harness.contracts.versions import Upgrades
+from splitbrain.harness.contracts.versions import Successor, Upgrades
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.judging import judge
 from splitbrain.harness.judging._pass_rule.planned import Planned
@@ -44,11 +44,13 @@ from splitbrain.harness.running.planning._blame import about
 from splitbrain.harness.running.planning._claims import claims_of
 from splitbrain.harness.running.planning._clusters import cluster_class
 from splitbrain.harness.running.planning._factories import call, checker_factory, make
+from splitbrain.harness.running.planning._scenario.description import Scenario
+from splitbrain.harness.running.planning._scenario.target import scenario_of
 from splitbrain.harness.running.planning._script import nemeses as planned_nemeses
 from splitbrain.harness.running.planning._script.entries import by_id
 from splitbrain.harness.running.planning._secrets import unmasked
 from splitbrain.harness.running.planning._secrets.confidential import Confidential
-from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.planning.successor import successor_of
 
 
@@ -73,6 +75,24 @@ class Experiment:
     """A function that may examine the cluster when the load has ended. It is not called inside a supervisor."""
     message_log: Path | None = None
     """A file in which a simulation of real programs logs its messages, so that a failed run needs no replay."""
+    prepared: Sequence[Nemesis] = ()
+    """The nemeses that a scenario has announced. The plan does not schedule them."""
+    successor: Successor | None = None
+    """The next version of the target, if an upgrade is planned or announced."""
+
+    @property
+    def scenario(self) -> Scenario | None:
+        """The pytest function that is the load, if any."""
+        return scenario_of(self.target)
+
+    @property
+    def may_have_faults(self) -> bool:
+        return bool(self.nemeses or self.scenario)
+
+    @property
+    def needs(self) -> frozenset[str]:
+        """The capabilities with which the cluster must be created."""
+        return frozenset().union(*(nemesis.needs for nemesis in (*self.nemeses, *self.prepared)))
 
     @property
     def budget(self) -> Budget:
@@ -109,13 +129,18 @@ class Experiment:
                 unmasked.history(history, masks),
                 self.claims,
                 workload=self.workload,
-                families=self.plan.families,
+                families=self._families_in(history),
                 checkers=checker_factory,
                 budget=self.budget,
                 logs=original_logs or logs,
                 planned=self.planned,
             )
         return [unmasked.masked_again(verdict, masks) for verdict in verdicts]
+
+    def _families_in(self, history: Any) -> list[str]:
+        """Returns the fault families that must have taken effect: the plan's, and those that a scenario injected."""
+        own = [span.family for span in spans(history)] if self.scenario else []
+        return list(dict.fromkeys([*self.plan.families, *own]))
 
 
 def _may_read_logs(checker: str) -> bool:
@@ -170,8 +195,9 @@ def resolve(plan: Plan) -> Experiment:
         for nemesis in nemeses:
             if isinstance(nemesis, MeetsTarget):
                 nemesis.meet(target)
+        prepared = _prepared(target)
         successor = None
-        if upgrades := next((one for one in made if isinstance(one, Upgrades)), None):
+        if upgrades := next((one for one in (*made, *prepared) if isinstance(one, Upgrades)), None):
             upgrades.meet_successor(successor := successor_of(plan, target, upgrades, partial(make, "targets")))
     with about("expect"):
         claims = claims_of(plan, target)
@@ -188,7 +214,29 @@ def resolve(plan: Plan) -> Experiment:
         nodes = plan.node_names
         return cast(Cluster, TwoVersions(with_nodes, nodes, successor) if successor else with_nodes(nodes))
 
-    return Experiment(plan, target, workload, nemeses, claims, Streams(plan.seed), load, cluster, found)
+    return Experiment(
+        plan,
+        target,
+        workload,
+        nemeses,
+        claims,
+        Streams(plan.seed),
+        load,
+        cluster,
+        found,
+        prepared=prepared,
+        successor=successor,
+    )
+
+
+def _prepared(target: Target) -> list[Nemesis]:
+    """Creates the nemeses that the target's scenario announces."""
+    scenario = scenario_of(target)
+    try:
+        parts = [PluginSpec.of(entry) for entry in (scenario.prepare if scenario else ())]
+    except ValueError as problem:
+        raise UsageError(f"prepare: {problem}") from None
+    return [make("nemeses", part) for part in parts]
 
 
 def _layout(plan: Plan, system: System, cluster: type[Cluster]) -> Layout:

@@ -1,9 +1,10 @@
-"""Resolves targets that are not installed plugins: a target file, an executable, or an object in a module.
+"""Resolves targets that are not installed plugins: a target file, an executable, a Python object or a test.
 
     splitbrain run kv.yaml
     splitbrain run kv.yaml:count=3
     splitbrain run ./server
     splitbrain run mypackage.target:make
+    splitbrain run tests/test_kv.py::test_a_restart
 
 The plan embeds the contents of a target file, so that the run can be replayed without the file. Secrets are not
 embedded. For example:
@@ -25,12 +26,15 @@ from typing import Any
 from pydantic import ValidationError
 
 from splitbrain.harness.contracts import plugins
+from splitbrain.harness.contracts.command_suite import WORKLOAD
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.scalars import Numeral, Record
 from splitbrain.harness.running.planning import _given_options as given_options
 from splitbrain.harness.running.planning import _spellings as spellings
 from splitbrain.harness.running.planning import documents, target_paths
+from splitbrain.harness.running.planning._scenario import collecting
+from splitbrain.harness.running.planning._scenario.description import SCENARIO
 from splitbrain.harness.running.planning._secrets import withholding
 from splitbrain.harness.running.planning._secrets.confidential import Confidential
 from splitbrain.harness.running.planning._secrets.literal_secrets import withheld
@@ -69,6 +73,9 @@ def _expanded(target: Any, folder: Path, document: Document | None, location: Lo
         word, beside = spellings.name_and_options(target)
     except ValueError:  # reported when the plan is validated
         return target
+    if collecting.is_test(word):
+        marked = collecting.target_of(word, folder)
+        return _expanded(spellings.written(marked["name"], marked["options"] | beside), folder, None, ())
     if isinstance(described := beside.get(PROGRAM), Mapping):
         part = _part_of(document, (*location, PROGRAM)) if document else None
         return {"name": word, **beside, PROGRAM: _checked(described, folder, part)}
@@ -81,10 +88,20 @@ def _expanded(target: Any, folder: Path, document: Document | None, location: Lo
     except UsageError as problem:
         raise document.error(str(problem), location) if document else problem from None
     if is_file(name):
-        return given_options.kept(_of_file(folder / name, options), options)
+        return _with_options(_of_file(folder / name, options), options)
     if "/" in name.partition(" ")[0]:
-        return given_options.kept(_of_program(name, options, folder), options)
+        return _with_options(_of_program(name, _of_system(options), folder), options)
     return target if name == word else spellings.written(name, options)
+
+
+def _of_system(options: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in options.items() if name != SCENARIO}
+
+
+def _with_options(described: Mapping[str, Any], options: Mapping[str, Any]) -> dict[str, Any]:
+    """Adds the options that were given to a file or a program, of which a run needs only the scenario."""
+    scenario = {SCENARIO: options[SCENARIO]} if SCENARIO in options else {}
+    return given_options.kept(described, _of_system(options)) | scenario
 
 
 def definition(options: Mapping[str, Any]) -> str | None:
@@ -105,6 +122,10 @@ def plan_defaults(target: Any) -> dict[str, Any]:
     """Returns the default `workload` and `nodes` of a target that is defined inside the plan. Returns an empty dict if
     that definition is missing or invalid."""
     options = target.get("options") or target if isinstance(target, Mapping) else getattr(target, "options", {})
+    if isinstance(options, Mapping) and isinstance(scenario := options.get(SCENARIO), Mapping):
+        of_system = plan_defaults(_of_system(options))
+        nodes = of_system.get("nodes") or scenario.get("nodes")
+        return {"workload": WORKLOAD, **({"nodes": nodes} if nodes else {})}
     kind = definition(options) if isinstance(options, Mapping) else None
     if kind and isinstance(options[kind], Mapping):
         with suppress(UsageError):
@@ -144,7 +165,7 @@ def _of_file(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         raise document.error("this is a claims file, not a target file: try splitbrain gate")
     if "target" in document.value:
         raise document.error("this is a plan, not a target file: try splitbrain run --plan")
-    fields = document.value | dict(options)
+    fields = document.value | _of_system(options)
     name = fields.pop("name", file.stem)
     if not isinstance(name, str) or not name or name != Path(name).name:
         raise document.error(f"invalid name {name!r}; expected one like `kv`", ("name",))

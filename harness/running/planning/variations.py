@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from splitbrain.harness.contracts import _own_faults
 from splitbrain.harness.contracts._draws import COMMAND, ELECTION, ROTATION
 from splitbrain.harness.contracts.faults import Status, family_of
 from splitbrain.harness.contracts.nemesis import ROLES
@@ -47,6 +48,7 @@ def timed(plan: Plan, spans: Sequence[Mapping[str, Any]]) -> Plan:
     """
     experiment = resolve(plan)
     plan, system = experiment.plan, experiment.system
+    spans = _own_faults.of_plan(spans)
     injected = [span for span in spans if span["status"] != Status.SKIPPED]
     planned = plan.timed_faults
     reacting = {span["family"] for span in spans if _when(span) not in _SCRIPTABLE and span["id"] not in planned}

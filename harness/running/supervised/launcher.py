@@ -171,7 +171,7 @@ def _configuration(experiment: Experiment, home: Path, *arguments: str) -> Mappi
         [sys.executable, "-P", "-m", _cached_code.__name__, *arguments],
         seed=experiment.load_streams.seed,
         limit_s=plan.time + plan.extend + plan.settle + recovery_s + _commands_s(experiment) + SPARE_S,
-        needs=frozenset().union(*(nemesis.needs for nemesis in experiment.nemeses)),
+        needs=experiment.needs,
         variables=experiment.confidential.variables,
     )
 

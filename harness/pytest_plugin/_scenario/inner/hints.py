@@ -1,0 +1,45 @@
+"""Explains the errors of a test that would not occur outside a scenario."""
+
+from __future__ import annotations
+
+import re
+import traceback
+from collections.abc import Iterator
+
+import pytest
+
+_LOOPBACK = re.compile(r"localhost|127\.0\.0\.1")
+_REFUSED = re.compile(r"refused|Connect call failed", re.IGNORECASE)
+_CAUSES_MAX = 10
+
+
+def for_error(error: BaseException) -> str:
+    """Returns a hint, or an empty string."""
+    if isinstance(error, pytest.FixtureLookupError):
+        return (
+            f"A scenario loads only some pytest plugins. If a plugin provides {error.argname!r}, "
+            'name it in the marker, as in plugins=["xdist"].'
+        )
+    for cause in _causes(error):
+        if isinstance(cause, KeyError) and _is_from_environment(cause):
+            return f"A scenario has an empty environment. Name the variable in the marker, as in env=[{cause}]."
+        if _LOOPBACK.search(str(cause)) and _REFUSED.search(str(cause)):
+            return (
+                "A scenario reaches a node at system[NAME].host, on the port on which the node itself listens. "
+                "Published ports do not exist, and servers of this machine are out of reach."
+            )
+    return ""
+
+
+def _causes(error: BaseException) -> Iterator[BaseException]:
+    cause: BaseException | None = error
+    for _ in range(_CAUSES_MAX):
+        if cause is None:
+            return
+        yield cause
+        cause = cause.__cause__ or cause.__context__
+
+
+def _is_from_environment(error: KeyError) -> bool:
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    return bool(frames) and frames[-1].f_globals.get("__name__") == "os"

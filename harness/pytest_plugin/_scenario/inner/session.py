@@ -1,0 +1,133 @@
+"""The plugin of the pytest session that executes a scenario. It selects the test, and gathers its result."""
+
+from __future__ import annotations
+
+import gc
+import json
+import random
+import re
+from collections.abc import Generator, Mapping
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.contracts.errors import NodeError, SplitbrainError
+from splitbrain.harness.pytest_plugin._scenario import exchange
+from splitbrain.harness.pytest_plugin._scenario.inner import hints
+from splitbrain.harness.pytest_plugin._scenario.system import Call
+from splitbrain.harness.running.execution._scenario.protocol import Ending, FaultNotApplied
+
+_LINES_MAX = 12
+_CHARS_MAX = 300
+
+_ADDRESS = re.compile(r"\b0x[0-9a-f]{6,}")
+
+
+class Session:
+    """A pytest plugin. `result` is what the harness learns about the test."""
+
+    def __init__(self, scenario: Mapping[str, Any], seed: int, call: Call, temporary: Path) -> None:
+        self._temporary = str(temporary)
+        self._scenario = scenario
+        self._seed = seed
+        self._call = call
+        self._config: pytest.Config
+        self._reports: list[Any] = []
+        self._ending: dict[str, Any] | None = None
+
+    @property
+    def result(self) -> dict[str, Any]:
+        unknown = {"ending": Ending.BROKEN, "text": "pytest did not run it; its output is in logs/clients/clients.log"}
+        return {**(self._ending or unknown), "reports": json.loads(json.dumps(self._reports, default=str))}
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_configure(self, config: pytest.Config) -> None:
+        self._config = config
+        for name, value in self._scenario["options"].items():
+            setattr(config.option, name, exchange.decoded_option(value))
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None]:
+        """Selects the test. The user's session has already decided that it is neither deselected nor skipped."""
+        name = self._scenario["test"]
+        chosen = [item for item in items if exchange.name_in_file(item) == name][:1]
+        yield
+        items[:] = chosen
+        for node in chosen[0].listchain() if chosen else ():
+            node.own_markers[:] = [marker for marker in node.own_markers if marker.name not in ("skip", "skipif")]
+        if not chosen:
+            text = f"{Path(self._scenario['file']).name} has no test {name}: its ID must be the same in every process"
+            self._end(Ending.BROKEN, text)
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if report.failed:
+            last = report.longreprtext.strip().splitlines()[-1].removeprefix("E").strip()
+            self._end(Ending.BROKEN, f"its file could not be collected: {last}", details=report.longreprtext)
+        elif report.skipped and isinstance(report.longrepr, tuple):
+            self._end(Ending.SKIPPED, report.longrepr[2])
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self) -> None:
+        random.seed(self._seed)
+        gc.collect()  # when a forgotten socket is closed must not depend on what was imported
+        gc.freeze()
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_call(self) -> Generator[None]:
+        __tracebackhide__ = True
+        self._call("begin")
+        try:
+            yield
+        finally:
+            self._call("end")
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(
+        self, item: pytest.Item, call: pytest.CallInfo[None]
+    ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        report = yield
+        if call.excinfo is not None:
+            self._end_by(call.excinfo, call.when, item.path)
+            if report.failed and (hint := hints.for_error(call.excinfo.value)):
+                exchange.add_section(report, "hint", hint)
+        elif call.when == "teardown":
+            self._end(Ending.PASSED, "")
+        return report
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._reports.append(self._config.hook.pytest_report_to_serializable(config=self._config, report=report))
+
+    def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
+        self._end(Ending.BROKEN, f"it ended the pytest session: {excinfo.exconly()}")
+
+    def _end_by(self, excinfo: pytest.ExceptionInfo[BaseException], when: str, file: Path) -> None:
+        ending = _ending_of(excinfo.value, when)
+        if isinstance(excinfo.value, pytest.FixtureLookupError):
+            self._end(ending, f"the fixture {excinfo.value.argname!r} was not found")
+            return
+        message = self._portable(excinfo.exconly(tryshort=True))
+        lines = [line[:_CHARS_MAX] for line in message.splitlines()[:_LINES_MAX] if not line.startswith("  File ")]
+        own = [entry for entry in excinfo.traceback if entry.path == file]
+        failed = [f"FAILED {own[-1].name}: {str(own[-1].statement).split(chr(10))[0].strip()}"] if own else []
+        place = "" if when == "call" else f"in the {when} of its fixtures: "
+        self._end(ending, place + lines[0], log=[*failed, *lines])
+
+    def _portable(self, text: str) -> str:
+        """Removes what differs between two executions with one seed, and must therefore stay out of the history."""
+        text = text.replace(self._temporary, "$TMPDIR").replace(f"{self._scenario['folder']}/", "")
+        return _ADDRESS.sub("0x...", text)
+
+    def _end(self, ending: Ending, text: str, **more: Any) -> None:
+        """Records how the test ended. Only the first event counts, except that a failed subtest outranks a skipped."""
+        if self._ending is None or (self._ending["ending"] is Ending.SKIPPED and ending is Ending.FAILED):
+            self._ending = {"ending": ending, "text": text, **more}
+
+
+def _ending_of(error: BaseException, when: str) -> Ending:
+    if isinstance(error, pytest.skip.Exception | pytest.xfail.Exception):
+        return Ending.SKIPPED
+    if isinstance(error, FaultNotApplied):
+        return Ending.UNDECIDED
+    is_misuse = isinstance(error, SplitbrainError) and not isinstance(error, NodeError)
+    return Ending.BROKEN if is_misuse or when != "call" else Ending.FAILED

@@ -1,0 +1,159 @@
+"""The value of the `system` fixture."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping
+from contextlib import contextmanager
+from time import monotonic, sleep
+from typing import Any, Literal, Protocol, TypeVar
+
+from splitbrain.harness.contracts.errors import NodeError, SplitbrainError, UsageError
+from splitbrain.harness.contracts.suggestions import did_you_mean, listed
+from splitbrain.harness.contracts.system import Finished
+
+T = TypeVar("T")
+
+Action = Literal["lose-request", "lose-reply", "hold-request", "hold-reply"]
+
+_PAUSE_S_MIN = 0.05
+_PAUSE_SHARE = 0.05
+"""The pause between two checks is this fraction of the time so far, so that a wait of an hour makes few requests."""
+
+
+class Call(Protocol):
+    def __call__(self, name: str, /, **arguments: Any) -> Any: ...
+
+
+class Service:
+    """A node of the system under test. `host` is the address at which the test reaches it."""
+
+    def __init__(self, name: str, host: str, call: Call) -> None:
+        self.name = name
+        self.host = host
+        self._call = call
+        self._kill: str | None = None
+
+    def kill(self) -> None:
+        """Kills all processes of the node. It stays down until `start`, whatever its restart policy.
+
+        Raises `FaultNotApplied` if the node is not running.
+        """
+        __tracebackhide__ = True
+        self._kill = self._call("inject", family="kill", options={"targets": [self.name]})
+
+    def start(self) -> None:
+        """Starts the node after `kill`, and waits until it is ready. Raises `NodeError` if it does not become ready."""
+        __tracebackhide__ = True
+        if self._kill is None:
+            raise UsageError(f"start() undoes kill(), but the test has not killed {self.name}")
+        kill, self._kill = self._kill, None
+        self._call("heal", id=kill, awaits_nodes=True)
+
+    def run(self, *argv: str, timeout: float | None = None) -> Finished:
+        """Runs a program on the node, without a shell. Returns its `status` and the end of its `output`.
+
+        The program is killed after `timeout` seconds. Raises `NodeError` if the node is down.
+        """
+        __tracebackhide__ = True
+        if not argv or not all(isinstance(word, str) for word in argv):
+            raise UsageError(f'run() takes a program and its arguments, as in run("ls", "/data"), not {argv!r}')
+        if timeout is not None:
+            _check_timeout(timeout)
+        return Finished(**self._call("run", node=self.name, argv=argv, timeout_s=timeout))
+
+    def logs(self) -> str:
+        """Returns what the node's programs have logged since the system started."""
+        text: str = self._call("logs", node=self.name)
+        return text
+
+    def __repr__(self) -> str:
+        return f"<Service {self.name}>"
+
+
+class System:
+    """The running system of a scenario. Indexing it with a name, or iterating over it, gives its nodes."""
+
+    def __init__(self, hosts: Mapping[str, str], call: Call) -> None:
+        self._services = {name: Service(name, host, call) for name, host in hosts.items()}
+        self._call = call
+
+    def __getitem__(self, name: str) -> Service:
+        __tracebackhide__ = True
+        if name not in self._services:
+            guess = did_you_mean(str(name), self._services)
+            raise UsageError(f"there is no node {name!r}: {guess}the nodes are {listed(self._services)}")
+        return self._services[name]
+
+    def __iter__(self) -> Iterator[Service]:
+        return iter(self._services.values())
+
+    def __repr__(self) -> str:
+        return f"<System {', '.join(self._services)}>"
+
+    @contextmanager
+    def fault(self, name: str, /, **options: Any) -> Iterator[None]:
+        """Injects one fault of a nemesis for the `with` block. `options` are those of the nemesis in a plan.
+
+        Nodes that the fault has stopped are ready again after the block. Raises `FaultNotApplied` if the nemesis skips
+        the fault, and `UsageError` for an invalid option or a fault that the cluster cannot inject.
+        """
+        __tracebackhide__ = True
+        id = self._call("inject", family=name, options=options)
+        try:
+            yield
+        except BaseException:
+            self._call("heal", id=id, awaits_nodes=False)
+            raise
+        self._call("heal", id=id, awaits_nodes=True)
+
+    def stop_faults(self) -> None:
+        """Ends and heals the faults that a plan or a campaign has added, and waits for the nodes to be ready.
+
+        The test's own faults stay active. Without added faults, this does nothing.
+        """
+        __tracebackhide__ = True
+        self._call("stop_faults")
+
+    def wait_until(self, check: Callable[[], T], timeout: float = 30) -> T:
+        """Calls `check` until it returns a true value, and returns that value. An exception counts as false.
+
+        Raises `TimeoutError` after `timeout` seconds, with the last exception as its cause.
+        """
+        __tracebackhide__ = True
+        if not callable(check):
+            raise UsageError(f"wait_until() takes a function, such as `lambda: ...`, not {check!r:.80}")
+        _check_timeout(timeout)
+        began_s = monotonic()
+        error: Exception | None
+        while True:
+            try:
+                value = check()
+            except Exception as problem:
+                if isinstance(problem, SplitbrainError) and not isinstance(problem, NodeError):
+                    raise
+                error, outcome = problem, f"raised {type(problem).__name__}: {problem}"
+            else:
+                if _must_be_awaited(value):
+                    raise UsageError("wait_until() cannot await a coroutine: pass a blocking function")
+                if value:
+                    return value
+                error, outcome = None, f"returned {value!r:.200}"
+            waited_s = monotonic() - began_s
+            if waited_s >= timeout:
+                raise TimeoutError(
+                    f"the condition did not hold within {timeout:g} s: the last check {outcome}"
+                ) from error
+            sleep(min(max(_PAUSE_S_MIN, waited_s * _PAUSE_SHARE), timeout - waited_s))
+
+
+def _must_be_awaited(value: object) -> bool:
+    """Returns whether a check returned an awaitable, which is always true, and closes it."""
+    if isinstance(value, Coroutine):
+        value.close()
+    return isinstance(value, Awaitable)
+
+
+def _check_timeout(timeout: object) -> None:
+    __tracebackhide__ = True
+    if not isinstance(timeout, int | float) or not timeout > 0:
+        raise UsageError(f"timeout must be a positive number of seconds, not {timeout!r}")

@@ -1,0 +1,92 @@
+"""Executes the run of a scenario in a worker process, and sums it up for the user's pytest session."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.execution._scenario.protocol import RESULT_FILE, STACK_FILE, Ending
+
+
+@dataclass(frozen=True, slots=True)
+class Executed:
+    """The result of a scenario's run.
+
+    `ending` is None if the test never reported one. `reports` are pytest's serialized reports. `objections` say why the
+    run did not pass, and `folder` is its directory if that was kept.
+    """
+
+    verdict: Verdict
+    objections: str
+    ending: Ending | None = None
+    reports: list[dict[str, Any]] = field(default_factory=list)
+    folder: Path | None = None
+
+
+def execute(fields: Mapping[str, Any], runs_root: Path, keeps_all: bool) -> Executed:
+    """Executes and judges a run. Raises `UsageError` for an invalid plan."""
+    # The user's session imports this module for `Executed`, and needs none of these.
+    from splitbrain.harness.running import run
+    from splitbrain.harness.running.planning import plan_file
+    from splitbrain.harness.running.planning._admission import admit
+    from splitbrain.harness.running.planning.experiment import resolve
+    from splitbrain.harness.running.planning.plan import Plan
+    from splitbrain.harness.running.run_directory import RunFolder
+
+    experiment = resolve(Plan.build(fields))
+    admit(experiment)
+    experiment.cluster_class.sweep()
+    folder = RunFolder.create(runs_root, experiment.plan.target.name, experiment.plan.seed)
+    is_kept = False
+    try:
+        plan_file.write(folder, experiment.plan)
+        outcome = run.attempt(experiment, folder)
+        result = _result_in(folder.path)
+        if keeps_all or not _is_expected(outcome.verdict, result):
+            outcome = run.keep(outcome)
+            is_kept = True
+            run.explain(outcome)
+        lines = [
+            f"{claim.id}: {claim.verdict.value}: {claim.anomalies[0].message if claim.anomalies else claim.why}"
+            for claim in outcome.claims
+            if claim.verdict is not Verdict.PASS and not (outcome.problem and claim.verdict is Verdict.INCONCLUSIVE)
+        ]
+        lines += [f"error: {outcome.problem}"] if outcome.problem else []
+        lines += [f"note: {note}" for note in outcome.notes]
+        lines += filter(None, [result.get("details"), _last_stack(folder.logs)])
+    finally:
+        if not is_kept:
+            shutil.rmtree(folder.path, ignore_errors=True)
+    ending = Ending(result["ending"]) if result else None
+    return Executed(
+        outcome.verdict, "\n".join(lines), ending, result.get("reports", []), folder.path if is_kept else None
+    )
+
+
+def _result_in(folder: Path) -> dict[str, Any]:
+    with suppress(OSError, ValueError):
+        return dict(json.loads((folder / RESULT_FILE).read_text(encoding="utf-8")))
+    return {}
+
+
+def _is_expected(verdict: Verdict, result: Mapping[str, Any]) -> bool:
+    """Returns whether pytest will show no failure, so that nobody needs the run's directory."""
+    reports = result.get("reports", ())
+    if any(report["outcome"] == "failed" for report in reports) or verdict is Verdict.ERROR:
+        return False
+    if result.get("ending") == Ending.SKIPPED:
+        return verdict is not Verdict.FAIL
+    return verdict is Verdict.PASS or any(report["outcome"] == "skipped" for report in reports)
+
+
+def _last_stack(logs: Path) -> str:
+    with suppress(OSError):
+        stack = (logs / "clients" / STACK_FILE).read_text(encoding="utf-8", errors="replace")
+        return f"The test was last seen here.\n{stack.rstrip()}"
+    return ""

@@ -1,0 +1,139 @@
+"""Injects the faults that a test asks for. They take the same path as a plan's, and leave the same evidence."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections import Counter
+from collections.abc import Awaitable, Callable, Mapping
+from itertools import count
+from typing import Any, Protocol, runtime_checkable
+
+from splitbrain.harness.contracts._own_faults import IN_TEST
+from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.errors import Unsupported, UsageError
+from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.nemesis import Nemesis
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.running.execution._scenario.protocol import FaultNotApplied
+from splitbrain.harness.running.execution.active_faults import InForce
+from splitbrain.harness.running.execution.faults.injector import FaultInjector
+from splitbrain.harness.running.execution.journal import Journal
+from splitbrain.harness.running.planning._scenario.nemeses import nemesis_for_test
+from splitbrain.harness.running.planning.experiment import Experiment
+
+Perform = Callable[[Operation], Awaitable[Mapping[str, Any]]]
+
+_FIRST_PROCESS = -100
+"""The highest process number of the test's faults. Those of a plan's nemeses and of the harness are above it."""
+
+_NUMBERS_OF_PLAN = 100_000
+"""The fault numbers that are left to the plan if it injects the same family as the test."""
+
+
+@runtime_checkable
+class _KnowsCapabilities(Protocol):
+    """A cluster that lists its capabilities without a probe, which would start a simulation within the running one."""
+
+    @classmethod
+    def capabilities(cls) -> Mapping[str, str | None]: ...
+
+
+class OwnFaults:
+    """The faults of one test. Each injector that it creates is added to `injectors`, which the run heals at its end."""
+
+    def __init__(
+        self,
+        experiment: Experiment,
+        cluster: Cluster,
+        in_force: InForce,
+        journal: Journal,
+        injectors: list[FaultInjector],
+    ) -> None:
+        self._experiment = experiment
+        self._cluster = cluster
+        self._in_force = in_force
+        self._journal = journal
+        self._all_injectors = injectors
+        self._injectors: dict[str, FaultInjector] = {}
+        self._counts = Counter[str]()
+        self._active: dict[str, Perform] = {}
+        self._busy_processes: set[int] = set()
+        self._capabilities: Mapping[str, str | None] | None = None
+
+    async def inject(self, family: str, options: Mapping[str, Any]) -> str:
+        """Injects a fault, and returns its ID. Raises `UsageError` or `FaultNotApplied`."""
+        injector = await self._injector(family, options)
+        id = self.next_id(family)
+        random = self._experiment.streams.stream(f"scenario/{family}/{self._counts[family]}")
+        started = await self.start(id, injector.nemesis.draw(random), injector.perform)
+        evidence = started["nodes"]
+        if all(found["status"] == Status.SKIPPED for found in evidence.values()):
+            await self.heal(id)
+            reasons = dict.fromkeys(found["why"] for found in evidence.values() if found.get("why"))
+            raise FaultNotApplied(f"{id} was not applied: {'; '.join(reasons) or 'it selects no node'}")
+        return id
+
+    def next_id(self, family: str) -> str:
+        self._counts[family] += 1
+        reserved = _NUMBERS_OF_PLAN if family in self._experiment.plan.families else 0
+        return f"{family}-{reserved + self._counts[family]}"
+
+    async def start(self, id: str, draw: Mapping[str, Any], perform: Perform) -> Mapping[str, Any]:
+        """Records the start of a fault, which `perform` executes. It is called again to heal the fault."""
+        self._active[id] = perform
+        return await self._record("start", id, perform, draw={**draw, IN_TEST: True})
+
+    async def heal(self, id: str) -> list[str]:
+        """Heals a fault unless that has been done, and returns the nodes on which it was undone."""
+        if (perform := self._active.pop(id, None)) is None:
+            return []
+        evidence = (await self._record("stop", id, perform))["nodes"]
+        return [node for node, found in evidence.items() if found["status"] == Status.APPLIED]
+
+    async def heal_all(self) -> None:
+        """Heals the faults that the test has left active. The network comes first: a node may need it to start."""
+        on_network = [injector for injector in self._injectors.values() if injector.affects_network]
+        for id in [*(fault.id for injector in on_network for fault in injector.in_force), *reversed(self._active)]:
+            await self.heal(id)
+
+    async def _record(self, step: str, id: str, perform: Perform, **fields: Any) -> Mapping[str, Any]:
+        op = Operation(f"{step}-{id.rpartition('-')[0]}", value={"fault": id, **fields})
+        process = next(number for number in count(_FIRST_PROCESS, -1) if number not in self._busy_processes)
+        self._busy_processes.add(process)
+        try:
+            return await self._journal.perform(process, op, perform)
+        finally:
+            self._busy_processes.remove(process)
+
+    async def _injector(self, family: str, options: Mapping[str, Any]) -> FaultInjector:
+        """Returns the injector for these options. Equal faults share one, because a nemesis may keep state."""
+        key = json.dumps([family, options], sort_keys=True)
+        if key not in self._injectors:
+            nemesis = nemesis_for_test(self._experiment, family, options)
+            await self._require(nemesis)
+            await nemesis.setup(self._cluster)
+            self._injectors[key] = FaultInjector(nemesis, self._cluster, self._experiment.target, self._in_force)
+            self._all_injectors.append(self._injectors[key])
+        return self._injectors[key]
+
+    async def _require(self, nemesis: Nemesis) -> None:
+        if self._capabilities is None:
+            self._capabilities = await _capabilities_of(self._experiment.cluster_class)
+        for need in sorted(nemesis.needs):
+            if reason := self._capabilities.get(need, "it does not support this fault"):
+                raise Unsupported(f"cluster {self._cluster.name} does not support {nemesis.family}: {reason}")
+        if any(map(_needs_preparation, nemesis.needs - self._experiment.needs)):
+            raise UsageError(
+                f"the nodes must be prepared for {nemesis.family} before they start: "
+                f'add prepare=["{nemesis.family}"] to the marker'
+            )
+
+
+async def _capabilities_of(kind: type[Cluster]) -> Mapping[str, str | None]:
+    return kind.capabilities() if issubclass(kind, _KnowsCapabilities) else await asyncio.to_thread(kind.probe)
+
+
+def _needs_preparation(capability: str) -> bool:
+    """Returns whether a cluster may need to know of a capability when it creates the disks and control groups."""
+    return capability.startswith("disk-") or capability in ("power-loss", "aimed-faults", "corrupt", "memory", "cpu")
