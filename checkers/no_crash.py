@@ -27,6 +27,7 @@ from splitbrain.checkers._panics import is_abort, is_panic
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
 from splitbrain.checkers.failures import AFTERMATH_NS, NOTICE_NS, Failure, failures, hits, never_started, stopping_fault
 from splitbrain.checkers.findings import at
+from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
@@ -100,11 +101,13 @@ class NoCrash:
         for one in unexplained:
             if never_started(one, history, faults):
                 return Result(Verdict.ERROR, NO_CRASH, (), stats, f"the system never started: {_describe(one)}")
-        distinct: dict[tuple[str, str], Anomaly] = {}
+        distinct: dict[tuple[str, str, tuple[str, ...]], Anomaly] = {}
         for one in unexplained:
-            distinct.setdefault((one.node, _type(one)), _anomaly(one))
+            anomaly = _anomaly(one)
+            causes = causes_of(anomaly.details) if is_panic(one.status, one.log) else ()
+            distinct.setdefault((one.node, anomaly.type, causes), anomaly)
         if distinct:
-            nodes = ", ".join(dict.fromkeys(node for node, _ in distinct))
+            nodes = ", ".join(dict.fromkeys(node for node, *_ in distinct))
             why = f"{count(len(unexplained), 'unexpected failure')} of {nodes}"
             return Result(Verdict.FAIL, NO_CRASH, list(distinct.values())[:ANOMALIES_MAX], stats, why)
         if looping := _crash_loop([one for one, _ in found if one.expected and one.status != 0], history, faults):

@@ -6,15 +6,13 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from splitbrain.harness.batch._failed_checks import failed_checks
 from splitbrain.harness.batch.error_lines import is_error
 from splitbrain.harness.running.execution._observing.log_excerpt import excerpt
 from splitbrain.harness.running.execution._observing.log_text import is_varying
 
 _CAUSES_MAX = 8
 _WORDS_MAX = 14
-
-_FAILED_CHECK = re.compile(r"^\W*(?:FAILED|FAIL|VIOLATED|VIOLATION|not ok)\b\W+\w")
-"""Matches the line with which a test program names a check that failed."""
 
 _DATA = re.compile(r"""\[[^\]]*[\d,'"][^\]]*\]?|\([^)]*[\d,'"][^)]*\)?|\{[^}]*\}?|\[\]|\B'[^']*'|\B"[^"]*\"""")
 """Matches a list, a tuple, an object or a quotation."""
@@ -32,7 +30,7 @@ def causes_of(details: Mapping[str, Any]) -> tuple[str, ...]:
     lines = [str(line) for line in details.get("log") or ()]
     _, last = excerpt("\n".join(lines))
     if "command" in details:
-        named = [line for line in lines if _FAILED_CHECK.match(line)] or [last]
+        named = failed_checks(lines) or [last]
     else:  # the last line of a program that was killed is arbitrary
         named = [line for line in (last, *reversed(lines[-3:])) if is_error(line)][:1]
     return tuple(dict.fromkeys(filter(None, map(_general, named))))[:_CAUSES_MAX]

@@ -29,6 +29,12 @@ def test_a_crash_is_reported_with_its_log() -> None:
     assert anomaly.details["log"] == ["panic: oh"]
 
 
+def test_one_panic_of_a_node_does_not_hide_another() -> None:
+    script = Script().exit(3, log=["panic: bad index 17"]).exit(4, log=["panic: bad index 23"])
+    assert len(check(script).anomalies) == 1
+    assert len(check(script.exit(5, log=["panic: nil map"])).anomalies) == 2
+
+
 FINDINGS = {
     "exit with 0": (Script().exit(3, status=0), "crash"),
     "under a partition": (Script().fault("partition", 1, 5).exit(3), "crash"),
