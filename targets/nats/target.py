@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
-from typing import Any
+from typing import Any, ClassVar
 
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import Cluster
@@ -45,6 +45,7 @@ class Nats:
     trials: Sequence[Trial] = ()
     bugs: Sequence[Bug] = ()
     recovery_s: float = 4
+    variants: ClassVar[Sequence[Mapping[str, str]]] = ({"sync": "always"},)
 
     @property
     def claims(self) -> Sequence[Claim]:

@@ -67,11 +67,6 @@ class Allowance:
         left = max(self.load - restarts * self.costs.restart, self.load / 2)
         return min(left / per_second, at_most_s) if per_second else at_most_s
 
-    def outage_s(self, rate: float, at_most_s: float) -> float:
-        """Returns how long an outage under load may last, if as much time without load follows."""
-        per_second = max(self.costs.loaded(rate), self.costs.loaded(None)) + self.costs.idle
-        return min(self.load / per_second, at_most_s) if per_second else at_most_s
-
     def idle_s(self, at_most_s: float) -> float:
         """Returns how long the nodes may be left alone after a short load."""
         return min(self.load / self.costs.idle, at_most_s) if self.costs.idle else at_most_s

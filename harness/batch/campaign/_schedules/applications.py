@@ -110,8 +110,8 @@ def _slow_calls(subject: Subject, shortening: float) -> list[Block]:
     blocks: list[Block] = []
     for link in subject.dependencies:
         replica = subject.random.choice(subject.system.roles[link.caller])
-        for round_trip_s in links.tolerated_s(link):
-            blocks.append([links.delay(replica, link.callee, round_trip_s * shortening, "delay below the timeout")])
+        round_trips_s = [shortening * seconds for seconds in links.tolerated_s(link)]
+        blocks += [[links.delay(replica, link.callee, seconds, "delay below the timeout")] for seconds in round_trips_s]
     return blocks
 
 

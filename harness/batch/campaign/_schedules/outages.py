@@ -58,12 +58,14 @@ def _scale(seconds: float) -> str:
     return "minutes" if seconds >= 60 else "seconds"
 
 
-def _patient(name: str, steps: Sequence[Step], rate: float, quiet_s: float) -> Schedule:
+def _patient(name: str, steps: Sequence[Step], rate: float, afterwards_s: float = 0, quiet_s: float = 0) -> Schedule:
+    operations = round(rate * (duration_s([steps]) + afterwards_s)) + 100
     return ScriptedSchedule(
         name,
         in_turn(steps),
-        load=Load(rates=(rate,), crowds=0, operations=round(rate * duration_s([steps])) + 100, symptom=LOST_WRITES),
+        load=Load(rates=(rate,), crowds=0, operations=operations, symptom=LOST_WRITES),
         conditions=Conditions(nodes=(USUAL_NODES,), is_harsh=True, quiet_s=round(quiet_s, 1)),
+        afterwards_s=afterwards_s,
     )
 
 
@@ -75,7 +77,7 @@ def _outages(subject: Subject) -> list[Schedule]:
     after_s = _WORKING_S + subject.restart_s
     blocks = [[Step(_outage(subject, [role]), lasts_s, "outage of seconds", after_s)] for role in _callees(subject)]
     runs = divided(blocks, duration_s(blocks), subject.script_s(_RATE, _SCRIPT_S_MAX, restarts=len(blocks)))
-    return [_patient("outages", steps, _RATE, quiet_s=lasts_s) for steps in runs]
+    return [_patient("outages", steps, _RATE, afterwards_s=lasts_s) for steps in runs]
 
 
 def _long_outages(subject: Subject) -> list[Schedule]:
@@ -88,13 +90,15 @@ def _long_outages(subject: Subject) -> list[Schedule]:
     if subject.depth:
         roles = subject.random.sample(roles, min(len(roles), subject.random.randint(1, 2)))
     wanted_s = subject.waiting_s(subject.first_or_any(_MINUTES_S))
-    wanted_s = min(wanted_s, subject.profile.load_s or wanted_s)
-    lasts_s = round(Allowance.of_waiting(subject.profile, subject.depth).outage_s(_SLOW_RATE, wanted_s), 1)
+    load_s = subject.profile.load_s or wanted_s + _BACKOFF_S_MAX
+    load_s = Allowance.of_waiting(subject.profile, subject.depth).loaded_s(_SLOW_RATE, load_s)
+    lasts_s = round(min(max(load_s / 2, load_s - _BACKOFF_S_MAX), wanted_s), 1)
+    afterwards_s = min(lasts_s, _BACKOFF_S_MAX)
     families = ["kill", "partition"] if len(subject.system.nodes) > 1 else ["kill"]
     schedules = []
     for family in families if roles else ():
         step = Step(_outage(subject, roles, family), lasts_s, f"long outage of {_scale(lasts_s)}", 3 * _WORKING_S)
-        schedules.append(_patient("long-outage", [step], _SLOW_RATE, quiet_s=min(lasts_s, _BACKOFF_S_MAX)))
+        schedules.append(_patient("long-outage", [step], _SLOW_RATE, afterwards_s=afterwards_s))
     return schedules
 
 
@@ -107,9 +111,7 @@ def _repeated_restarts(subject: Subject) -> list[Schedule]:
         step = Step(restart, 1, "repeated restarts", after_s=_WORKING_S + subject.restart_s)
         blocks.append([step] * _RESTARTS)
     run_s = subject.script_s(_RATE, _SCRIPT_S_MAX, restarts=_RESTARTS)
-    return [
-        _patient("repeated-restarts", steps, _RATE, quiet_s=0) for steps in divided(blocks, duration_s(blocks), run_s)
-    ]
+    return [_patient("repeated-restarts", steps, _RATE) for steps in divided(blocks, duration_s(blocks), run_s)]
 
 
 def _quiet_time(subject: Subject) -> Schedule:
@@ -122,4 +124,4 @@ def _quiet_time(subject: Subject) -> Schedule:
         Step(fault("partition", targets="one"), 2 * subject.recovery_s, variant, after_s),
         Step(within(subject.stores, "kill", targets=["one", "primaries"]), 1, variant, after_s),
     ]
-    return _patient("quiet-time", steps, 2 * _RATE, quiet_s)
+    return _patient("quiet-time", steps, 2 * _RATE, quiet_s=quiet_s)

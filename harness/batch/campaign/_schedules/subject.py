@@ -54,7 +54,8 @@ class Subject:
 
     @cached_property
     def dependencies(self) -> list[RoleDependency]:
-        roles = self.system.roles
+        """The dependencies that faults may disturb."""
+        roles = [role for role in self.system.roles if self.space.exposed("dependency", role) != 0]
         return [link for link in self.profile.dependencies if link.caller in roles and link.callee in roles]
 
     @property

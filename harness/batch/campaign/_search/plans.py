@@ -171,7 +171,7 @@ def _scale_s(profile: Profile, random: Random) -> float:
 def _script_s(workload: str, schedule: ScriptedSchedule, profile: Profile, scale_s: float) -> float:
     """Returns the duration of the load for a script. It includes the recovery from the last fault."""
     recovery_s = 2 if workload == COMMANDS else 2 * max(scale_s, min(profile.restart_s or 0, 10))
-    return round(max(episode.end_s for episode in schedule.script) + recovery_s, 1)
+    return round(max(episode.end_s for episode in schedule.script) + max(recovery_s, schedule.afterwards_s), 1)
 
 
 def _faults(

@@ -140,13 +140,17 @@ class Episode:
 
 @dataclass(frozen=True, slots=True)
 class ScriptedSchedule:
-    """Faults at fixed times. A run has those that are possible and claimed. `name` and `about` are as above."""
+    """Faults at fixed times. A run has those that are possible and claimed. `name` and `about` are as above.
+
+    The load goes on for at least `afterwards_s` after the last fault.
+    """
 
     name: str
     script: Sequence[Episode]
     about: str | None = None
     load: Load = Load()
     conditions: Conditions = Conditions(is_harsh=True)
+    afterwards_s: float = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,0 +1,36 @@
+"""The plans of a target's schedules."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from random import Random
+from typing import Any
+
+from splitbrain.harness.batch.campaign._schedules import catalogue
+from splitbrain.harness.batch.campaign._search.drafting import drafts
+from splitbrain.harness.batch.campaign._search.plans import plan_of
+from splitbrain.harness.batch.campaign.profile import Profile
+from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.running.planning import target_files
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+
+def described(folder: Path, **fields: Any) -> SearchSpace:
+    """The search space of a target file with the given fields."""
+    (folder / "system.yaml").write_text(json.dumps(fields))
+    return menu(PluginSpec.of(target_files.expanded({"name": str(folder / "system.yaml")}, folder)), Bounds())
+
+
+def first_plans(space: SearchSpace, profile: Profile, depth: int = 0, seed: int = 1) -> list[tuple[str, Plan]]:
+    """The name of each possible schedule, with the plan of its first draft."""
+    random = Random(seed)
+    return [
+        (schedule.name, plan_of(space, profile, draft, seed, depth))
+        for schedule in catalogue(space, profile, depth, random)
+        for draft in drafts(space, schedule, random)[:1]
+    ]
+
+
+def plans_named(name: str, space: SearchSpace, profile: Profile, **options: int) -> list[Plan]:
+    return [plan for schedule, plan in first_plans(space, profile, **options) if schedule == name]

@@ -1,0 +1,153 @@
+"""The schedules for each scale: what their plans hold, and that they expose what they are for."""
+
+from __future__ import annotations
+
+import sys
+from itertools import pairwise
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._schedules import catalogue
+from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
+from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
+from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning.plan import PluginSpec
+from tests.harness.batch.campaign.planning import described, first_plans, plans_named
+from tests.supervised import needs_supervisor
+
+RAFT = menu(PluginSpec(name="raft"), Bounds(workloads=("set",)))
+CHEAP = Costs(nodes=3, fixed=1, idle=0.001, operation=0.001)
+CALLS = [("web", "api"), ("api", "db"), ("api", "cache")]
+OF_APPLICATION = Profile(
+    dependencies=tuple(RoleDependency(caller=caller, callee=callee, timeout_s=1) for caller, callee in CALLS),
+    groups=(),
+    costs=CHEAP,
+    restart_s=2,
+)
+
+
+def application(folder: Path) -> SearchSpace:
+    roles = {role: {"command": ["sleep", "1"], "count": 1} for role in ("db", "cache", "api", "web")}
+    return described(folder, roles=roles, client={"command": ["cat"], "workloads": ["set"]}, claims=["set-full"])
+
+
+@needs_supervisor
+def test_the_list_of_schedules_is_the_same_in_every_round(tmp_path: Path) -> None:
+    for space, profile in ((application(tmp_path), OF_APPLICATION), (RAFT, Profile())):
+        lists = {tuple(schedule.name for schedule in catalogue(space, profile, n, Random(n))) for n in range(20)}
+        assert len(lists) == 1
+        for _, plan in first_plans(space, profile, depth=1):
+            admit(resolve(plan))
+
+
+@needs_supervisor
+def test_callers_are_stopped_before_their_callees_so_that_no_restart_revives_them(tmp_path: Path) -> None:
+    [plan] = plans_named("outages", application(tmp_path), OF_APPLICATION)
+    assert [(entry.options["targets"], entry.lasts) for entry in plan.script] == [
+        (["api1"], 15),
+        (["db1"], 15),
+        (["cache1"], 15),
+    ]
+
+
+@needs_supervisor
+def test_a_system_has_time_to_recover_between_repeated_restarts(tmp_path: Path) -> None:
+    plans = plans_named("repeated-restarts", application(tmp_path), OF_APPLICATION)
+    assert sum(entry.options["targets"] == ["db1"] for plan in plans for entry in plan.script) == 6
+    gaps_s = [later.at - entry.at - entry.lasts for plan in plans for entry, later in pairwise(plan.script)]
+    assert min(gaps_s) > OF_APPLICATION.restart_s
+
+
+@needs_supervisor
+def test_no_claim_about_time_is_checked_after_a_long_outage(tmp_path: Path) -> None:
+    client = {"command": ["cat"], "workloads": ["set"]}
+    space = described(tmp_path, count=3, command=["sleep", "1"], port=1, client=client, claims=["set-full", "recovers"])
+    plans = plans_named("long-outage", space, Profile(costs=CHEAP))
+    assert [plan.families for plan in plans] == [["kill"], ["partition"]]
+    for plan in plans:
+        [outage] = plan.script
+        assert outage.lasts > 300 and plan.time - outage.at - outage.lasts > 120
+        assert "recovers" in plan.skip
+
+
+def test_waits_on_a_real_cluster_are_short() -> None:
+    real = SearchSpace(RAFT.target, Bounds(cluster="process"), RAFT.regimes, RAFT.promised, (), {})
+    schedules = catalogue(real, Profile(), 0, Random(1))
+    assert max(schedule.conditions.quiet_s for schedule in schedules) <= 30
+    assert max(episode.lasts_s for schedule in schedules for episode in getattr(schedule, "script", ())) <= 30
+
+
+@pytest.mark.parametrize("depth", range(4))
+def test_no_write_becomes_more_than_hours_old_by_a_clock_step(depth: int) -> None:
+    steps_s = []
+    for _, plan in first_plans(RAFT, Profile(), depth, seed=depth):
+        for entry in (entry for entry in plan.script if entry.options.get("kinds") == "step"):
+            offset_s = duration_s(entry.options["offset"])
+            assert entry.options["direction"] == "backward" or offset_s <= 3600 or entry.at == 0
+            steps_s.append(offset_s if entry.options["direction"] == "forward" else -offset_s)
+    assert min(steps_s) < -28 * 86_400 and max(steps_s) > 28 * 86_400
+
+
+def test_contention_has_no_faults_and_many_clients_on_fresh_keys() -> None:
+    [plan] = plans_named("contention", menu(PluginSpec(name="raft"), Bounds(workloads=("append",))), Profile())
+    assert not plan.families and plan.concurrency >= 20
+    assert plan.workload.options["rate"] == 400 and plan.workload.options["writes_per_key"] == 4
+
+
+@pytest.mark.parametrize(("workload", "reads"), [("set", False), ("register", True)])
+def test_a_load_only_writes_if_the_final_reads_show_every_loss(workload: str, reads: bool) -> None:
+    space = menu(PluginSpec(name="raft"), Bounds(workloads=(workload,)))
+    [plan] = plans_named("blackout-by-kills", space, Profile())
+    assert bool(resolve(plan).workload.mix["read"]) == reads
+
+
+def test_several_restarts_fit_into_one_isolation() -> None:
+    [plan] = plans_named("restarts-in-isolation", RAFT, Profile())
+    isolation, restart = (nemesis.interval_s for nemesis in resolve(plan).nemeses)
+    assert plan.nodes == 5 and isolation >= 4 * restart
+
+
+@needs_supervisor
+def test_each_operator_command_has_a_run(tmp_path: Path) -> None:
+    fields = {"count": 3, "command": ["sleep", "1"], "port": 80, "client": {"command": ["cat"], "workloads": ["set"]}}
+    space = described(tmp_path, **fields, operator={"backup": "true", "compact": "true"}, claims=["set-full"])
+    plans = plans_named("interrupted-command", space, Profile(commands=("backup", "compact")))
+    assert [plan.nemeses[0].options["commands"] for plan in plans] == [["backup"], ["compact"]]
+
+
+@needs_supervisor
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("schedule", "gives_up", "expected"),
+    [
+        ("outages", "seconds", Verdict.FAIL),
+        ("outages", "never", Verdict.PASS),
+        ("long-outage", "minutes", Verdict.FAIL),
+        ("long-outage", "never", Verdict.PASS),
+        ("repeated-restarts", "restarts", Verdict.FAIL),
+        ("repeated-restarts", "never", Verdict.PASS),
+    ],
+)
+def test_a_worker_that_gives_up_is_found_and_one_that_backs_off_is_not(
+    tmp_path: Path, schedule: str, gives_up: str, expected: Verdict
+) -> None:
+    program = [str(Path(sys.executable).resolve()), "-IS", str(Path(__file__).with_name("patient_worker.py"))]
+    roles = {
+        "db": {"count": 1, "command": [*program, "db"], "port": 7000},
+        "worker": {"count": 1, "command": [*program, gives_up], "after": ["db"]},
+        "tests": {"idle": True},
+    }
+    test = [
+        {"name": "load", "node": "tests", "command": [*program, "load"], "when": "once"},
+        {"name": "works", "node": "worker", "command": "test -e works", "when": "final"},
+    ]
+    profile = Profile(dependencies=(RoleDependency(caller="worker", callee="db"),), groups=(), costs=CHEAP)
+    plan = plans_named(schedule, described(tmp_path, roles=roles, test=test), profile)[0]
+    result = run_and_judge(plan, [], tmp_path, Keep.NONE)
+    assert Verdict.worst(claim.verdict for claim in result.judged) is expected, result

@@ -1,0 +1,111 @@
+"""Runs are sized by costs that repeat exactly."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+
+from splitbrain.harness.batch.campaign._costs.model import Costs
+from splitbrain.harness.batch.campaign._costs.sizing import MEASURING_MAX, RUN_MAX, cost_s, fitted
+from splitbrain.harness.batch.campaign.measuring import measure
+from splitbrain.harness.batch.campaign.profile import Profile
+from splitbrain.harness.batch.campaign.search_space import Bounds, menu
+from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
+from splitbrain.harness.contracts.units import duration_s
+from splitbrain.harness.running.planning.experiment import admit, resolve
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+from tests.harness.batch.campaign.planning import described, first_plans
+from tests.supervised import needs_supervisor
+
+RAFT = menu(PluginSpec(name="raft"), Bounds(workloads=("set",)))
+
+
+def executor(runs: Path, executed: list[Plan] | None = None, dearer: float = 1) -> Any:
+    """Runs measuring plans, and reports their start as `dearer` times as costly."""
+
+    def execute(plans: Sequence[Plan], observe: Any) -> list[Any]:
+        if executed is not None:
+            executed.extend(plans)
+        seen = [run_and_judge(plan, [], runs, Keep.NONE, observe).seen for plan in plans]
+        return [replace(run, spent=replace(run.spent, start=run.spent.start * dearer)) for run in seen]
+
+    return execute
+
+
+def test_the_costs_of_a_python_store_repeat_exactly(tmp_path: Path) -> None:
+    first, second = (measure(RAFT, 1, executor(tmp_path)) for _ in range(2))
+    assert first.costs and first.costs == second.costs
+    assert first.costs.idle > 0, "the leader sends heartbeats"
+    assert first.costs.operation > 0 and first.costs.commands == 0
+    assert Profile.from_json(first.to_json()) == first
+
+
+def test_no_plan_depends_on_real_time() -> None:
+    profile = Profile(costs=Costs(nodes=3, fixed=5, idle=0.1, operation=0.01))
+    fast, slow = (profile.model_copy(update={"run_cost_s": seconds}) for seconds in (0.1, 500))
+    assert first_plans(RAFT, fast) == first_plans(RAFT, slow)
+
+
+def test_a_dear_target_gets_fewer_measuring_runs(tmp_path: Path) -> None:
+    space = menu(PluginSpec(name="raft"), Bounds(workloads=("set", "register", "lock", "queue")))
+    cheap: list[Plan] = []
+    start = measure(space, 1, executor(tmp_path, cheap)).costs.restart * 3
+    dear: list[Plan] = []
+    profile = measure(space, 1, executor(tmp_path, dear, dearer=0.4 * MEASURING_MAX / start / 1.5))
+    assert [bool(plan.script) for plan in cheap] == [False, False, False, False, True]
+    assert len(dear) < len(cheap) and dear[-1].script, "the probe shows more than another workload"
+    assert sum(cost_s(plan, profile) for plan in dear) <= MEASURING_MAX
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_no_run_costs_more_than_the_limit(seed: int) -> None:
+    random = Random(seed)
+    costs = Costs(
+        nodes=3,
+        fixed=random.uniform(1, 8),
+        idle=random.uniform(0.01, 0.4),
+        operation=random.uniform(0.001, 0.03),
+        restart=random.uniform(0.1, 0.6),
+    )
+    profile = Profile(costs=costs, groups=(("",),))
+    for name, plan in first_plans(RAFT, profile, depth=seed % 2):
+        admit(resolve(plan))
+        assert cost_s(plan, profile) <= 1.05 * RUN_MAX, name
+        assert all(entry.at + entry.lasts <= plan.time for entry in plan.script), name
+        assert all(duration_s(part.options["interval"]) <= plan.time / 3 for part in plan.nemeses), name
+
+
+def test_quiet_time_and_outages_are_as_long_as_idle_time_is_cheap() -> None:
+    def waits_s(idle: float) -> tuple[float, float]:
+        plans = dict(first_plans(RAFT, Profile(costs=Costs(nodes=3, fixed=1, idle=idle, operation=0.001))))
+        return plans["quiet-time"].settle, plans["long-outage"].script[0].lasts
+
+    assert waits_s(0) == (630, 330)
+    assert waits_s(0.1) == pytest.approx((120, 60), rel=0.02)
+
+
+@pytest.mark.parametrize(("groups", "expected_s"), [((), 3), ((("",),), 0.25)])
+def test_crashes_wait_for_a_slow_restart_unless_other_nodes_serve(groups: Any, expected_s: float) -> None:
+    nemeses = [{"name": "kill", "interval": "250ms"}, {"name": "pause", "interval": "250ms"}]
+    plan = Plan.build({"target": "raft", "time": "20s", "nemeses": nemeses})
+    paced = fitted(plan, Profile(restart_s=3, groups=groups), 0)
+    assert [duration_s(part.options["interval"]) for part in paced.nemeses] == [expected_s, 0.25]
+
+
+@needs_supervisor
+@pytest.mark.system
+def test_the_idle_cost_of_programs_repeats_and_shows_their_polling(tmp_path: Path) -> None:
+    def costs(command: list[str]) -> Costs:
+        roles = {"server": {"command": command}, "tests": {"idle": True}}
+        space = described(tmp_path, roles=roles, test=[{"command": "sleep 1", "node": "tests"}])
+        return measure(space, 1, executor(tmp_path)).costs
+
+    polling = ["sh", "-c", "while sleep 0.1; do :; done"]
+    first = costs(polling)
+    assert first == costs(polling)
+    assert costs(["sleep", "9999"]).idle == 0 < first.idle
