@@ -8,6 +8,10 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
+from splitbrain.harness.contracts.foreign_text import printable
+
+_SUMMARY_CHARS = 300
+
 JSON = "application/json"
 NO_ANSWER = 0
 """The status of a request that got no response. The content of such a `Response` says why."""
@@ -49,6 +53,12 @@ class Response:
             return json.loads(self.content)
         except (ValueError, RecursionError):
             return self.content.decode(errors="replace")
+
+    def summary(self) -> str:
+        """Returns the status and the start of the content, on one line."""
+        text = " ".join(self.content[: 4 * _SUMMARY_CHARS].decode(errors="replace").split())
+        text = text if len(text) <= _SUMMARY_CHARS else f"{text[:_SUMMARY_CHARS]}..."
+        return printable(f"{self.status or 'no answer:'} {text}".strip())
 
 
 Send = Callable[[Request], Awaitable[Response]]

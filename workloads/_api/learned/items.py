@@ -74,9 +74,12 @@ class Scope:
         def lookup(placeholder: re.Match[str]) -> Any:
             if placeholder["name"] == "server":
                 return self.server
-            if placeholder["number"] and number is not None:
-                return templates.spelled(placeholder["number"], number)
+            if placeholder["name"] == "host":
+                return self.server.rpartition(":")[0]
             owner = self.parents.get(placeholder["parent"]) if placeholder["parent"] else item
+            unique = owner.number if owner and placeholder["parent"] else number
+            if placeholder["number"] and unique is not None:
+                return templates.spelled(placeholder["number"], unique)
             if owner is None or placeholder["value"] not in owner.values:
                 raise UnknownValue(f"there is no value for {placeholder[0]}")
             return owner.values[placeholder["value"]]

@@ -149,7 +149,9 @@ class Resource(_Part):
     """The fields that can be written, by their place in the response to `read`. Each update leaves the others alone."""
     list: Listing | None = None
     delete: Template | None = None
-    """A delete after which the item is neither read nor listed, even after an update."""
+    """A delete after which the item is neither read nor listed."""
+    updates_create: bool = False
+    """Whether an update of a deleted item creates it again, as PUT often does."""
     absent: tuple[int, ...] = (404, 410)
     """The statuses of `read` that mean that the item does not exist."""
     unique_names: bool = False
@@ -208,13 +210,15 @@ class Learned(_Part):
 
     version: Literal[1] = 1
     digest: str = ""
-    """A hash of the description and of the settings that learning used."""
+    """A hash of the description."""
     writing_operations: int = Field(default=0, ge=0)
     """The number of POST, PUT, PATCH and DELETE operations in the description."""
     resources: dict[str, Resource] = {}
     """Parents come before their children."""
     unusable: dict[str, Unusable] = {}
     skipped: tuple[str, ...] = ()
+    checksums: dict[str, str] = {}
+    """Hashes that tell the user's corrections from what was learned, and show a change of the settings."""
 
     @field_validator("resources")
     @classmethod

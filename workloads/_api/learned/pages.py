@@ -43,6 +43,8 @@ async def read_list(listing: Listing, scope: Scope, send: Send, pages_max: int =
         if rows is None:
             listed.ok = False
             break
+        if rows and len(listed.pages) > 1 and response.content == listed.pages[-2][1].content:
+            break  # The server ignores the parameter.
         listed.rows += rows
         if _is_last(listing, response, rows):
             listed.complete = True
@@ -100,7 +102,7 @@ def _following(paging: Paging, listed: Listed) -> Request | None:
 
 
 def _linked(request: Request, url: str) -> Request | None:
-    """Returns the request for a link. It takes only the query: the host and path may be those of a proxy, or foreign."""
+    """Returns the request for a link. It takes only the query, since the host and path may be a proxy's."""
     try:
         query = urlsplit(urljoin(request.path, url)).query
     except ValueError:

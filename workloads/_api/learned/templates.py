@@ -5,10 +5,10 @@
 | `<n>` | A unique number of six digits, as text |
 | `<integer>` | The same number, as a JSON number |
 | `<letters>`, `<LETTERS>` | The same number, with the letters a to j as digits |
-| `<server>` | The address and port of a node of the service |
+| `<server>`, `<host>` | The address of a node of the service, with and without the port |
 | `<sent.name>`, `<got.id>` | A value of the request that created the item, or of the response |
 | `<got-location>` | The last segment of that response's `Location` header |
-| `<repo.got.id>` | Such a value of the parent `repo` |
+| `<repo.got.id>`, `<repo.n>` | Such a value of the parent `repo` |
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ NUMBERS = range(100_000, 1_000_000)
 """The unique numbers. All have six digits, so that every value of a template has the same length."""
 
 PLACEHOLDER = re.compile(
-    r"<(?P<name>(?P<number>n|integer|letters|LETTERS)|server"
-    r"|(?:(?P<parent>[\w-]+)\.)??(?P<value>(?:sent|got)(?:\.[^<>]+)?|got-location))>"
+    r"<(?:(?P<parent>[\w-]+)\.)??"
+    r"(?P<name>(?P<number>n|integer|letters|LETTERS)|server|host|(?P<value>(?:sent|got)(?:\.[^<>]+)?|got-location))>"
 )
 
 _DIGITS = "0123456789"
@@ -68,7 +68,7 @@ def placeholders(template: Any) -> Iterator[re.Match[str]]:
 
 def is_unique(template: Any) -> bool:
     """Returns whether the value of a template depends on the unique number."""
-    return any(placeholder["number"] for placeholder in placeholders(template))
+    return any(placeholder["number"] and not placeholder["parent"] for placeholder in placeholders(template))
 
 
 def number_in(template: Any, value: Any) -> int | None:
@@ -79,7 +79,7 @@ def number_in(template: Any, value: Any) -> int | None:
     for placeholder in PLACEHOLDER.finditer(template):
         pattern += re.escape(template[position : placeholder.start()])
         position = placeholder.end()
-        if placeholder["number"] and not alphabet:
+        if placeholder["number"] and not placeholder["parent"] and not alphabet:
             alphabet = _ALPHABETS[placeholder["number"]]
             pattern += f"([{alphabet}]{{6}})"
         else:
@@ -88,3 +88,11 @@ def number_in(template: Any, value: Any) -> int | None:
     if not found or not alphabet:
         return None
     return int(found[1].translate(str.maketrans(alphabet, _DIGITS)))
+
+
+def generalized(text: str, number: int) -> str:
+    """Returns `text` with placeholders wherever it spells `number`."""
+    text = re.sub(rf"(?<![0-9]){number}(?![0-9])", "<n>", text)
+    for placeholder in ("letters", "LETTERS"):
+        text = text.replace(str(spelled(placeholder, number)), f"<{placeholder}>")
+    return text

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
-import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -21,11 +19,6 @@ class Options:
     """For each resource, fields of the body of a create, and values of path parameters. They may have placeholders."""
     skip: tuple[str, ...] = ()
     """The resources to leave alone, along with everything below their paths."""
-
-    def digest(self, description_digest: str) -> str:
-        """Returns the value of `Learned.digest` for these settings and a description."""
-        inputs = [description_digest, self.base, self.examples, sorted(self.skip)]
-        return hashlib.sha256(json.dumps(inputs, sort_keys=True, default=str).encode()).hexdigest()[:16]
 
     def example(self, resource: str) -> dict[str, Any]:
         """Returns the example for a resource. A longer path overrides a shorter one."""

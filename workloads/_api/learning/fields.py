@@ -1,0 +1,46 @@
+"""Finds the fields of a request's schema that an experiment can choose freely."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from splitbrain.workloads._api.description.schemas import Resolver, Schema
+from splitbrain.workloads._api.description.values import text
+from splitbrain.workloads._api.description.words import words
+from splitbrain.workloads._api.learned import places, templates
+
+_ENVELOPES = ("data", "attributes", "metadata", "spec", "properties", "fields")
+_ENVELOPE_DEPTH_MAX = 2
+_INVENTED = ("name", "note", "remark")
+_TEXT = Schema(Resolver({}), {"type": "string"})
+
+
+def fields(schema: Schema, place: str = "", depth: int = 0) -> Iterator[tuple[str, Schema]]:
+    """Yields the fields by place, also those in an envelope such as `data`. An open object gets three invented ones."""
+    properties = schema.properties
+    has_text = any(part.type == "string" and name != "id" for name, part in properties.items())
+    if (schema.is_open or not schema.type) and (depth or not has_text):
+        properties = properties | {name: _TEXT for name in _INVENTED if name not in properties}
+    for name, part in properties.items():
+        is_envelope = part.type == "object" and (name in _ENVELOPES or len(properties) == 1)
+        if "." in name:
+            continue
+        if not is_envelope:
+            yield places.joined(place, name), part
+        elif depth < _ENVELOPE_DEPTH_MAX:
+            yield from fields(part, places.joined(place, name), depth + 1)
+
+
+def texts(schema: Schema) -> dict[str, str]:
+    """Returns a template with the unique number for each field that may hold any text, by place."""
+    found = {}
+    for place, part in fields(schema):
+        name = leaf(place)
+        is_identifier = words(name)[-1:] in (["id"], ["uid"], ["uuid"]) or part.text("format").startswith("uuid")
+        if part.type == "string" and not part.choices and not is_identifier:
+            found[place] = text(part, name)
+    return {place: template for place, template in found.items() if templates.is_unique(template)}
+
+
+def leaf(place: str) -> str:
+    return place.rpartition(".")[2]

@@ -1,0 +1,117 @@
+"""What all experiments share: the connection to the service, the unique numbers, and the parents."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Any
+from urllib.parse import quote
+
+from splitbrain.workloads._api.description.operations import Description, Operation
+from splitbrain.workloads._api.description.values import Values
+from splitbrain.workloads._api.learned import places, templates
+from splitbrain.workloads._api.learned.items import Item, Scope, marked
+from splitbrain.workloads._api.learned.model import Resource, Template, Unusable
+from splitbrain.workloads._api.messages import JSON, NO_ANSWER, Request, Response, Send
+
+Sleep = Callable[[float], Awaitable[object]]
+
+DELAYS_S = (0, 2, 6)
+"""The waits before each look at a list. Search indexes and caches commonly lag by one to five seconds."""
+
+_SILENCES_MAX = 5
+_SAFE_IN_PATH = "/%:@$'()=,;"
+
+
+class LeftOut(Exception):
+    """Ends the experiments on a resource that cannot be used."""
+
+    def __init__(self, reason: str, advice: str, exchange: tuple[Request, Response] | None = None) -> None:
+        super().__init__(reason)
+        request, answer = (str(exchange[0]), exchange[1].summary()) if exchange else ("", "")
+        self.unusable = Unusable(reason=reason, request=request, answer=answer, advice=advice)
+
+
+class Laboratory:
+    def __init__(self, description: Description, base: str, send: Send, server: str, sleep: Sleep) -> None:
+        self.description = description
+        self.base = base
+        self.sleep = sleep
+        self.parents: dict[str, Item] = {}
+        """An item of each usable resource, by the name that templates use for it."""
+        self.scope = Scope(server, self.parents)
+        self.requests = 0
+        self.last: tuple[Request, Response] | None = None
+        self._send = send
+        self._numbers: Iterator[int] = iter(templates.NUMBERS)
+        self._silences = 0
+
+    def number(self) -> int:
+        return next(self._numbers)
+
+    async def send(self, request: Request) -> Response:
+        if self._silences >= _SILENCES_MAX:
+            raise LeftOut("the service stopped answering", "see the service's log for the reason", self.last)
+        response = await self._send(request)
+        self.requests += 1
+        self.last = (request, response)
+        self._silences = self._silences + 1 if response.status == NO_ANSWER else 0
+        return response
+
+    async def call(self, template: Template, item: Item | None = None, number: int | None = None) -> Response:
+        return await self.send(self.scope.request(template, item, number))
+
+    async def try_create(self, create: Template, number: int | None = None) -> Item | None:
+        number = number or self.number()
+        request = self.scope.request(create, number=number)
+        response = await self.send(request)
+        return Item.sent(number, request).answered(response) if response.ok else None
+
+    async def create(self, create: Template) -> Item:
+        """Creates an item with a template that has worked before."""
+        item = await self.try_create(create)
+        if item is None:
+            advice = "give each field that must differ a value with <n> in `examples`"
+            raise LeftOut("a create succeeds, but cannot be repeated", advice, self.last)
+        return item
+
+    async def look(self, resource: Resource, item: Item) -> Any:
+        """Returns the body of a read, or None if it does not show the item."""
+        response = await self.call(resource.read, item)
+        return response.body if response.ok and marked(resource.mark, response.body) == item.number else None
+
+    def template(self, operation: Operation, path: str, body: Any = None) -> Template:
+        """Returns the template for an operation. `path` has placeholders in place of parameters, and lacks the base."""
+        query = [
+            f"{quote(name, safe='')}={in_url(Values().simplest(parameter.schema, name))}"
+            for name, parameter in operation.query.items()
+            if parameter.required
+        ]
+        line = f"{operation.method} {self.base}{in_url(path, safe=_SAFE_IN_PATH)}{'?' * bool(query)}{'&'.join(query)}"
+        return Template(request=line, body=body, media_type=JSON if body is None else operation.media_type)
+
+    def places_of(self, number: int, body: Any) -> dict[str, str]:
+        """Returns the places in a body whose values contain a unique number, with the templates of these values."""
+        found = {}
+        for place, value in places.scalars(body).items():
+            if isinstance(value, str | int):
+                template = templates.generalized(str(value).replace(self.scope.server, "<server>"), number)
+                if templates.number_in(template, value) == number:
+                    found[place] = "<integer>" if value == number else template
+        return found
+
+
+def in_url(template: Any, safe: str = ":@") -> str:
+    """Percent-encodes a value, except for its placeholders."""
+    if isinstance(template, list):
+        return ",".join(map(in_url, template))
+    text = str(template).lower() if isinstance(template, bool) else str(template)
+    encoded, position = "", 0
+    for placeholder in templates.PLACEHOLDER.finditer(text):
+        encoded += quote(text[position : placeholder.start()], safe=safe) + placeholder[0]
+        position = placeholder.end()
+    return encoded + quote(text[position:], safe=safe)
+
+
+def noted(resource: Resource, note: str, **changes: Any) -> Resource:
+    """Returns a resource with changes, and with a note that gives the reason."""
+    return resource.model_copy(update={**changes, "notes": (*resource.notes, note)})

@@ -1,0 +1,193 @@
+"""Learns an API: runs the experiments on each candidate, and repeats what they found under new parents."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+from pydantic import ValidationError
+
+from splitbrain.workloads._api.description.operations import PARAMETER, Description, prefix
+from splitbrain.workloads._api.description.values import VALUES_MAX, TooLarge, Values
+from splitbrain.workloads._api.learned.items import Item, UnknownValue
+from splitbrain.workloads._api.learned.model import Learned, Resource, Template, Unusable
+from splitbrain.workloads._api.learning import fields
+from splitbrain.workloads._api.learning.candidates import Candidate, above, candidates, ends_in_parameter, shape
+from splitbrain.workloads._api.learning.creating import Creator
+from splitbrain.workloads._api.learning.deleting import find_delete, find_uniqueness
+from splitbrain.workloads._api.learning.family import Family, Located
+from splitbrain.workloads._api.learning.laboratory import Laboratory, LeftOut, Sleep
+from splitbrain.workloads._api.learning.listing import Lister
+from splitbrain.workloads._api.learning.options import Options, Progress
+from splitbrain.workloads._api.learning.rehearsal import fresh_item, rehearse
+from splitbrain.workloads._api.learning.updating import Updater
+from splitbrain.workloads._api.messages import Send
+
+_PASSES_MAX = 4
+"""A body may refer to a resource that is learned later. Each pass resolves one more level of such references."""
+_VIEWS_MAX = 4
+_PROBLEMS = (LeftOut, TooLarge, UnknownValue, ValidationError)
+_NO_OPTIONS = Options()
+
+
+async def learn(
+    description: Description,
+    send: Send,
+    *,
+    server: str,
+    options: Options = _NO_OPTIONS,
+    progress: Callable[[Progress], None] | None = None,
+    sleep: Sleep = asyncio.sleep,
+) -> Learned:
+    """Learns the API of a service that nobody else uses. The experiments leave items behind.
+
+    `server` is the address and port of one of its nodes, to which generated URLs point.
+    """
+    base = description.base if options.base is None else prefix(options.base)
+    laboratory = Laboratory(description, base, send, server, sleep)
+    return await _Learner(laboratory, options, progress or (lambda progress: None)).run()
+
+
+class _Learner:
+    def __init__(self, laboratory: Laboratory, options: Options, progress: Callable[[Progress], None]) -> None:
+        self._laboratory = laboratory
+        self._options = options
+        self._progress = progress
+        self._family = Family(laboratory)
+        everything = candidates(laboratory.description)
+        self._skipped = [candidate.name for candidate in everything if options.skips(candidate.name)]
+        self._candidates = [candidate for candidate in everything if not options.skips(candidate.name)]
+        self._resources: dict[str, Resource] = {}
+        self._unusable: dict[str, Unusable] = {}
+        self._inputs: dict[str, object] = {}
+
+    async def run(self) -> Learned:
+        for _ in range(_PASSES_MAX):
+            known = len(self._resources)
+            for candidate in self._candidates:
+                if candidate.name not in self._resources:
+                    await self._attempt(candidate)
+            if len(self._resources) == known:
+                break
+        await self._rehearse()
+        description = self._laboratory.description
+        return Learned(
+            digest=description.digest,
+            writing_operations=description.writing_operations,
+            resources=self._resources,
+            unusable=self._unusable,
+            skipped=tuple(self._skipped),
+        )
+
+    def _record(self, name: str, result: Resource | Unusable) -> None:
+        is_news = result != self._unusable.get(name)
+        if isinstance(result, Resource):
+            self._resources[name] = result
+            self._unusable.pop(name, None)
+        else:
+            self._unusable[name] = result
+            self._resources.pop(name, None)
+        if is_news:
+            done = len(self._resources) + len(self._unusable)
+            self._progress(Progress(name, result, done, len(self._candidates), self._laboratory.requests))
+
+    async def _attempt(self, candidate: Candidate) -> None:
+        """Experiments on a candidate, unless it failed before and no new resource could help it."""
+        assert candidate.create.body
+        try:
+            path = await self._family.locate(candidate, self._options.example(candidate.name))
+            names = [fields.leaf(place) for place, _ in fields.fields(candidate.create.body)]
+            inputs = (path, [self._family.references(name, candidate)[:1] for name in names])
+            if self._inputs.get(candidate.name) != inputs:
+                self._inputs[candidate.name] = inputs
+                self._record(candidate.name, await self._experiment(candidate, path))
+        except _PROBLEMS as problem:
+            self._record(candidate.name, _unusable(problem))
+
+    async def _experiment(self, candidate: Candidate, path: Located) -> Resource:
+        laboratory = self._laboratory
+        values = Values(lambda name: self._family.references(name, candidate))
+        example = self._body_example(candidate)
+        created = await Creator(laboratory, candidate, path, values, example, self._is_parent(candidate)).find()
+        items, item_paths = created.items, self._item_paths(path, created.item_path)
+        resource = await Lister(laboratory, path, created.item_path, items).find(created.resource)
+        parent, changed = items[:2]
+        updater = Updater(laboratory, item_paths, values, changed)
+        resource = await updater.find(resource)
+        resource = await find_delete(laboratory, resource, item_paths, updater.item)
+        repeated = items[2] if len(items) > 2 else await laboratory.create(resource.create)
+        resource = await find_uniqueness(laboratory, resource, repeated)
+        views = await self._views(created.item_path, parent)
+        resource = resource.model_copy(update={"views": views})
+        resource = Resource.model_validate({**dict(resource), "parents": self._family.parents_of(resource)})
+        self._family.add(candidate, item_paths, parent)
+        return resource
+
+    def _body_example(self, candidate: Candidate) -> dict[str, object]:
+        assert candidate.create.body
+        in_path = set(PARAMETER.findall(candidate.name)) - set(candidate.create.body.properties)
+        return {name: value for name, value in self._options.example(candidate.name).items() if name not in in_path}
+
+    def _is_parent(self, candidate: Candidate) -> bool:
+        item_path = candidate.item_paths[0]
+        has_children = any(shape(other.name).startswith(f"{shape(item_path)}/") for other in self._candidates)
+        return has_children and not self._family.has_items_at(item_path)
+
+    def _item_paths(self, create_path: Located, read_path: Located) -> list[Located]:
+        """An item that is read at `/users/{name}` may be changed below the path of its create, `/admin/users`."""
+        below_create = f"{shape(create_path.described)}/{{}}"
+        others = [path for path in self._laboratory.description.paths if shape(path) == below_create]
+        return [read_path] + [
+            Located(path, PARAMETER.sub(lambda _: read_path.last, create_path.fill_start(path)))
+            for path in others
+            if path != read_path.described
+        ]
+
+    async def _views(self, item_path: Located, item: Item) -> tuple[Template, ...]:
+        """Returns the reads of paths directly below an item that succeed."""
+        laboratory = self._laboratory
+        views = [
+            laboratory.template(operations["GET"], item_path.fill_start(path))
+            for path, operations in laboratory.description.paths.items()
+            if "GET" in operations and above(path) == shape(item_path.described) and not ends_in_parameter(path)
+        ]
+        return tuple([view for view in views[:_VIEWS_MAX] if (await laboratory.call(view, item)).ok])
+
+    async def _rehearse(self) -> None:
+        """Goes backwards, so that no resource profits from the side effects of one that was learned before it."""
+        self._laboratory.parents.clear()
+        for name in reversed(list(self._resources)):
+            resource = self._resources[name]
+            try:
+                await self._create_parents(resource)
+                rehearsed = await rehearse(self._laboratory, resource)
+            except _PROBLEMS as problem:
+                self._record(name, _unusable(problem))
+                continue
+            rehearsed = rehearsed.model_copy(update={"parents": self._family.parents_of(rehearsed)})
+            self._resources[name] = rehearsed
+            if rehearsed.notes != resource.notes:
+                self._record(name, rehearsed)
+        for name, resource in list(self._resources.items()):
+            if lost := [parent for parent in resource.parents.values() if parent not in self._resources]:
+                self._record(
+                    name, Unusable(reason=f"its parent {lost[0]} is unusable", advice="make the parent usable")
+                )
+
+    async def _create_parents(self, resource: Resource) -> None:
+        for alias, name in resource.parents.items():
+            if alias not in self._laboratory.parents:
+                await self._create_parents(self._resources[name])
+                self._laboratory.parents[alias] = await fresh_item(self._laboratory, self._resources[name])
+
+
+def _unusable(problem: Exception) -> Unusable:
+    if isinstance(problem, LeftOut):
+        return problem.unusable
+    if isinstance(problem, TooLarge):
+        reason = f"the smallest valid body has more than {VALUES_MAX} values"
+        return Unusable(reason=reason, advice="simplify its schema, or add the path to `skip`")
+    reason = str(problem)
+    if isinstance(problem, ValidationError):
+        reason = problem.errors()[0]["msg"].removeprefix("Value error, ")
+    return Unusable(reason=f"a request cannot be built: {reason}", advice="check its placeholders in `examples`")

@@ -1,0 +1,194 @@
+"""Finds a list that shows each item once, how it is paged, and whether it lags."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import islice
+from typing import Any
+
+from splitbrain.workloads._api.description.operations import PARAMETER, Operation
+from splitbrain.workloads._api.description.values import Values
+from splitbrain.workloads._api.description.words import words
+from splitbrain.workloads._api.learned import templates
+from splitbrain.workloads._api.learned.items import Item, marked
+from splitbrain.workloads._api.learned.model import Listing, Resource, Template
+from splitbrain.workloads._api.learned.pages import read_list, rows_in, with_parameter
+from splitbrain.workloads._api.learning import paging
+from splitbrain.workloads._api.learning.candidates import above, ends_in_parameter, shape
+from splitbrain.workloads._api.learning.creating import best_mark
+from splitbrain.workloads._api.learning.family import Located
+from splitbrain.workloads._api.learning.laboratory import DELAYS_S, Laboratory, noted
+from splitbrain.workloads._api.messages import Response
+
+_COUNTS = (6, 12)
+"""How many items to create. Six fill several small pages. A list without paging gets twelve, because the workload can
+trust it only while it is shorter than one that was seen whole."""
+_PAGE_SIZE = 100
+_LISTS_MAX = 3
+_GUESSES_MAX = 5
+_SEARCHES = ("search", "filter", "query", "list")
+
+
+@dataclass(frozen=True)
+class Lister:
+    laboratory: Laboratory
+    create_path: Located
+    item_path: Located
+    items: list[Item]
+    """The items that exist. The experiments add more."""
+
+    async def find(self, resource: Resource) -> Resource:
+        """Returns the resource with its list, or with a note."""
+        lists = list(islice(self._lists(), _LISTS_MAX))
+        if not lists:
+            return noted(resource, "the description has no list of these items")
+        listing = None
+        for count in _COUNTS:
+            while len(self.items) < count:
+                self.items.append(await self.laboratory.create(resource.create))
+            longer = await self._await_listing(lists)
+            if longer is None:
+                break
+            is_eventual = longer.eventual or bool(listing and listing.eventual)
+            listing = longer.model_copy(update={"eventual": is_eventual})
+            if listing.paging:
+                break
+        if listing is None:
+            return noted(resource, "no list shows each item once")
+        return resource.model_copy(update={"list": listing})
+
+    def _lists(self) -> Iterator[tuple[Operation, Template]]:
+        """Yields the operations that may list the items, the likeliest first."""
+        collections = [
+            (self.create_path, shape(self.create_path.described)),
+            (self.item_path, above(self.item_path.described)),
+        ]
+        found: dict[str, Operation] = {}
+        for is_list in (_is_collection, _is_search):
+            for located, collection in collections:
+                for path, operations in self.laboratory.description.paths.items():
+                    operation = operations.get("GET") or (operations.get("POST") if is_list is _is_search else None)
+                    if operation and is_list(path, collection):
+                        found.setdefault(located.fill_start(path), operation)
+        for filled, operation in found.items():
+            has_body = operation.body and operation.method == "POST"
+            body = Values().simplest(operation.body) if operation.body and has_body else None
+            template = self.laboratory.template(operation, filled, body)
+            if not PARAMETER.search(filled) and _needs_no_item(template):
+                yield operation, template
+
+    async def _await_listing(self, lists: list[tuple[Operation, Template]]) -> Listing | None:
+        for delay_s in DELAYS_S:
+            await self.laboratory.sleep(delay_s)
+            answering = []
+            for operation, plain in lists:
+                request, response = await self._first_page(operation, plain)
+                listing = await self._listing(operation, request, response) if response.ok else None
+                if listing:
+                    # A search is often served from an index, whose lag one experiment can miss.
+                    is_eventual = delay_s > 0 or shape(operation.path).endswith("/search")
+                    return listing.model_copy(update={"eventual": is_eventual})
+                if response.ok:
+                    answering.append((operation, plain))
+            if not answering:
+                break
+            lists = answering
+        return None
+
+    async def _first_page(self, operation: Operation, plain: Template) -> tuple[Template, Response]:
+        """Asks for a large page, because only a single page is a snapshot."""
+        if size := paging.size_parameter(operation):
+            largest = operation.query[size].schema.number("maximum") or _PAGE_SIZE
+            large = _with(plain, size, int(min(largest, _PAGE_SIZE)))
+            response = await self.laboratory.call(large)
+            if response.ok:
+                return large, response
+        return plain, await self.laboratory.call(plain)
+
+    async def _listing(self, operation: Operation, request: Template, response: Response) -> Listing | None:
+        listing = self._recognized(request, response)
+        if listing is None:
+            return None
+        rows = rows_in(response, listing.rows) or []
+        if paged := await self._paged(operation, listing, response):
+            return paged
+        return listing if self._each_once(listing, rows) else None
+
+    def _recognized(self, request: Template, response: Response) -> Listing | None:
+        """Finds the array and the mark of the rows from any item that the response shows."""
+        for place, rows in _arrays(response.body, ""):
+            for row in rows:
+                spelled = str(row)
+                for item in self.items:
+                    is_mentioned = templates.generalized(spelled, item.number) != spelled
+                    if is_mentioned and (mark := best_mark(self.laboratory.places_of(item.number, row))):
+                        return Listing(request=request, rows=place, mark=mark, longest=len(rows))
+        return None
+
+    async def _paged(self, operation: Operation, listing: Listing, first_page: Response) -> Listing | None:
+        """Tries each way of paging on small pages. One works if it takes several pages to show each item once."""
+        small, page_rows = listing.request, listing.longest
+        if size := paging.size_parameter(operation):
+            page_rows = max(1, listing.longest * 2 // 3)
+            small = _with(small, size, page_rows)
+            first_page = await self.laboratory.call(small)
+        for guess in islice(paging.guesses(operation, first_page, listing.rows), _GUESSES_MAX):
+            start = (guess.parameter, guess.first) if guess.kind == "page" else None
+            changes = {"paging": guess, "longest": page_rows, "request": _with(small, *start) if start else small}
+            listed = await read_list(listing.model_copy(update=changes), self.laboratory.scope, self.laboratory.send)
+            is_cut = len(listed.rows) > page_rows and len(listed.pages) > 1
+            if (
+                is_cut
+                and listed.complete
+                and len(listed.rows) >= listing.longest
+                and self._each_once(listing, listed.rows)
+            ):
+                request = _with(listing.request, *start) if start else listing.request
+                return listing.model_copy(update={"paging": guess, "request": request})
+        return None
+
+    def _each_once(self, listing: Listing, rows: list[Any]) -> bool:
+        counts = Counter(marked(listing.mark, row) for row in rows)
+        return all(counts[item.number] == 1 for item in self.items)
+
+
+async def await_rows(
+    laboratory: Laboratory, listing: Listing, item: Item, count: int
+) -> tuple[Listing, list[Any]] | None:
+    """Waits until a list has `count` rows of an item. Returns them, and the listing with any lag that it showed."""
+    for delay_s in DELAYS_S:
+        await laboratory.sleep(delay_s)
+        listed = await read_list(listing, laboratory.scope, laboratory.send)
+        rows = [row for row in listed.rows if marked(listing.mark, row) == item.number]
+        if listed.ok and len(rows) == count:
+            return listing.model_copy(update={"eventual": listing.eventual or delay_s > 0}), rows
+    return None
+
+
+def _is_collection(path: str, collection: str) -> bool:
+    """The items at `/wiki/page/{name}` may be listed at `/wiki/pages`."""
+    return above(path) == above(collection) and words(shape(path)) == words(collection) and not ends_in_parameter(path)
+
+
+def _is_search(path: str, collection: str) -> bool:
+    return above(path) == collection and shape(path).rpartition("/")[2] in _SEARCHES
+
+
+def _needs_no_item(template: Template) -> bool:
+    return not any(not found["parent"] and (found["value"] or found["number"]) for found in template.placeholders())
+
+
+def _with(template: Template, name: str, value: object) -> Template:
+    return template.model_copy(update={"request": with_parameter(template.request, name, value)})
+
+
+def _arrays(value: Any, place: str) -> Iterator[tuple[str, list[Any]]]:
+    if isinstance(value, list):
+        yield place, value
+    elif isinstance(value, dict) and place.count(".") < 2:
+        for name, part in value.items():
+            if re.fullmatch(r"[^.]+", name):
+                yield from _arrays(part, f"{place}.{name}" if place else name)
