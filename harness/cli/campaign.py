@@ -20,6 +20,7 @@ from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, 
 from splitbrain.harness.batch.campaign.unchecked import Unplanned
 from splitbrain.harness.batch.gate.judged_run import Keep
 from splitbrain.harness.cli import campaign_table
+from splitbrain.harness.cli._campaign_page import with_page
 from splitbrain.harness.cli.campaign_progress import CampaignProgress
 from splitbrain.harness.cli.options import CAMPAIGN_RUNS
 from splitbrain.harness.cli.output import echo, saving
@@ -87,6 +88,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     found["profiles"] = {target: profile.to_json() for target, profile in measured.items()}
     if ending is not None:
         found |= _stopped_early(Verdict(found["verdict"]), ending)
+    found = with_page(found, runs_root)
     if as_json:
         echo(json.dumps(found))
     else:
