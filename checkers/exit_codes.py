@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING, Any
 from splitbrain.checkers.collection import ANOMALIES_MAX, count
 from splitbrain.checkers.failures import failures, never_started, stopping_fault
 from splitbrain.checkers.findings import at
+from splitbrain.harness.batch._failed_checks import failed_checks
+from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.contracts.checker import Anomaly, Budget, Result
 from splitbrain.harness.contracts.faults import spans
 from splitbrain.harness.contracts.observations import COMMANDS, EXIT_CODES, command_requests, commands, markers
@@ -33,7 +35,7 @@ class ExitCodes:
         """Checks the test commands. `stats` has the number of executions of each command, by outcome."""
         faults = spans(history)
         outcomes: dict[str, Counter[str]] = {}
-        anomalies: dict[str, Anomaly] = {}
+        anomalies: dict[tuple[str, tuple[str, ...]], Anomaly] = {}
         for invoked, completed in commands(history):
             name, outcome = str(invoked.key), _outcome(completed)
             if (
@@ -44,7 +46,9 @@ class ExitCodes:
             ):
                 outcome = INDETERMINATE
             elif outcome == FAILED and completed:
-                anomalies.setdefault(name, _anomaly(invoked, completed))
+                anomaly = _anomaly(invoked, completed)
+                checks = causes_of(anomaly.details) if failed_checks(map(str, anomaly.details["log"])) else ()
+                anomalies.setdefault((name, checks), anomaly)
             outcomes.setdefault(name, Counter())[outcome] += 1
         stats = {"commands": {name: dict(counts) for name, counts in sorted(outcomes.items())}}
         total = sum(outcomes.values(), Counter[str]())

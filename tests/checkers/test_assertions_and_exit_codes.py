@@ -96,3 +96,11 @@ def test_a_command_covers_the_faults_that_it_overlaps(at: float, until: float, i
 def test_commands_that_fail_because_the_system_never_started_are_an_error(start: str, verdict: Verdict) -> None:
     script = Script().exit(0.2, start=start).command(0, 0.5, "load", Type.FAIL, {"status": 1})
     assert ExitCodes().check(script.history(), budget=Budget()).verdict is verdict
+
+
+def test_one_failed_check_of_a_command_does_not_hide_another() -> None:
+    script = Script()
+    for at, line in enumerate(("FAILED stock 17", "FAILED stock 23", "FAILED money", "refused", "timed out")):
+        script.command(at, at + 0.5, "check", Type.FAIL, {"type": "exit", "status": 1, "log": [line]})
+    anomalies = ExitCodes().check(script.history(), budget=Budget()).anomalies
+    assert [anomaly.details["log"] for anomaly in anomalies] == [["FAILED stock 17"], ["FAILED money"], ["refused"]]
