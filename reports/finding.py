@@ -19,7 +19,7 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.observations import commands
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.judging.witness import quoted_log, witness
+from splitbrain.harness.judging.witness import witness
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run_directory import RunFolder
@@ -87,7 +87,9 @@ def _lines(run: RunData, plan: Plan, folder: Path, versions: Mapping[str, str], 
         yield from ("", *fenced(facts, "text"))
     if anomaly and (operations := witness(run.history, anomaly)):
         lead = (
-            "The program's log ends with" if quoted_log(anomaly) else "These events of the history show the violation"
+            "The program's log ends with"
+            if anomaly.details.get("log")
+            else "These events of the history show the violation"
         )
         yield f"\n## Evidence\n\n{lead}:\n"
         yield from fenced(list(operations), "text")

@@ -9,6 +9,7 @@ import yaml
 from splitbrain.harness.batch._comparing import conditions, contenders
 from splitbrain.harness.batch.comparison import judged_on_something
 from splitbrain.harness.contracts.errors import PlanError, UsageError
+from splitbrain.harness.running._learning import described, notebook_of
 from splitbrain.harness.running.planning import documents
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -44,7 +45,8 @@ def _check_contenders(file: Path) -> None:
 
 def _check(plan: Plan, file: Path) -> None:
     try:
-        resolve(plan)
+        if notebook := notebook_of(resolve(plan)):
+            notebook.recall(described(plan))
     except PlanError:
         raise
     except UsageError as problem:

@@ -70,7 +70,16 @@ claims:
 
 COMPOSE = """
 # Every run reports crashes, violated assertions, and services that do not become healthy again after the faults.
-# Antithesis test templates run by themselves. A run can pass only if it has a load: a test command or a client.
+# Antithesis test templates run by themselves. A run can pass only if it has a load: an API, a test command or a
+# client.
+"""
+
+_API = """
+# If the service has an OpenAPI description, splitbrain learns its resources and tests them (docs/openapi.md).
+# Uncomment these lines, and `clients` and `port` at the end of this file.
+# api:
+#   openapi: /openapi.json  # a path on the service, or a file
+#   headers: {Authorization: Bearer TOKEN}
 """
 
 _TESTS = """
@@ -123,6 +132,8 @@ def write_for_compose(folder: Path, compose: Path, language: str, client: str | 
     usual = {"clients": role, "port": next(iter(ports[role]), 8080)}
     described = "".join(_yaml(**{name: one}) for name, one in usual.items() if name not in kept) + described
     settings = _yaml(**{name: one for name, one in kept.items() if one or name != "test"}) + COMPOSE
+    if "api" not in kept and "client" not in kept and not client:
+        settings += _API
     if not kept.get("test"):
         settings += _TESTS.format(node=_yaml(node=list(ports)[-1]).strip())
     if "client" not in kept:
@@ -144,6 +155,9 @@ def _expectations(settings: Mapping[str, Any]) -> list[str]:
         workload = next(iter(client.get("http") or client.get("workloads") or ["read-write"]))
         own = [one for one in settings.get("claims") or () if isinstance(one, str)]
         found += own or plugins.load("workloads", workload).expectations[: 0 if settings.get("claims") else 1]
+        tests = [one for one in tests if isinstance(one, Mapping) and one.get("when") == "final"]
+    elif settings.get("api"):
+        found.append("api")
         tests = [one for one in tests if isinstance(one, Mapping) and one.get("when") == "final"]
     found += [EXIT_CODES] if tests else []
     return [name for name in dict.fromkeys(found) if name not in (settings.get("drop_claims") or ())]

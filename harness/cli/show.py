@@ -95,7 +95,7 @@ def _outcome(result: Outcome) -> None:
         for anomaly in shown[:3]:
             where = f" (key {plain(anomaly.key)})" if anomaly.key is not None else ""
             out.print(f"      {plain(anomaly.type)}{where}: {plain(anomaly.message)}")
-            for line in quoted_log(anomaly) if anomaly is shown[0] else ():
+            for line in quoted_log(anomaly) if anomaly is shown[0] or "requests" in anomaly.details else ():
                 out.print(f"        | {plain(line)}", style="dim")
         if len(shown) > 3:
             out.print(f"      and {len(shown) - 3} more in the report")

@@ -279,12 +279,13 @@ class SystemNode:
 class SetupStep:
     """A command that runs on `node` once all nodes are healthy. It must succeed before the load starts.
 
-    With `retry`, a failed command is repeated until `System.ready_timeout_s` has passed.
+    With `retry`, a failed command is repeated until `System.ready_timeout_s` has passed. `receive` gets the output.
     """
 
     node: str
     command: PlacedCommand
     retry: bool = True
+    receive: Callable[[str], None] | None = None
 
 
 @dataclass(frozen=True, slots=True)

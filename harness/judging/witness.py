@@ -23,8 +23,10 @@ VALUE_CHARS_MAX = 120
 def witness(history: History, anomaly: Anomaly) -> tuple[str, ...]:
     """Formats each operation of the anomaly as one line. Event indices that are not in the history are skipped.
 
-    Any log lines that the anomaly quotes are appended.
+    Any log lines that the anomaly quotes are appended. An anomaly that quotes its requests is shown by those alone.
     """
+    if "requests" in anomaly.details:
+        return tuple(quoted_log(anomaly))
     rows = sorted(invocations_of(history, anomaly))
     lines = [_line(history, row) for row in rows[:OPS_MAX]]
     more = len(rows) - OPS_MAX
@@ -32,8 +34,8 @@ def witness(history: History, anomaly: Anomaly) -> tuple[str, ...]:
 
 
 def quoted_log(anomaly: Anomaly) -> list[str]:
-    """Returns the log lines in an anomaly's details, if any, with control characters escaped."""
-    log = anomaly.details.get("log")
+    """Returns the log lines or HTTP requests in an anomaly's details, if any, with control characters escaped."""
+    log = anomaly.details.get("log", anomaly.details.get("requests"))
     return [printable(str(line).expandtabs(4)) for line in log] if isinstance(log, list) else []
 
 

@@ -24,13 +24,12 @@ from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, QuotaExceeded
 from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.history import History
-from splitbrain.harness.contracts.target import Built
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running._learning import informed
+from splitbrain.harness.running._playing import play
 from splitbrain.harness.running.execution._observing.quotas import shorten_logs
 from splitbrain.harness.running.execution._observing.watchdog import crashes
-from splitbrain.harness.running.execution.installing import installed
-from splitbrain.harness.running.execution.lifecycle import Progress, run_on_cluster
-from splitbrain.harness.running.execution.live_checks import Stop
+from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.execution.streaming import Watched, ending, watching
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._admission import admit
@@ -41,7 +40,6 @@ from splitbrain.harness.running.results import default_claims, likely_mistakes, 
 from splitbrain.harness.running.results.heal_failures import heal_failures
 from splitbrain.harness.running.results.outcome import Outcome as Outcome
 from splitbrain.harness.running.run_directory import RunFolder
-from splitbrain.harness.running.supervised.launcher import run_in_simulation
 
 REPEATING_SHARE = 5
 REPEATING_S_MIN = 20.0
@@ -72,6 +70,7 @@ def decide(experiment: Experiment, runs_root: Path, progress: Progress | None = 
     The caller can show the verdict, and then call `explain` for the replay.
     """
     admit(experiment)
+    experiment = informed(experiment, runs_root)
     plan = experiment.plan
     watched = _watched(experiment, progress)
     folder = RunFolder.create(runs_root, plan.target.name, plan.seed)
@@ -101,7 +100,7 @@ def attempt(
     problem, unhealed, stop = None, None, None
     stats: dict[str, Any] = {}
     try:
-        stop = _play(experiment, folder, progress, watched or {})
+        stop = play(experiment, folder, progress, watched or {})
     except HealError as failure:
         unhealed = experiment.confidential.hide(str(failure))
     except HarnessError as failure:
@@ -128,18 +127,6 @@ def _cut_short(outcome: Outcome) -> Outcome:
         replace(one, **undecided) if one.verdict is Verdict.PASS or one.id in timed else one for one in outcome.claims
     ]
     return replace(outcome, claims=claims)
-
-
-def _play(
-    experiment: Experiment, folder: RunFolder, progress: Progress | None, watched: Mapping[str, Watched]
-) -> Stop | None:
-    """Executes the experiment on its cluster. For simulated programs, the harness runs inside the simulation."""
-    if isinstance(experiment.target, Built):
-        experiment.target.build()
-    if not issubclass(experiment.cluster_class, SupervisedCluster):
-        with installed(experiment) as ready:
-            return run_on_cluster(ready, folder, progress, watched)
-    return run_in_simulation(experiment, folder, progress)
 
 
 def keep(outcome: Outcome) -> Outcome:

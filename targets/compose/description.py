@@ -32,7 +32,12 @@ from splitbrain.targets.program import start_dates
 from splitbrain.targets.program.fields import TestFields
 
 NOTHING_TO_CHECK = """\
-there is nothing to check. Add a test command, or a client and its claims:
+there is nothing to check. Add the service's OpenAPI description, a test command, or a client and its claims:
+
+  x-splitbrain:
+    api: {{openapi: /openapi.json}}
+
+or
 
   x-splitbrain:
     test:
@@ -84,7 +89,7 @@ def of(file: Path, options: Mapping[str, Any]) -> dict[str, Any]:
         images |= service_images.replaced(project, chosen.upgrade, folder)
         upgraded = suite_planning.with_templates(project, planning.planned(project, images, chosen.one_shot))
         described["upgraded"] = _stored({name: one for name, one in upgraded.items() if one != services[name]})
-    if on_host or {"port", "clients"} & chosen.model_fields_set:
+    if on_host or {"port", "clients", "api"} & chosen.model_fields_set:
         described["clients"] = chosen.clients or _serving(chosen, services, document)
     elif "test" not in chosen.model_fields_set and not any(service.tests for service in services.values()):
         raise document.error(NOTHING_TO_CHECK.format(service=list(services)[-1], file=project.document.file))

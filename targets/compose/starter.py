@@ -18,6 +18,7 @@ from splitbrain.targets.compose.planned import role_of
 from splitbrain.targets.compose.planning import SPARING_LABELS
 from splitbrain.targets.compose.project import Project
 from splitbrain.targets.compose.settings import COMPOSE, INTERPOLATE, Settings
+from splitbrain.targets.program._api.settings import shorthand
 from splitbrain.targets.program.command_line import split
 
 _TESTS = re.compile(r"(?:.*[-_.])?(?:(?:load|smoke)?test(?:s|er)?|e2e|integration|acceptance|smoke|k6)(?:[-_.]runner)?")
@@ -35,7 +36,7 @@ def of(file: Path, folder: Path, *, finds_tests: bool) -> Starter:
     if Path(compose.file) == file and "$" in str(kept):
         kept[INTERPOLATE] = True
     project, document = settings.read(file, {})
-    if finds_tests and not (kept.get("test") or kept.get("client")):
+    if finds_tests and not (kept.get("test") or kept.get("client") or kept.get("api")):
         with suppress(PlanError):  # a profile may not work on this machine
             added = _test_services(file, project, document.value.get("profiles", []))
             project, document = settings.read(file, added)
@@ -64,6 +65,9 @@ def _moved(fields: dict[str, Any], old: Path, new: Path) -> dict[str, Any]:
         if isinstance(images := fields.get(field), Mapping):
             anchored = (_ARCHIVE.sub(lambda kind: f"{kind[0]}{base}/", str(one), count=1) for one in images.values())
             fields[field] = dict(zip(images, anchored, strict=True))
+    if api := shorthand(fields.get("api")):
+        paths = {name: path for name in ("openapi", "file") if isinstance(path := api.get(name), str)}
+        fields["api"] = {**api, **{name: os.path.join(base, path) for name, path in paths.items()}}  # noqa: PTH118
     if isinstance(fields.get("client"), Mapping):
         client = fields["client"] = dict(fields["client"])
         if isinstance(named := client.get("python"), str):

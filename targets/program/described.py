@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from types import MappingProxyType
+from typing import TYPE_CHECKING
 
 from pydantic import ValidationError
 
@@ -29,6 +30,8 @@ from splitbrain.harness.contracts.target import Bug, CommandService, Trial
 from splitbrain.harness.contracts.workload import Workload
 from splitbrain.harness.running.planning import documents
 from splitbrain.targets.program import readiness, start_dates, suite
+from splitbrain.targets.program._api import tokens
+from splitbrain.targets.program._api.settings import WORKLOAD as API
 from splitbrain.targets.program.fields import DELETE, Leader, Promise, Ready, TestFields
 from splitbrain.targets.program.http import Answer, Requests
 from splitbrain.targets.program.http_client import HttpClient
@@ -43,6 +46,9 @@ from splitbrain.targets.program.result_paths import text_at
 from splitbrain.targets.program.trial_fields import trial_of
 from splitbrain.targets.request_errors import Unanswered
 from splitbrain.workloads.register import Register
+
+if TYPE_CHECKING:
+    from splitbrain.targets.program._api.service import ApiService
 
 READY_S_MAX = 60.0
 ANSWER_S_MAX = 1.0
@@ -77,9 +83,12 @@ class Described:
         self.name = name
         self.folder = None if fields.folder is None else Path(fields.folder)
         has_load = suite.has_load(fields, self._templates)
-        has_client = "client" in fields.model_fields_set or (has_api and not has_load)
+        has_client = "client" in fields.model_fields_set or (has_api and not has_load and not fields.api)
+        self._api = _api_of(name, fields)
+        self.notebook = self._api and self._api.notebook
         self._has_load = has_load
-        self._claimed = (*fields.client.served * has_client, *[WORKLOAD] * (has_load or not has_client))
+        self._claimed = (*fields.client.served * has_client, *[API] * bool(fields.api))
+        self._claimed += (WORKLOAD,) * (has_load or not self._claimed)
         self.workloads: Sequence[str] = tuple(dict.fromkeys((*self._claimed, *[WORKLOAD] * bool(fields.test))))
         self.dropped_claims = fields.drop_claims
         self.claims: Sequence[Claim] = self._all_claims()
@@ -96,12 +105,12 @@ class Described:
         self._programs: Programs | None = None
         self._results = {name: HttpResults(name) for name in fields.client.served}
         self._workload = self.workloads[0]
-        self.large_values = self.workloads
+        self.large_values = [name for name in self.workloads if name != API]
 
     @property
     def guesses_client(self) -> bool:
         """Whether the load is the default HTTP API, because the file describes no client."""
-        return self._workload != WORKLOAD and "client" not in self._fields.model_fields_set
+        return self._workload not in (WORKLOAD, API) and "client" not in self._fields.model_fields_set
 
     def port_of(self, node: str) -> int | None:
         """Returns the port on which a node serves clients, if any."""
@@ -142,6 +151,7 @@ class Described:
                 system.select([step.node])[0] if step.node else system.serving[0],
                 partial(self.command, step.command),
                 step.retry,
+                partial(tokens.receive, step.token) if step.token else None,
             )
             for step in fields.setup
         ]
@@ -181,6 +191,8 @@ class Described:
         if workload.name not in self._claimed:  # final commands alone are a workload only on request
             self._claimed = (*self._claimed, workload.name)
             self.claims = self._all_claims()
+        if self._api:
+            self._api.meet(workload)
         requests = self._fields.client.http
         if requests and isinstance(workload, Register) and workload.deletes and DELETE not in requests[workload.name]:
             raise Unsupported(
@@ -193,6 +205,9 @@ class Described:
 
         Raises `Unsupported` if the client is a program or a Python class, and the cluster cannot start client programs.
         """
+        if self._api and workload == API:
+            host = cluster.address(node) if isinstance(cluster, StartsClients) else node
+            return self._api.client(self._connection(cluster, node), f"{host}:{self.port_of(node)}")
         return self._client(workload, cluster, node, self._results.get(workload))
 
     def _client(self, workload: str, cluster: Cluster, node: str, results: HttpResults | None = None) -> Client:
@@ -248,7 +263,12 @@ class Described:
         return [node.name for node in system.nodes if not found.isdisjoint((*node.names, address(node.name)))]
 
     def _all_claims(self) -> Sequence[Claim]:
-        return _distinct(claim for promise in self._promises() for claim in self._claims(promise))
+        claims = [claim for promise in self._promises() for claim in self._claims(promise)]
+        if self._api and not any(claim.expect.name == API for claim in claims):
+            expectations = self._api.expectations().items()
+            learned = [(id, self._claims(Promise(expect=expect, workload=API))) for id, expect in expectations]
+            claims[:0] = [replace(claim, id=id) for id, [claim] in learned]
+        return _distinct(claims)
 
     def _promises(self) -> Sequence[Promise]:
         """Returns the entries of the target file's `claims` list.
@@ -256,7 +276,8 @@ class Described:
         If the list is empty, returns one entry per workload, with the first checker that the workload lists.
         The workload `commands` always has an entry.
         """
-        usual = {name: plugins.load("workloads", name).expectations[0] for name in self.workloads if name != WORKLOAD}
+        with_client = [name for name in self.workloads if name not in (WORKLOAD, API)]
+        usual = {name: plugins.load("workloads", name).expectations[0] for name in with_client}
         promises = self._fields.claims or [Promise(expect=expect, workload=name) for name, expect in usual.items()]
         return [*promises, *suite.promises(self._fields)] if WORKLOAD in self._claimed else promises
 
@@ -341,6 +362,14 @@ class Described:
         if question.equals is not None:
             return node if reported == question.equals else None
         return node if reported in ("true", "1", "leader") else reported
+
+
+def _api_of(name: str, fields: TestFields) -> ApiService | None:
+    if fields.api is None:
+        return None
+    from splitbrain.targets.program._api.service import ApiService  # other targets need none of its many modules
+
+    return ApiService(name, fields.api, Path(fields.folder or "."))
 
 
 def _distinct(claims: Iterable[Claim]) -> list[Claim]:

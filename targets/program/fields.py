@@ -19,6 +19,7 @@ from splitbrain.harness.contracts.system import ALL_FAULTS
 from splitbrain.harness.running.planning.documents import Location
 from splitbrain.harness.running.planning.plugin_types import EXPECTATION
 from splitbrain.targets.program import result_paths, start_dates, templates
+from splitbrain.targets.program._api import settings as api_settings
 from splitbrain.targets.program.field_types import (
     AS_TYPED,
     ClientWords,
@@ -295,15 +296,23 @@ def _step(raw: object) -> object:
     return raw if isinstance(raw, Mapping) else {"command": raw}
 
 
+def _token_pattern(raw: bool | str) -> bool | str:
+    if not isinstance(raw, str):
+        return raw
+    return raw.lower() == "true" if raw.lower() in ("true", "false") else _pattern(raw)
+
+
 class Step(Strict):
     """An entry in the `setup` list.
 
-    The command runs on `node`. If `node` is a role, the command runs on the first node of that role.
+    The command runs on `node`. If `node` is a role, the command runs on the first node of that role. With `token`, its
+    output has the value of `{token}` in the headers of `api`: the last line, or the match of a regular expression.
     """
 
     command: NodeWords
     node: str | None = None
     retry: bool = True
+    token: Annotated[bool | str, AfterValidator(_token_pattern)] = False
 
 
 class Replica(Strict):
@@ -356,6 +365,7 @@ class TestFields(Strict):
     logs: list[Path_] = []
     clients: Names = []
     client: Client = Client.model_validate({"http": CONVENTION})
+    api: Annotated[api_settings.ApiFields | None, BeforeValidator(api_settings.shorthand)] = None
     claims: list[Annotated[Promise, BeforeValidator(_promise)]] = []
     drop_claims: DroppedClaims = []
     test: SuiteEntries = []
@@ -373,6 +383,17 @@ class TestFields(Strict):
             if name not in self.lists:
                 expected = f"expected one of {listed(self.lists)}" if self.lists else "define it under lists"
                 raise invalid(location, f"unknown list {{lists.{name}}}: {did_you_mean(name, self.lists)}{expected}")
+        return self
+
+    @model_validator(mode="after")
+    def _token_is_supplied(self) -> Self:
+        places = [place for place, step in enumerate(self.setup) if step.token]
+        if self.api and self.api.needs_token and not places:
+            raise invalid(("api", "headers"), "{token} needs a step in `setup` that has `token: true` and prints it")
+        if places[1:]:
+            raise invalid(("setup", places[1], "token"), "only one step can supply the token")
+        if places and self.reuse_disks:
+            raise invalid(("reuse_disks",), "not allowed with a step that supplies a token, since it skips the setup")
         return self
 
     def names(self) -> Iterator[tuple[Location, str]]:

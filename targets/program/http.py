@@ -12,7 +12,7 @@ from splitbrain.harness.contracts import payloads
 from splitbrain.harness.contracts.scalars import Numeral, json_text
 from splitbrain.targets.http import BODY_BYTES_MAX, HttpConnection, Response
 from splitbrain.targets.program import encodings
-from splitbrain.targets.request_errors import plain
+from splitbrain.targets.request_errors import Malformed, plain
 
 _TERMINATORS = (b"}", b"]", b'"', b"\n")
 _GZIP_OR_ZLIB = zlib.MAX_WBITS | 32
@@ -59,6 +59,14 @@ class Requests(HttpConnection):
             return Answer(response.status, encodings.parse(content), complete)
         except (ValueError, zlib.error) as problem:
             return Answer(response.status, response.body[:60], response.delimited, plain(str(problem)))
+
+    async def fetch_decoded(self, method: str, path: str, body: str | None, headers: Mapping[str, str]) -> Response:
+        """Sends one request, and returns the response with its body decompressed. Raises `Unanswered`."""
+        response = await self.fetch(_request(method, path, self._host, body, headers))
+        try:
+            return response._replace(body=_decompressed(response))
+        except (ValueError, zlib.error) as problem:
+            raise Malformed(plain(str(problem))) from problem
 
 
 def _request(method: str, path: str, host: str, body: Any, headers: Mapping[str, str]) -> bytes:

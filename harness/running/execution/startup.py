@@ -211,6 +211,8 @@ class Startup:
                 raise NodeError(f"the setup did not succeed on {step.node} {self._within()}: {failure}")
             await asyncio.sleep(pause_s)
             pause_s = min(2 * pause_s, RETRY_S_MAX)
+        if step.receive:
+            step.receive(finished.output)
 
     def _placed(self, node: str, command: PlacedCommand) -> Command:
         return command if isinstance(command, Command) else command(self._commands().place(node))

@@ -13,7 +13,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, Protocol, TextIO, runtime_checkable
 
-from splitbrain.harness.contracts import errors
+from splitbrain.harness.contracts import _issued_token, errors
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import ClusterError, SplitbrainError
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -45,6 +45,8 @@ class Writer:
         self.event: Callable[[Operation], None] | None = self._event
 
     def phase(self, name: str) -> None:
+        if token := _issued_token.current():  # the controller masks it in the output and the messages
+            self._write("token", token)
         if name == "load":
             self._write("began", time.monotonic_ns())
         self._write("phase", name)
@@ -114,6 +116,8 @@ class Reader:
                 self.stop = _stop(payload)
             elif kind == "began":
                 self._load_began_ns = payload
+            elif kind == "token":
+                _issued_token.remember(payload)
             elif kind == "failed":
                 self._failure = _error(*payload)
             elif kind == "standings":

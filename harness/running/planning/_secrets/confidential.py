@@ -16,6 +16,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from splitbrain.harness.contracts import _issued_token
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.running.planning._secrets import literal_secrets, secret_store
 from splitbrain.harness.running.planning._secrets import secret_references as references
@@ -82,6 +83,8 @@ class Confidential:
             name: self.values[key] for source, name in self.names.items() if (key := f"${{{source}}}") in self.values
         }
         taken = set(self.names.values())
+        if token := _issued_token.current():
+            values[references.unused_name(_issued_token.NAME, taken)] = token
 
         def note(secret: str, location: str) -> str:
             if secret not in values.values():

@@ -1,0 +1,1 @@
+"""Checks the history of the workload `api`. `operations` describes that history."""

@@ -1,0 +1,87 @@
+"""Describes a violation as a bug report does: the requests and responses, and whether a fault is needed."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from splitbrain.checkers._api.operations import LIST, error_of
+from splitbrain.checkers._api.violations import Violation
+from splitbrain.checkers.collection import count
+from splitbrain.checkers.requests import Request
+from splitbrain.harness.contracts.checker import Anomaly
+from splitbrain.harness.contracts.faults import FaultSpan, Status
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+_CHARS_MAX = 200
+"""The length to which a body is cut, so that a finding fits on a screen. The history has the whole request."""
+
+_FAULTS_SHOWN = 3
+
+
+def anomaly_of(history: History, faults: Sequence[FaultSpan], resource: str, found: Sequence[Violation]) -> Anomaly:
+    """Returns one anomaly for the violations of one kind in a resource. It shows the one with the fewest faults."""
+    faults = [fault for fault in faults if fault.status is not Status.SKIPPED]
+    violation = min(found, key=lambda violation: (len(_during(history, faults, violation)), violation.shown_by.start))
+    proof = sorted({request.start: request for request in violation.proof}.values(), key=lambda request: request.start)
+    items = count(len({violation.life.number for violation in found}), "item")
+    return Anomaly(
+        violation.anomaly,
+        f"{resource}: {violation.sentence} ({items}); {_need(history, faults, violation)}",
+        tuple(sorted(op for request in proof for op in request.ops)),
+        details={
+            "subject": f"{violation.anomaly} in {resource}",
+            "resource": resource,
+            "requests": [_line(history, request, violation.life.number) for request in proof],
+        },
+    )
+
+
+def _before(history: History, faults: Sequence[FaultSpan], violation: Violation) -> list[FaultSpan]:
+    shown_ns = history[violation.shown_by.end].time
+    return [fault for fault in faults if fault.injected_at_ns <= shown_ns]
+
+
+def _during(history: History, faults: Sequence[FaultSpan], violation: Violation) -> list[FaultSpan]:
+    created_ns = violation.life.creates[0].start_ns
+    earlier = _before(history, faults, violation)
+    return [fault for fault in earlier if fault.healed_at_ns is None or fault.healed_at_ns >= created_ns]
+
+
+def _need(history: History, faults: Sequence[FaultSpan], violation: Violation) -> str:
+    if not _before(history, faults, violation):
+        return "no fault is needed"
+    if during := _during(history, faults, violation):
+        names = ", ".join(fault.id for fault in during[:_FAULTS_SHOWN]) + (", ..." if during[_FAULTS_SHOWN:] else "")
+        return f"probably needs a fault: {names} struck in between"
+    return "probably needs no fault: none was active"
+
+
+def _line(history: History, request: Request, number: int) -> str:
+    end = f"{history[request.end].time / 1e9:.3f}" if request.end >= 0 else "..."
+    body = f" {_json(request.asked['body'])}" if "body" in request.asked else ""
+    sent = f"{request.start_ns / 1e9:.3f}-{end} s {request.node}: {request.asked['request']}{body}"
+    return f"{sent} -> {_answer(history, request, number)}" + (" (a new item)" if "control" in request.asked else "")
+
+
+def _answer(history: History, request: Request, number: int) -> str:
+    if not request.ok:
+        error = error_of(history, request)
+        if "status" not in error:
+            return f"no response ({error.get('type', 'pending')})"
+        return f"{error['status']} {' '.join(str(error.get('text', '')).split())[:_CHARS_MAX]}".rstrip()
+    status = str(request.got.get("status", "ok"))
+    if request.f == LIST:
+        times = request.got["items"].count(number)
+        presence = {0: "without the item", 1: "with the item"}.get(times, f"with the item {times} times")
+        pages = f" on {request.got['pages']} pages" if request.got["pages"] > 1 else ""
+        return f"{status}, {count(len(request.got['items']), 'row')}{pages}, {presence}"
+    return f"{status} {_json(request.got['answer'])}" if request.got.get("answer") else status
+
+
+def _json(value: Any) -> str:
+    text = json.dumps(value, ensure_ascii=False)
+    return text if len(text) <= _CHARS_MAX else f"{text[:_CHARS_MAX]}..."

@@ -1,0 +1,141 @@
+"""The checker `api`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from splitbrain.checkers._api import anomalies, bug_report, evidence
+from splitbrain.checkers._api.evidence import Extent
+from splitbrain.checkers._api.operations import CREATE, LIST, Usage, parse
+from splitbrain.checkers._api.registers import Undecided
+from splitbrain.checkers._api.violations import Violation, Violations
+from splitbrain.harness.contracts.checker import Budget, Result
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.contracts.options import choices
+from splitbrain.harness.contracts.verdict import Verdict
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+_GAPS_SHOWN = 3
+
+
+class Api:
+    """The resources of an HTTP API keep their acknowledged creates, updates and deletes.
+
+    The anomalies are `lost-item`, `wrong-list`, `revived-item`, `lost-update` and `partial-write`. They count only if
+    they remain after the system has settled. `stale-read` is a read that was wrong for a while. Each resource has at
+    most one anomaly of each kind.
+
+    Args:
+        check: the anomalies to look for; all except `stale-read` by default.
+        accepted: for each anomaly, the resources in which it is accepted; the workload sets it.
+        extent: the part of the API that the run must cover; the workload sets it.
+    """
+
+    def __init__(
+        self,
+        *,
+        check: str | Sequence[str] = anomalies.LASTING,
+        accepted: Mapping[str, Sequence[str]] | None = None,
+        extent: Mapping[str, Any] | None = None,
+    ) -> None:
+        self._anomalies = choices("api", "check", check, anomalies.ALL)
+        if not isinstance(accepted or {}, Mapping):
+            raise UsageError(f"api: accepted must map anomalies to lists of resources, not {accepted!r}")
+        self._accepted = accepted or {}
+        try:
+            self._extent = Extent(**(extent or {}))
+        except TypeError:
+            raise UsageError("api: extent is set by the workload; leave it out") from None
+
+    def check(self, history: History, *, budget: Budget) -> Result:
+        """Checks each resource. `stats` has `items`, `resources`, and the violating items of each anomaly."""
+        parsed = parse(history)
+        usages = {name: Usage(name) for name in self._extent.functions} | parsed.usages
+        judged = {name: Violations(history, usage, budget) for name, usage in sorted(usages.items())}
+        try:
+            found = {(anomaly, name): judged[name].of(anomaly) for anomaly in self._anomalies for name in judged}
+        except Undecided as problem:
+            return Result(Verdict.INCONCLUSIVE, "api", why=str(problem))
+        accepted = [(anomaly, name) for anomaly, name in found if name in self._accepted.get(anomaly, ())]
+        remarks = [f"`allow` accepts {anomaly} in {name}" for anomaly, name in accepted if found[anomaly, name]]
+        is_first_claim = anomalies.LOST_ITEM in self._anomalies  # facts about the whole run are stated once
+        remarks += [self._extent.change(parsed.digest)] if is_first_claim else []
+        stats = self._stats(usages, found)
+        found = {subject: violations for subject, violations in found.items() if subject not in accepted}
+        faults = spans(history)
+        reported = [
+            bug_report.anomaly_of(history, faults, name, settled)
+            for (_, name), violations in found.items()
+            if (settled := [violation for violation in violations if violation.is_settled])
+        ]
+        if reported:
+            subjects = ", ".join(anomaly.details["subject"] for anomaly in reported)
+            return Result(Verdict.FAIL, "api", reported, stats, _joined(subjects, *remarks))
+        if gaps := list(self._gaps(history, usages, judged, found)):
+            more = f"and {len(gaps) - _GAPS_SHOWN} more" if gaps[_GAPS_SHOWN:] else ""
+            stats["outage"] = any(map(_has_stopped, usages.values()))
+            return Result(Verdict.INCONCLUSIVE, "api", (), stats, _joined(*gaps[:_GAPS_SHOWN], more, *remarks))
+        shown = [self._tested(anomaly, usages, judged) for anomaly in self._anomalies]
+        share = self._extent.share() if is_first_claim else ""
+        return Result(Verdict.PASS, "api", (), stats, _joined(*shown, share, *remarks))
+
+    def _tested(self, anomaly: str, usages: Mapping[str, Usage], judged: Mapping[str, Violations]) -> str:
+        names = [name for name in usages if name not in self._accepted.get(anomaly, ())]
+        lives = [life for name in names for life in judged[name].lives]
+        return evidence.tested(anomaly, lives, sum(len(_final_lists(usages[name])) for name in names))
+
+    def _gaps(
+        self,
+        history: History,
+        usages: Mapping[str, Usage],
+        judged: Mapping[str, Violations],
+        unsettled: Mapping[tuple[str, str], Sequence[Violation]],
+    ) -> Iterator[str]:
+        if not usages:
+            yield "there is no operation to judge"
+        for name, usage in usages.items():
+            functions = self._extent.functions.get(name, (CREATE,))
+            yield from list(evidence.gaps(history, usage, functions))[:1]  # the first causes the others
+            if anomalies.WRONG_LIST in self._anomalies and LIST in functions and not _final_lists(usage):
+                yield f"{name} could not be listed in the end"
+        for (_, name), violations in unsettled.items():
+            if violations:
+                yield f"{name}: perhaps {violations[0].sentence}, but the read could not be repeated"
+        concurrent = [life for name in self._extent.concurrent for life in judged[name].lives]
+        if anomalies.LOST_UPDATE in self._anomalies and concurrent and not evidence.concurrent_updates(concurrent):
+            yield "no two updates of an item overlapped: raise --time or --concurrency"
+
+    def _stats(
+        self, usages: Mapping[str, Usage], found: Mapping[tuple[str, str], Sequence[Violation]]
+    ) -> dict[str, Any]:
+        stats: dict[str, Any] = {
+            "items": sum(len(usage.lives) for usage in usages.values()),
+            "resources": len(usages),
+            "resources_described": self._extent.candidates,
+            "writing_operations": self._extent.operations_used,
+            "writing_operations_described": self._extent.operations,
+        }
+        for wanted in self._anomalies:
+            violations = (violation for (anomaly, _), some in found.items() if anomaly == wanted for violation in some)
+            stats[wanted.replace("-", "_")] = len({found.life.number for found in violations if found.is_settled})
+        return stats
+
+
+def _final_lists(usage: Usage) -> set[str]:
+    """Returns the parents under which the audit has listed a resource."""
+    return {str(listing.asked.get("parents")) for listing in usage.lists if listing.asked.get("audit")}
+
+
+def _has_stopped(usage: Usage) -> bool:
+    """Returns whether creates once worked, and kept failing in the end. Other runs cannot make up for that."""
+    creates = [request for request in usage.operations if request.f == CREATE and "step" not in request.asked]
+    closing = [create.ok for create in creates if create.final]
+    return bool(closing) and not any(closing) and any(create.ok for create in creates)
+
+
+def _joined(*parts: str) -> str:
+    return "; ".join(filter(None, parts))

@@ -1,0 +1,105 @@
+"""What a pass needs, and how much of the API it covers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import combinations
+from typing import TYPE_CHECKING
+
+from splitbrain.checkers._api import anomalies
+from splitbrain.checkers._api.operations import CREATE, READ, Life, Usage, error_of, overlap
+from splitbrain.checkers.collection import count
+from splitbrain.checkers.requests import Request
+
+if TYPE_CHECKING:
+    from splitbrain.harness.contracts.history import History
+
+
+@dataclass(frozen=True)
+class Extent:
+    """The part of an API that a run is meant to test.
+
+    `functions` has the kinds of operation of each resource. `concurrent` lists the resources with several fields.
+    """
+
+    functions: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    concurrent: Sequence[str] = ()
+    candidates: int = 0
+    operations_used: int = 0
+    operations: int = 0
+    digest: str = ""
+    file: str = ""
+
+    def share(self) -> str:
+        if not self.candidates:
+            return ""
+        resources = f"{len(self.functions)} of {count(self.candidates, 'resource')}"
+        operations = f"{self.operations_used} of {count(self.operations, 'writing operation')}"
+        return f"the run covers {resources} and {operations}"
+
+    def change(self, digest: str | None) -> str:
+        """Returns what to do if the service's description is not the one that was learned."""
+        if not digest or not self.digest or digest == self.digest:
+            return ""
+        return f"the description has changed: to learn again and keep your corrections, delete `digest` in {self.file}"
+
+
+def gaps(history: History, usage: Usage, functions: Sequence[str]) -> Iterator[str]:
+    """Yields the evidence that is missing for one resource."""
+    operations = [request for request in usage.operations if "step" not in request.asked]
+    for f in functions:
+        tried = [request for request in operations if request.f == f]
+        if not any(map(_has_worked, tried)):
+            yield f"no {f} of {usage.name} succeeded{_last_error(history, tried)}"
+    closing = [request for request in operations if request.f == CREATE and request.final]
+    if not any(request.ok for request in closing):
+        yield f"no create of {usage.name} succeeded after the load{_last_error(history, closing)}"
+    audited = [life for life in usage.lives.values() if life.is_acknowledged and life.audits]
+    if not audited:
+        yield f"no item of {usage.name} was read after the load"
+    if unread := [life.audits[-1] for life in audited if not life.audits[-1].ok]:
+        yield f"{count(len(unread), 'item')} of {usage.name} could not be read in the end{_last_error(history, unread)}"
+
+
+def _has_worked(request: Request) -> bool:
+    return request.ok and (request.f != READ or bool(request.got["found"]))
+
+
+def _last_error(history: History, tried: Sequence[Request]) -> str:
+    error = error_of(history, tried[-1]) if tried else {}
+    words = [str(error[name]) for name in ("status" if "status" in error else "type", "text") if error.get(name)]
+    return f" ({' '.join(' '.join(words).split())[:120]})" if words else ""
+
+
+def concurrent_updates(lives: Sequence[Life]) -> int:
+    """Returns the number of items on which acknowledged updates overlapped, and that were then found."""
+    return sum(
+        any(
+            first.ok and second.ok and overlap(first, second) and _is_found_after(life, second)
+            for first, second in combinations(life.updates, 2)
+        )
+        for life in lives
+    )
+
+
+def _is_found_after(life: Life, write: Request) -> bool:
+    return any(read.got["found"] and read.start > write.end for read in life.reads)
+
+
+def tested(anomaly: str, lives: Sequence[Life], lists: int) -> str:
+    """Returns what a run without the anomaly has shown."""
+    if anomaly == anomalies.LOST_ITEM:
+        return f"none of {count(sum(life.is_acknowledged for life in lives), 'acknowledged item')} was lost"
+    if anomaly == anomalies.REVIVED_ITEM:
+        return f"none of {count(sum(life.is_deleted for life in lives), 'deleted item')} came back"
+    if anomaly == anomalies.WRONG_LIST:
+        return f"{count(lists, 'final list')} showed each item once, and no deleted one"
+    if anomaly == anomalies.LOST_UPDATE:
+        updates = count(sum(update.ok for life in lives for update in life.updates), "acknowledged update")
+        return f"none of {updates} was lost; updates overlapped on {count(concurrent_updates(lives), 'item')}"
+    if anomaly == anomalies.PARTIAL_WRITE:
+        if interrupted := sum(life.interrupted is not None for life in lives):
+            return f"none of {interrupted:,} interrupted creates and deletes left an item half done"
+        return "no create or delete was interrupted"
+    return f"none of {count(sum(len(life.reads) for life in lives), 'read')} was outdated"

@@ -1,0 +1,1 @@
+"""The setting `api` of target files and compose files: a test that is learned from an OpenAPI description."""

@@ -1,0 +1,62 @@
+"""The client of the run that learns an API (see `harness.contracts._learning`)."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from functools import partial
+from pathlib import Path
+
+from splitbrain.workloads._api.description.loading import read_file, read_service
+from splitbrain.workloads._api.learning.learner import learn
+
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.targets.program._api.sending import Sender
+from splitbrain.workloads._api.learned.file import as_data
+from splitbrain.workloads._api.learning.options import Options, Progress
+
+_ANSWER_S_MAX = 30.0
+"""The first requests after a start may be slow, and a resource whose request times out is left out for good."""
+
+
+class Learner:
+    """`description` is a file, or a path on the service."""
+
+    def __init__(self, sender: Sender, description: Path | str, options: Options) -> None:
+        self._sender = sender
+        self._description = description
+        self._options = options
+        self._news: asyncio.Queue[dict[str, str]] = asyncio.Queue()
+        self._task: asyncio.Task[None] | None = None
+
+    async def open(self) -> None:
+        await self._sender.connection.open()
+        self._task = asyncio.create_task(self._learn())
+        self._task.add_done_callback(lambda _: self._news.put_nowait({}))
+
+    async def close(self) -> None:
+        if self._task:
+            self._task.cancel()
+        self._sender.connection.drop()
+
+    async def invoke(self, op: Operation) -> Operation:
+        news = await self._news.get()
+        if not news and self._task:
+            await self._task  # raises its exception
+        return op.ok(news)
+
+    async def _learn(self) -> None:
+        send, source = partial(self._sender.attempt, timeout_s=_ANSWER_S_MAX), self._description
+        try:
+            description = read_file(source) if isinstance(source, Path) else await read_service(source, send)
+            server = self._sender.server
+            learned = await learn(description, send, server=server, options=self._options, progress=self._report)
+        except UsageError as problem:
+            self._news.put_nowait({"problem": str(problem)})
+        else:
+            self._news.put_nowait({"result": json.dumps(as_data(learned) | {"digest": description.digest})})
+
+    def _report(self, progress: Progress) -> None:
+        text = f"{progress.done} of {progress.total} resources, {progress.requests:,} requests"
+        self._news.put_nowait({"progress": text})

@@ -1,0 +1,92 @@
+"""Connects the setting `api` to a target: its claims, its clients and its learned file."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from pydantic import ValidationError
+
+from splitbrain.checkers._api import anomalies
+from splitbrain.harness.contracts import _issued_token
+from splitbrain.harness.contracts.client import Client
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.suggestions import no_such
+from splitbrain.harness.contracts.workload import Workload
+from splitbrain.harness.running.planning import documents
+from splitbrain.harness.running.planning._secrets.secret_references import map_texts
+from splitbrain.targets.program import templates
+from splitbrain.targets.program._api.client import ApiClient, used_values
+from splitbrain.targets.program._api.notebook import ApiNotebook
+from splitbrain.targets.program._api.sending import Sender
+from splitbrain.targets.program._api.settings import EVERYWHERE, TOKEN, WORKLOAD, ApiFields
+from splitbrain.targets.program.http import Requests
+from splitbrain.workloads._api.learned.model import Learned
+from splitbrain.workloads._api.learning.options import Options, names
+from splitbrain.workloads._api.load.workload import Api
+
+
+class ApiService:
+    """The API of the target `name`, whose file is in `folder`. Raises `UsageError`."""
+
+    def __init__(self, name: str, settings: ApiFields, folder: Path) -> None:
+        self._settings = settings
+        self._file = folder / (settings.file or f"{name}.learned.yaml")
+        self._description = None if settings.is_served else folder / settings.openapi
+        try:
+            self._learned = Learned.model_validate(_unescaped(settings.learned or {}))
+        except ValidationError as problem:
+            raise documents.explain(problem, None, Learned) from None
+        self._used = used_values(self._learned)
+        self._accepted = self._accepted_resources()
+        self.notebook = None if settings.learned else ApiNotebook(self._file, settings, self._description)
+
+    def _accepted_resources(self) -> dict[str, list[str]]:
+        accepted: dict[str, list[str]] = {}
+        known = [*self._learned.resources, *self._learned.skipped]
+        for anomaly, paths in (entry for allowance in self._settings.allow for entry in allowance.items()):
+            for path in paths:
+                named = [name for name in known if path == EVERYWHERE or names(path, name)]
+                if known and not named:
+                    raise UsageError(f"api.allow: {no_such('resource', path, known)}")
+                accepted.setdefault(anomaly, []).extend(named)
+        return accepted
+
+    def expectations(self) -> dict[str, Any]:
+        """Returns the expectation of each claim, by its ID. An API without deletes, say, claims nothing about them."""
+        resources = self._learned.resources.values()
+        is_possible = {
+            anomalies.WRONG_LIST: any(resource.list for resource in resources),
+            anomalies.REVIVED_ITEM: any(resource.delete for resource in resources),
+            anomalies.LOST_UPDATE: any(resource.fields for resource in resources),
+        }
+        checked = anomalies.ALL if self._settings.fresh_reads else anomalies.LASTING
+        return {
+            f"no-{anomaly}": {WORKLOAD: {"check": anomaly}}
+            for anomaly in checked
+            if is_possible.get(anomaly, True) or not resources
+        }
+
+    def meet(self, workload: Workload) -> None:
+        if isinstance(workload, Api) and self._settings.learned:
+            description = self._settings.openapi if self._settings.is_served else ""
+            workload.use(self._learned, description=description, accepted=self._accepted, file=self._file.name)
+
+    def client(self, connection: Requests, server: str) -> Client:
+        """Returns the client that learns, or the one that tests once that is done."""
+        settings = self._settings
+        token = {TOKEN: _issued_token.current()}
+        sender = Sender(
+            connection, server, {name: templates.fill(text, token) for name, text in settings.headers.items()}
+        )
+        if settings.learned:
+            return ApiClient(sender, self._learned, self._used)
+        from splitbrain.targets.program._api.learner import Learner  # large, and needed only once
+
+        options = Options(settings.base, _unescaped(settings.examples), tuple(settings.skip))
+        return Learner(sender, self._description or settings.openapi, options)
+
+
+def _unescaped(value: Mapping[str, Any]) -> Any:
+    return map_texts(value, lambda text: templates.fill(text, {}))

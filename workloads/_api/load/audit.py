@@ -1,0 +1,84 @@
+"""The audit after the load: shows that each resource works, reads everything again, and tries interrupted items."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+
+from splitbrain.checkers._api.operations import DELETE, LIST, READ, UPDATE
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.workloads._api.learned.items import UnknownValue
+from splitbrain.workloads._api.load.episodes import Episodes
+from splitbrain.workloads._api.load.inspection import Inspection
+from splitbrain.workloads._api.load.interrupted import examine, unreadable
+from splitbrain.workloads._api.load.ledger import Ledger, Record, functions_of
+from splitbrain.workloads._api.load.script import Task
+
+_FIRST_TRIES = 20
+"""The tries of the first create, which waits for the system to recover. They are about a second apart."""
+
+_TRIES, _RETRY_S = 6, 0.25
+"""After an outage, each connection in a server's pool may fail once."""
+
+_BROKEN_MAX = 2
+"""The half-done items of a resource after which the others are not examined. Each takes the whole patience."""
+
+
+class Audit:
+    """`names` are the resources of the run. `patience_s` is the time that a wrong answer gets to become right."""
+
+    def __init__(self, ledger: Ledger, episodes: Episodes, names: Sequence[str], patience_s: float) -> None:
+        self._ledger = ledger
+        self._episodes = episodes
+        self._names = names
+        self._patience_s = patience_s
+
+    def run(self, clients: int) -> Task[None]:
+        if (yield from self._create(self._names[0], _FIRST_TRIES)):
+            yield from self._use_every_resource()
+        inspection = Inspection(self._ledger, clients, self._patience_s)
+        present = yield from inspection.run()
+        for record in {record.name: record for record in inspection.unreadable}.values():
+            yield from unreadable(self._ledger, record)
+        broken = Counter[str]()
+        for record, is_present in present.items():
+            if record.exists is None and broken[record.name] < _BROKEN_MAX:
+                broken[record.name] += not (yield from examine(self._ledger, record, is_present, self._patience_s))
+
+    def _use_every_resource(self) -> Task[None]:
+        """Makes up for what the load has not achieved, and performs each kind of operation after the faults."""
+        performed: set[str] = set()
+        for name in self._names:
+            functions = functions_of(self._ledger.learned.resources[name])
+            if not self._ledger.successes[name, READ]:
+                yield from self._episodes.episode(name)
+            wanted = [f for f in functions if f not in performed or not self._ledger.successes[name, f]]
+            if record := (yield from self._create(name, _TRIES)):
+                with suppress(UnknownValue):
+                    yield from self._use(record, wanted)
+                    performed.update(wanted)
+
+    def _create(self, name: str, tries: int) -> Task[Record | None]:
+        for _ in range(tries):
+            if record := (yield from self._episodes.create(name)):
+                return record
+        return None
+
+    def _use(self, record: Record, functions: Collection[str]) -> Task[None]:
+        for operations in self._operations(record, functions):
+            for attempt in range(_TRIES):
+                replies = yield from self._episodes.send(record, operations, attempt * _RETRY_S)
+                operations = [op for op, reply in zip(operations, replies, strict=True) if not reply.ok]
+                if not operations:
+                    break
+
+    def _operations(self, record: Record, functions: Collection[str]) -> Iterator[list[Operation]]:
+        if UPDATE in functions:
+            yield self._episodes.updates(record)
+        if READ in functions or UPDATE in functions:
+            yield [record.read()]
+        if LIST in functions:
+            yield [record.listing()]
+        if DELETE in functions and not record.may_be_created_again:
+            yield [record.delete()]

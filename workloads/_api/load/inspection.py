@@ -1,0 +1,128 @@
+"""Reads and lists every item after the load, and repeats whatever looks wrong until the system must have settled."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from splitbrain.workloads._api.load.ledger import Ledger, Record
+from splitbrain.workloads._api.load.script import Call, Reply, Task
+
+_AT_ONCE = 4
+"""The reads that are in flight together. A burst from all clients could make a slow server miss the timeout."""
+
+_EARLY_PAUSES_S = (0.0, 0.25, 1.0)
+"""The pauses before the rounds that get past broken connections and short delays. The last round follows later."""
+
+_LISTERS_MAX = 3
+"""The clients that read each list. Consecutive clients belong to different nodes."""
+
+
+@dataclass(eq=False)
+class _Collection:
+    """The items that one list shows, and its latest result for one client."""
+
+    records: list[Record]
+    thread: int
+    rows: Counter[int] = field(default_factory=Counter)
+    is_complete: bool = False
+    is_known: bool = False
+
+    def shows(self, record: Record) -> bool | None:
+        if self.is_known and (self.rows[record.number] or self.is_complete):
+            return self.rows[record.number] > 0
+        return None
+
+
+class Inspection:
+    def __init__(self, ledger: Ledger, clients: int, patience_s: float) -> None:
+        self._records = list(ledger.records)
+        self._clients = clients
+        self._patience_s = patience_s
+        self._reads: dict[Record, Any] = {}
+        """The result of the latest read of each item, if it succeeded."""
+        self._pause_s = 0.0
+
+    @property
+    def unreadable(self) -> list[Record]:
+        """The items that may exist, and whose last read failed."""
+        return [record for record, read in self._reads.items() if read is None and record.exists is not False]
+
+    def run(self) -> Task[dict[Record, bool]]:
+        """Returns whether each item exists, unless that is unknown or the answers disagree."""
+        everything = collections = self._collections()
+        records = self._records
+        for pause_s in (*_EARLY_PAUSES_S, None):
+            self._pause_s = self._patience_s if pause_s is None else pause_s
+            marks = {"audit": True, "settled": True} if pause_s is None else {"audit": True}
+            yield from self._list(collections, marks)
+            yield from self._read([record for record in records if record.has_address], marks)
+            disputed = {collection: self._disputed(collection) for collection in everything}
+            collections = [collection for collection in everything if disputed[collection] or not collection.is_known]
+            doubtful = {record for some in disputed.values() for record in some}
+            records = [record for record in self._records if record in doubtful or self._needs_read(record)]
+        present = {
+            record: is_listed
+            for collection in everything
+            for record in collection.records
+            if (is_listed := collection.shows(record)) is False and not record.has_address
+        }
+        present |= {record: read["found"] for record, read in self._reads.items() if read}
+        unclear = set(records)
+        return {record: is_present for record, is_present in present.items() if record not in unclear}
+
+    def _collections(self) -> list[_Collection]:
+        groups: dict[tuple[str, str], list[Record]] = {}
+        for record in self._records:
+            if record.resource.list:
+                groups.setdefault((record.name, str(record.parents)), []).append(record)
+        collections = []
+        for records in groups.values():
+            witnesses = [record.thread for record in records if record.thread is not None][:1]
+            threads = dict.fromkeys([*witnesses, *range(min(self._clients, _LISTERS_MAX))])
+            collections += [_Collection(records, thread) for thread in list(threads)[:_LISTERS_MAX]]
+        return collections
+
+    def _needs_read(self, record: Record) -> bool:
+        read = self._reads.get(record)
+        return record.has_address and (read is None or record.contradicts(read))
+
+    def _disputed(self, collection: _Collection) -> list[Record]:
+        """Returns the items that a list repeats, or on which it disagrees with the writes or else with the reads."""
+        disputed = []
+        for record in collection.records:
+            read = self._reads.get(record)
+            expected = read["found"] if read and record.exists is None else record.exists
+            is_listed = collection.shows(record)
+            if collection.rows[record.number] > 1 or {expected, is_listed} == {True, False}:
+                disputed.append(record)
+        return disputed
+
+    def _list(self, collections: Sequence[_Collection], marks: dict[str, bool]) -> Task[None]:
+        calls = []
+        for collection in collections:
+            nameless = [record.number for record in collection.records if not record.has_address]
+            more = {"addresses": nameless} if nameless else {}
+            calls.append(Call(collection.records[0].listing(**marks, **more), thread=collection.thread))
+        for collection, reply in zip(collections, (yield from self._send(calls)), strict=True):
+            collection.is_known = reply.ok
+            if reply.ok:
+                value = reply.event.value
+                collection.rows, collection.is_complete = Counter(value["items"]), value["complete"]
+                for record in collection.records:
+                    record.learn(value.get("values", {}).get(str(record.number), {}))
+
+    def _read(self, records: Sequence[Record], marks: dict[str, bool]) -> Task[None]:
+        calls = [Call(record.read(**marks), thread=record.thread) for record in records]
+        for record, reply in zip(records, (yield from self._send(calls)), strict=True):
+            self._reads[record] = reply.event.value if reply.ok else None
+            record.thread = reply.thread  # another node must not make up for this one
+
+    def _send(self, calls: Sequence[Call]) -> Task[list[Reply]]:
+        replies: list[Reply] = []
+        for first in range(0, len(calls), _AT_ONCE):
+            pause_s, self._pause_s = self._pause_s, 0.0
+            replies += yield [call._replace(delay_s=pause_s) for call in calls[first : first + _AT_ONCE]]
+        return replies

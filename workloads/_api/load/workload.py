@@ -1,0 +1,131 @@
+"""The workload `api`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict
+from itertools import cycle
+from typing import Any, ClassVar
+
+from splitbrain.checkers._api.evidence import Extent
+from splitbrain.checkers._api.operations import DESCRIPTION, READ
+from splitbrain.harness.contracts._learning import LEARN
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.generators import Generator, lift
+from splitbrain.harness.contracts.operation import Operation
+from splitbrain.harness.contracts.options import duration, flag
+from splitbrain.harness.contracts.suggestions import no_such
+from splitbrain.workloads._api.learned.model import Learned
+from splitbrain.workloads._api.learning.options import names
+from splitbrain.workloads._api.load.audit import Audit
+from splitbrain.workloads._api.load.episodes import Episodes
+from splitbrain.workloads._api.load.ledger import Ledger, functions_of
+from splitbrain.workloads._api.load.script import Call, Dice, Script, Task
+from splitbrain.workloads.base import BaseWorkload
+from splitbrain.workloads.final_reads import SILENCE_S_MAX
+
+_CLIENTS_PER_EPISODE = 3
+"""An episode sends up to three requests at once. With fewer clients, they would wait for each other."""
+
+
+class Api(BaseWorkload):
+    """Creates, updates, lists and deletes the resources that were learned from an OpenAPI description.
+
+    The target needs the setting `api` (see docs/openapi.md). Operations are `create`, `update`, `read`, `list` and
+    `delete`, each with its HTTP request.
+
+    Args:
+        resources: the resources to use, by their paths; all by default.
+        patience: time after which an answer that is still wrong after the load counts as a violation.
+        learn: learn the API instead of testing it; splitbrain sets this for the run that precedes the first test.
+    """
+
+    name: ClassVar[str] = "api"
+    model: ClassVar[str] = "api"
+    expectations: ClassVar[Sequence[str]] = ("api", "availability", "recovers")
+
+    def __init__(
+        self,
+        *,
+        resources: str | Sequence[str] = (),
+        patience: float | str = "15s",
+        learn: bool = False,
+        rate: float = 20,
+        concurrency: int = 10,
+    ) -> None:
+        super().__init__(rate=rate, concurrency=concurrency)
+        self._wanted = list(map(str, resources if isinstance(resources, list | tuple) else [resources]))
+        self._patience_s = duration(self.name, "patience", patience, min_s=0.1, max_s=120)
+        self._learns = flag(self.name, "learn", learn)
+        self._learned = Learned()
+        self._description = ""
+        self._options: dict[str, Any] = {}
+        self.resources: Sequence[str] = ()
+        self._begin()
+
+    def use(self, learned: Learned, *, description: str, accepted: Mapping[str, Sequence[str]], file: str) -> None:
+        """Takes what was learned from the target. `description` is its path on the service. Raises `UsageError`."""
+        known = list(learned.resources)
+        for path in self._wanted:
+            if not any(names(path, name) for name in known):
+                raise UsageError(f"{self.name}: {no_such('resource', path, known)}")
+        self.resources = [name for name in known if any(names(path, name) for path in self._wanted)] or known
+        self._learned, self._description = learned, description
+        extent = Extent(
+            functions={name: functions_of(learned.resources[name]) for name in self.resources},
+            concurrent=[name for name in self.resources if len(learned.resources[name].fields) > 1],
+            candidates=len({*known, *learned.unusable, *learned.skipped}),
+            operations_used=learned.operations_used(list(self.resources)),
+            operations=learned.writing_operations,
+            digest=learned.digest,
+            file=file,
+        )
+        self._options = {"accepted": accepted, "extent": asdict(extent)}
+
+    def checker_options(self, expectation: str) -> Mapping[str, Any]:
+        return self._options if expectation == self.name else {}
+
+    def _begin(self) -> None:
+        self._lanes = max(1, self.concurrency // _CLIENTS_PER_EPISODE)
+        self._dice, self._ledger = Dice(), Ledger(self._learned)
+        self._episodes = Episodes(self._ledger, self._dice, self._lanes / self.rate)
+
+    def generator(self) -> Generator:
+        if self._learns:
+            return Script(lambda _: [_learning()], self._dice)
+        if not self.resources:
+            raise UsageError("the API has not been learned yet: run the target once with `splitbrain run`")
+        self._begin()
+        return Script(self._tasks, self._dice)
+
+    def _tasks(self, _clients: int) -> Iterator[Task[None]]:
+        if self._description:
+            yield _reading(self._description)
+        turns = self._turns()
+        for _ in range(self._lanes):
+            yield self._episodes.endless(turns)
+
+    def _turns(self) -> Iterator[str]:
+        """Yields the resources in an order that the seed determines, so that short runs differ in what they reach."""
+        yield from cycle(self._dice.random.sample(self.resources, len(self.resources)))
+
+    def final(self) -> Generator:
+        if self._learns:
+            return lift(None)
+
+        def start(clients: int) -> list[Task[None]]:
+            return [Audit(self._ledger, self._episodes, self.resources, self._patience_s).run(clients)]
+
+        return Script(start, self._dice, SILENCE_S_MAX + self._patience_s)
+
+
+def _reading(description: str) -> Task[None]:
+    yield [Call(Operation(READ, DESCRIPTION, {"request": f"GET {description}"}))]
+
+
+def _learning() -> Task[None]:
+    """Asks the target's client for news until it has learned the API (see `harness.contracts._learning`)."""
+    while True:
+        [reply] = yield [Call(Operation(LEARN))]
+        if not reply.ok or "progress" not in reply.event.value:
+            return
