@@ -23,9 +23,9 @@ _FAULTS_SHOWN = 3
 
 
 def anomaly_of(history: History, faults: Sequence[FaultSpan], resource: str, found: Sequence[Violation]) -> Anomaly:
-    """Returns one anomaly for the violations of one kind in a resource. It shows the one with the fewest faults."""
+    """Returns one anomaly for the violations of one kind in a resource. It shows the one that was seen first."""
     faults = [fault for fault in faults if fault.status is not Status.SKIPPED]
-    violation = min(found, key=lambda violation: (len(_during(history, faults, violation)), violation.shown_by.start))
+    violation = min(found, key=lambda violation: history[violation.shown_by.end].time)
     proof = sorted({request.start: request for request in violation.proof}.values(), key=lambda request: request.start)
     items = count(len({violation.life.number for violation in found}), "item")
     return Anomaly(
@@ -52,12 +52,12 @@ def _during(history: History, faults: Sequence[FaultSpan], violation: Violation)
 
 
 def _need(history: History, faults: Sequence[FaultSpan], violation: Violation) -> str:
-    if not _before(history, faults, violation):
+    if not (earlier := _before(history, faults, violation)):
         return "no fault is needed"
     if during := _during(history, faults, violation):
         names = ", ".join(fault.id for fault in during[:_FAULTS_SHOWN]) + (", ..." if during[_FAULTS_SHOWN:] else "")
         return f"probably needs a fault: {names} struck in between"
-    return "probably needs no fault: none was active"
+    return f"may need no fault: none struck in between, but {earlier[-1].id} came earlier"
 
 
 def _line(history: History, request: Request, number: int) -> str:

@@ -100,6 +100,6 @@ def tested(anomaly: str, lives: Sequence[Life], lists: int) -> str:
         return f"none of {updates} was lost; updates overlapped on {count(concurrent_updates(lives), 'item')}"
     if anomaly == anomalies.PARTIAL_WRITE:
         if interrupted := sum(life.interrupted is not None for life in lives):
-            return f"none of {interrupted:,} interrupted creates and deletes left an item half done"
+            return f"{count(interrupted, 'interrupted write')} left nothing half done"
         return "no create or delete was interrupted"
     return f"none of {count(sum(len(life.reads) for life in lives), 'read')} was outdated"

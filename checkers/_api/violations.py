@@ -244,6 +244,11 @@ def _first_alike(life: Life, read: Request, after: Request, aspect: Callable[[Re
     return first
 
 
+def _is_next_read(life: Life, read: Request, write: Request) -> bool:
+    """Returns whether no earlier read has shown the write. Otherwise, concurrent requests are not to blame."""
+    return not any(write.end < other.start < read.start for other in life.reads)
+
+
 def _wrong_existence(life: Life, read: Request) -> Violation:
     is_found = read.got["found"]
     write = next(write for write in (life.deletes if is_found else life.creates) if write.ok)
@@ -252,6 +257,7 @@ def _wrong_existence(life: Life, read: Request) -> Violation:
     if not is_found:
         return Violation(anomalies.LOST_ITEM, life, "an acknowledged item is gone", proof, first, _is_settled(read))
     rivals = [update for update in life.updates if update.end < 0 or update.end > write.start]
+    rivals = rivals if _is_next_read(life, first, write) else []
     sentence = "a deleted item exists again" + (" after a concurrent update" if rivals else "")
     return Violation(anomalies.REVIVED_ITEM, life, sentence, [*proof, write, *rivals], first, _is_settled(read))
 
@@ -260,6 +266,7 @@ def _lost_update(life: Life, field: str, read: Request) -> Violation:
     lost = [update for update in life.updates if update.ok and update.asked["field"] == field][-1]
     rivals = [update for update in life.updates if update is not lost and overlap(update, lost)]
     first = _first_alike(life, read, lost, lambda other: _value(other, field))
+    rivals = rivals if _is_next_read(life, first, lost) else []
     sentence = f"an acknowledged update of {field} was lost"
     if rivals:
         sentence += f" while {' and '.join(rival.asked['field'] for rival in rivals)} changed"

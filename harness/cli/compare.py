@@ -11,6 +11,7 @@ from splitbrain.harness.batch import comparison, parallel
 from splitbrain.harness.batch._comparing import cells, conditions, contenders, pooling
 from splitbrain.harness.cli import _comparison_csv, _comparison_runs, cap_table, plan_from_options, show
 from splitbrain.harness.cli._batch_options import limit_s
+from splitbrain.harness.cli._learning import informed_plan
 from splitbrain.harness.cli.output import echo, saving
 from splitbrain.harness.contracts import files, plugins
 from splitbrain.harness.contracts.errors import UsageError
@@ -53,7 +54,7 @@ def compare(
     chosen = contenders.named(comparison.everybody() if every else targets, listed) or listed.contenders
     if not chosen:
         raise UsageError("compare takes the names of targets, or --all, or a plan with `contenders`")
-    experiments = _experiments(chosen, plan_file, given, is_mixed=every)
+    experiments = _experiments(chosen, plan_file, given, runs_root, is_mixed=every)
     plans = [experiment.plan for experiment in experiments.values()]
     has_seed = given["seed"] is not None or "seed" in plan_from_options._planned(plan_file)
     count = seeds or listed.seeds or (_SIMULATED_SEEDS if plans[0].cluster.name == "sim" and not has_seed else 1)
@@ -84,7 +85,12 @@ def compare(
 
 
 def _experiments(
-    chosen: Sequence[contenders.Contender], plan_file: Path | None, given: dict[str, Any], *, is_mixed: bool
+    chosen: Sequence[contenders.Contender],
+    plan_file: Path | None,
+    given: dict[str, Any],
+    runs_root: Path,
+    *,
+    is_mixed: bool,
 ) -> dict[str, Experiment]:
     """Returns the experiment of each contender by its label. With `is_mixed`, each keeps its default workload."""
     targets = [contender.target() for contender in chosen]
@@ -107,7 +113,8 @@ def _experiments(
     labels = contenders.labels(chosen, [plan.target for plan in plans])
     for label, contender, plan in zip(labels, chosen, plans, strict=True):
         with contender.located():
-            measuring = conditions.for_measuring(plan.model_copy(update={"seed": plans[0].seed}))
+            seeded = informed_plan(plan, runs_root).model_copy(update={"seed": plans[0].seed})
+            measuring = conditions.for_measuring(seeded)
             experiments[label] = resolve(comparison.judged_on_something(measuring))
             admit(experiments[label])
     if given["concurrency"] is None and "concurrency" not in planned:

@@ -1,27 +1,31 @@
-"""Ends a run early, and says why, if its file names no client and the server does not have the default API."""
+"""Spares a server the default key-value requests if its file names no load and it does not have that API.
+
+Only a write can show that, because 404 is a valid answer to a read. A server that accepts the writes gets the same load
+as one whose file describes them.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from dataclasses import replace
 
 from splitbrain.harness.contracts.generators.context import Context
-from splitbrain.harness.contracts.generators.protocol import Answer, Generator, node
+from splitbrain.harness.contracts.generators.protocol import PENDING, Answer, Generator, Pending, node
+from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.answers import client_answers
+from splitbrain.harness.running.execution._probes.resuming import Deferred
+from splitbrain.harness.running.execution.live_checks import Recorded
 
-if TYPE_CHECKING:
-    from splitbrain.harness.contracts.history import History
+_NO_SUCH_API = (301, 302, 303, 308, 401, 403, 404, 405, 410, 415, 501)
+"""The HTTP statuses that waiting does not change. A store without a leader may answer 307 or 400."""
 
-_NO_SUCH_API = (401, 404, 405, 501)
-"""The HTTP statuses that waiting does not change."""
-
-_REJECTIONS_MAX = 5
-"""A few writes, so that a route that is registered just after the server has started does not end the run."""
+_LAST_CHANCE_NS = 1_000_000_000
+"""The pause before the last write, for a route that is registered just after the server has started."""
 
 _ADVICE = (
-    "the file has no `client` and no `test`, so the load was GET and PUT /kv/KEY, and no PUT succeeded. "
-    "Describe the system's requests under `client`, or name its tests under `test`"
+    "the file has no `client` and no `test`, so splitbrain tried PUT /kv/KEY, and no PUT succeeded. Name the system's "
+    "OpenAPI description under `api`, describe its requests under `client`, or name its tests under `test`"
 )
 
 
@@ -38,22 +42,71 @@ def advice(target: object, history: History) -> str:
     return _ADVICE if len(writes) and not any(writes.served) else ""
 
 
+def unless_rejected(target: object, recorded: Recorded, requests: Generator) -> Generator:
+    """Returns a generator that runs `requests`, such as the final reads, unless the server has rejected the load."""
+
+    def decided(_: Context) -> Generator | None:
+        history = History(recorded.history())
+        return None if advice(target, history) and any(map(_is_rejection, history)) else requests
+
+    return Deferred(decided) if is_guessed(target) else requests
+
+
+def _is_rejection(event: Operation) -> bool:
+    return event.f == "write" and isinstance(event.error, Mapping) and event.error.get("status") in _NO_SUCH_API
+
+
 @node
 class UntilRejected(Generator):
-    """A generator that runs `load`, but ends once the server has rejected several writes and has accepted none."""
+    """A generator that runs `load`, but ends if each of the `nodes` rejects a write before any has accepted one."""
 
     load: Generator
-    rejections: int = 0
+    nodes: int = 1
 
     def op(self, ctx: Context) -> Answer:
-        if self.rejections >= _REJECTIONS_MAX:
-            return None, None
         op, load = self.load.op(ctx)
-        return op, None if load is None else UntilRejected(load, self.rejections)
+        return op, None if load is None else UntilRejected(load, self.nodes)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
         load = self.load.update(ctx, event)
         if event.f == "write" and event.type is Type.OK:
             return load
-        is_rejected = isinstance(event.error, Mapping) and event.error.get("status") in _NO_SUCH_API
-        return UntilRejected(load, self.rejections + (event.f == "write" and is_rejected))
+        if not _is_rejection(event):
+            return UntilRejected(load, self.nodes)
+        own = ctx.thread(event.process or 0) % self.nodes  # thread i belongs to node i % nodes
+        others = [thread for thread in range(min(self.nodes, ctx.crew.concurrency)) if thread != own]
+        return _Asking(UntilRejected(load, self.nodes), Operation(event.f, event.key, event.value), (*others, own))
+
+
+@node
+class _Asking(Generator):
+    """A generator that suspends the load, and repeats a rejected `write` on each of `threads` in turn."""
+
+    suspended: UntilRejected
+    write: Operation
+    threads: tuple[int, ...]
+    due_ns: int = -1
+    process: int | None = None
+    """The process that is waiting for the answer."""
+
+    def op(self, ctx: Context) -> Answer:
+        if not self.threads:
+            return None, None
+        if self.due_ns < 0:
+            return replace(self, due_ns=ctx.time + _LAST_CHANCE_NS * (len(self.threads) == 1)).op(ctx)
+        if self.due_ns > ctx.time:
+            return Pending(self.due_ns), self
+        if self.process is not None or not ctx.free >> self.threads[0] & 1:
+            return PENDING, self
+        process = ctx.process(self.threads[0])
+        return self.write._replace(process=process), replace(self, process=process)
+
+    def update(self, ctx: Context, event: Operation) -> Generator:
+        is_own = event.process == self.process
+        load = self.suspended.load if is_own else self.suspended.load.update(ctx, event)
+        suspended = UntilRejected(load, self.suspended.nodes)
+        if not is_own or event.type is Type.INVOKE:
+            return replace(self, suspended=suspended)
+        if _is_rejection(event):
+            return _Asking(suspended, self.write, self.threads[1:])
+        return load if event.type is Type.OK else suspended
