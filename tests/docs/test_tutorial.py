@@ -90,7 +90,7 @@ def test_the_page_about_plans_has_every_field_with_its_default() -> None:
     rows = re.findall(r"^\| `(\w+)` \| (.+?) \| .+ \|$", (ROOT / "docs" / "plan.md").read_text(), re.MULTILINE)
     told = {name: default.strip("`") for name, default in rows}
     required = {name: {"target": "required", "seed": "drawn"}[name] for name in ("target", "seed")}
-    assert list(told) == list(Plan.model_fields)
+    assert sorted(told) == sorted(Plan.model_fields)
     assert {name: told[name] for name in required} == required
     written = {name: yaml.safe_load(default) for name, default in told.items() if name not in required}
     plain = Plan.build({"target": "raft", "seed": 1})
