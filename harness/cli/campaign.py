@@ -21,6 +21,7 @@ from splitbrain.harness.batch.campaign.unchecked import Unplanned
 from splitbrain.harness.batch.gate.judged_run import Keep
 from splitbrain.harness.cli import campaign_table
 from splitbrain.harness.cli._campaign_page import with_page
+from splitbrain.harness.cli._learning import informed_target
 from splitbrain.harness.cli.campaign_progress import CampaignProgress
 from splitbrain.harness.cli.options import CAMPAIGN_RUNS
 from splitbrain.harness.cli.output import echo, saving
@@ -47,7 +48,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     cpu_budget_s = float("inf") if given.get("cpu_budget") is None else duration_s(given["cpu_budget"])
     runs_max = given["runs_max"] or (CAMPAIGN_RUNS if min(budget_s, cpu_budget_s) == float("inf") else float("inf"))
     name = _name(targets, given)
-    menus = _menus(targets, given)
+    menus = _menus(targets, given, runs_root)
     workers, pool = machines.workers(given["ray"], given["jobs"], [draw(one, 0) for one in menus])
     settings = runner.Settings(
         runs_root=runs_root,
@@ -126,7 +127,7 @@ def _default_name(subject: str) -> str:
     return name if _NAME.fullmatch(name) else f"{name[:80] or 'campaign'}-{crc32(subject.encode(errors='replace')):08x}"
 
 
-def _menus(targets: Sequence[str], given: dict[str, Any]) -> list[SearchSpace]:
+def _menus(targets: Sequence[str], given: dict[str, Any], runs_root: Path) -> list[SearchSpace]:
     """Returns, for each target, the workloads and faults that the campaign can choose from.
 
     Raises `UsageError` for invalid options or unsupported targets.
@@ -154,6 +155,8 @@ def _menus(targets: Sequence[str], given: dict[str, Any]) -> list[SearchSpace]:
     named = [target_files.expanded({"name": target, **options}, Path.cwd()) for target in dict.fromkeys(targets)]
     specs = [PluginSpec.of(target) for target in named]
     _refuse_namesakes(specs)
+    if not bounds.workloads or "api" in bounds.workloads:
+        specs = [informed_target(spec, given["cluster"], given["nodes"], runs_root) for spec in specs]
     menus = [menu(spec, _storing(spec, bounds) if _value_size(given) else bounds) for spec in specs]
     for one in menus:
         experiment = resolve(draw(one, 0))

@@ -17,11 +17,13 @@ from tests.targets.test_own_commands import plan_of, run
 @needs_supervisor
 @pytest.mark.system
 def test_a_server_without_the_default_api_ends_the_load_early(tmp_path: Path) -> None:
-    target = {"command": [sys.executable, "-S", "-m", "http.server", "{port}"], "count": 1}
-    outcome = run(tmp_path, target, {}, workload={"name": "read-write", "keys": 1}, concurrency=1, time=60)
+    target = {"command": [sys.executable, "-S", "-m", "http.server", "{port}"], "count": 2}
+    outcome = run(tmp_path, target, {}, workload={"name": "read-write", "mix": {"write": 1}, "rate": 1}, time=60)
     assert outcome.verdict is Verdict.INCONCLUSIVE
     assert outcome.claims[0].why.startswith("the file has no `client` and no `test`")
-    assert outcome.history and phases(outcome.history)["heal"].time < 5e9
+    assert outcome.history and phases(outcome.history)["heal"].time < 10e9
+    requests = [op.node for op, _ in outcome.history.pairs() if op.process >= 0]
+    assert len(requests) == 3 and set(requests) == {"n1", "n2"}
 
 
 def test_final_commands_alone_are_a_workload_on_request(tmp_path: Path) -> None:

@@ -23,6 +23,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging import messages
 from splitbrain.harness.judging.judge import ClaimVerdict
 from splitbrain.harness.judging.witness import witness
+from splitbrain.harness.running._learning import informed
 from splitbrain.harness.running.execution.streaming import Watched, ending
 from splitbrain.harness.running.planning import plan_file
 from splitbrain.harness.running.planning._admission import admit
@@ -162,6 +163,7 @@ def run_and_judge(
     began, began_cpu_s = time.monotonic(), process_cpu_s()
     experiment = resolve(plan.model_copy(update={"expect": list(expects)}))
     admit(experiment)
+    experiment = informed(experiment, runs_root)
     negated = {claim.id: claim.expect.negated for claim in experiment.claims}
     folder = RunFolder.create(runs_root, plan.target.name, plan.seed)
     kept = False

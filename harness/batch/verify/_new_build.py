@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.running._learning import inheriting
 from splitbrain.harness.running.planning import _given_options as given_options
 from splitbrain.harness.running.planning import _spellings as spellings
 from splitbrain.harness.running.planning import documents, file_records, target_files
@@ -99,7 +100,7 @@ def build_of(plan: Plan, target: Any) -> Plan:
     new = PluginSpec.of(target_files.expanded(target, Path.cwd()))
     packages = plan.packages if _release(new) == _release(plan.target) else []
     fields = {"target": new, "packages": packages, "nodes": needed_nodes(new) or plan.nodes}
-    return resolve(with_faults(plan, []).model_copy(update=fields)).plan
+    return resolve(inheriting(with_faults(plan, []).model_copy(update=fields), plan)).plan
 
 
 def requiring_variables(target: Any, build: Plan) -> Any:

@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Protocol
 
 from splitbrain.harness._core import Recorder
@@ -25,7 +26,7 @@ from splitbrain.harness.contracts.operation import PHASE, REPLICAS, Operation
 from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.quotas import EnforcesQuotas
 from splitbrain.harness.contracts.target import Replicated, WritesLogs
-from splitbrain.harness.running.execution import _distant_clients, interventions
+from splitbrain.harness.running.execution import _distant_clients, _guessed_client, interventions
 from splitbrain.harness.running.execution._deadline_reads import settle_time
 from splitbrain.harness.running.execution._observing.quotas import within
 from splitbrain.harness.running.execution._observing.replicas import compare_replicas
@@ -218,7 +219,9 @@ class _Life:
         operations = probes.remembering(workload.generator())
         load = load_of(self.experiment, injectors, self.recorder, operations)
         load = scenario.generator(load, HARNESS) if scenario else checks.load(load, injectors)
-        last_checks = [*compared, *checks.final(HARNESS), *probes.final(HARNESS)]
+        unless_rejected = partial(_guessed_client.unless_rejected, self.experiment.target, self.recorder)
+        rehearsals = [settling(self.experiment, self.recorder)] if plan.recovery else []
+        last_checks = [*compared, *checks.final(HARNESS), *map(unless_rejected, probes.final(HARNESS))]
         healed = concat(
             until_violation(self.watch, load) if plan.stop_on_violation else load,
             AfterLoad(injectors, [WATCHDOG], _mark_of("heal")),
@@ -227,12 +230,12 @@ class _Life:
         return phases(
             _mark_of("load"),
             healed,
-            *probes.after_heal(),
+            *map(unless_rejected, probes.after_heal()),
             _mark_of("settle"),
             settle_time(self.experiment, injectors),
-            *([IfConnected(injectors, settling(self.experiment, self.recorder))] if plan.recovery else []),
+            *(IfConnected(injectors, unless_rejected(rehearsal)) for rehearsal in rehearsals),
             _mark_of("final"),
-            IfConnected(injectors, phases(self._final_reads(), *last_checks)),
+            IfConnected(injectors, phases(unless_rejected(self._final_reads()), *last_checks)),
             _mark_of("end"),
         )
 

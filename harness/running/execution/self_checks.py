@@ -67,6 +67,7 @@ class SelfChecks:
         self._suite = target.command_suite(plan.node_names) if isinstance(target, HasCommandSuite) else CommandSuite()
         self._is_workload = plan.workload.name == WORKLOAD and not experiment.scenario
         self._is_client_guessed = is_guessed(target)
+        self._servers = len(experiment.system.serving)
         self._awaits_setup = self._is_workload and self._suite.awaits_setup
         self.exits = ExitObserver(cluster, experiment.system, journal, epoch_ns, self._awaits_setup)
         self._sdk: SdkObserver | None = None
@@ -128,7 +129,7 @@ class SelfChecks:
         """
         runner = self._runner
         if runner is None or not self._is_workload:
-            return UntilRejected(load) if self._is_client_guessed else load
+            return UntilRejected(load, self._servers) if self._is_client_guessed else load
         heal = concat(AfterLoad(injectors, [WATCHDOG], healing(injectors)), synchronize(None))
         faults = Suspendable(load, heal, self._sdk.quiet_requests if self._sdk else ())
         extend_s = self._plan.extend if self._selection.repeated or self._selection.anytime else 0

@@ -6,8 +6,6 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import quote
 
-from splitbrain.workloads._api.description.loading import read_service
-
 from splitbrain.checkers._api.operations import CREATE, DESCRIPTION, LIST, READ
 from splitbrain.harness.contracts.client import Failed, Indeterminate
 from splitbrain.harness.contracts.errors import PlanError
@@ -15,6 +13,7 @@ from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.running.planning._secrets.secret_references import map_texts
 from splitbrain.targets.program._api.sending import Sender
 from splitbrain.targets.request_errors import Unanswered, failure, plain
+from splitbrain.workloads._api.description.loading import read_service
 from splitbrain.workloads._api.learned import places, templates
 from splitbrain.workloads._api.learned.items import Item, Scope, marked
 from splitbrain.workloads._api.learned.model import Learned, Listing, Resource, Template

@@ -7,13 +7,12 @@ import json
 from functools import partial
 from pathlib import Path
 
-from splitbrain.workloads._api.description.loading import read_file, read_service
-from splitbrain.workloads._api.learning.learner import learn
-
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets.program._api.sending import Sender
+from splitbrain.workloads._api.description.loading import read_file, read_service
 from splitbrain.workloads._api.learned.file import as_data
+from splitbrain.workloads._api.learning.learner import learn
 from splitbrain.workloads._api.learning.options import Options, Progress
 
 _ANSWER_S_MAX = 30.0

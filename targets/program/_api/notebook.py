@@ -10,14 +10,13 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from splitbrain.workloads._api.description.loading import read_file
-
 from splitbrain.harness.contracts.errors import PlanError, UsageError
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.running.planning._secrets import secret_references as references
 from splitbrain.targets.program import templates
 from splitbrain.targets.program._api import corrections, summary
 from splitbrain.targets.program._api.settings import WORKLOAD, ApiFields
+from splitbrain.workloads._api.description.loading import read_file
 from splitbrain.workloads._api.learned import file as learned_file
 from splitbrain.workloads._api.learned.model import Learned
 
