@@ -49,7 +49,7 @@ def measure(menu: SearchSpace, first_seed: int, execute: Execute, try_out: Execu
     budget = _Budget(profile, spent=sum(run.spent.total for run in readings if run.spent))
     if not (readings and _are_workloads_alike(space, profile)):
         # Half of the budget is left for the probe, which shows more than another workload does.
-        others = budget.affordable([_with_reused_disks(space, plan) for plan in quiet[1:]], share=0.5)
+        others = budget.affordable(quiet[1:], share=0.5)
         readings += filter(None, execute(others, Instruments))
         profile = profile_of(readings, first_seed)
     if not readings:
@@ -98,10 +98,6 @@ def _has_large_values(space: SearchSpace, plan: Plan) -> bool:
     return plan.workload.name in space.large_values
 
 
-def _with_reused_disks(space: SearchSpace, plan: Plan) -> Plan:
-    return plan.model_copy(update={"reuse_disks": space.reuses_disks})
-
-
 def _with_large_values(plan: Plan) -> Plan:
     size = Plan.build({"target": "none", "value_size": LARGE_VALUES[-1]}).value_size
     return plan.model_copy(update={"value_size": size, "time": 1.0, "extend": 2.0})
@@ -113,7 +109,7 @@ def _without_faults(space: SearchSpace, workload: str, seed: int) -> Plan:
     plain = replace(space, bounds=replace(space.bounds, time_s=time_s), revealing={}, loads={workload: [fewest]})
     claims = [claim for claim in space.claims if claim.workload == workload]
     plan = plan_of(plain, Profile(), Draft(_QUIET, workload, space.bounds.nodes or 3, checked=claims), seed, 0)
-    fields = {"extend": 10 * time_s, "concurrency": CLIENTS[0], "reuse_disks": False}
+    fields = {"extend": 10 * time_s, "concurrency": CLIENTS[0]}
     return _under_usual_conditions(space, plan).model_copy(update=fields)
 
 
@@ -127,5 +123,6 @@ def _probes(space: SearchSpace, profile: Profile, budget: float) -> list[Plan]:
 
 
 def _under_usual_conditions(space: SearchSpace, plan: Plan) -> Plan:
+    """Returns the plan under mild conditions. It reuses disks if most runs will, so that it costs what they do."""
     cluster = PluginSpec(name=plan.cluster.name, options=dict(_SYNCS) if space.runs_programs else {})
-    return plan.model_copy(update={"cluster": cluster})
+    return plan.model_copy(update={"cluster": cluster, "reuse_disks": space.reuses_disks})

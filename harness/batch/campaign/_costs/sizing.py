@@ -34,6 +34,9 @@ _SHORTENED_S = (12.0, 5.0)
 _RATE_MIN = 5
 """The lowest rate to which a load is slowed. With fewer operations, short faults would meet none."""
 
+_OPERATIONS_SHARE = 0.25
+"""The share of a load's limit that is left to its operations."""
+
 _INTERVALS = 4
 """The number of fault intervals that fit into a shortened load."""
 
@@ -156,11 +159,12 @@ def _shortened(plan: Plan, costs: Costs, limit: float, least_s: float) -> Plan:
 
 
 def _slowed(plan: Plan, costs: Costs, limit: float) -> Plan:
-    """Lowers the rate of a load that exceeds `limit`."""
+    """Lowers the rate of a load that exceeds `limit`. Operations keep a share, even if restarts cause the excess."""
     rate, excess = _rate(plan), _load_cost(plan, costs) - limit
     if rate is None or rate <= _RATE_MIN or excess <= 0 or not costs.operation:
         return plan
-    slower = max(int(rate - excess / (plan.time * costs.operation)), _RATE_MIN)
+    operations = max(rate * plan.time - excess / costs.operation, _OPERATIONS_SHARE * limit / costs.operation)
+    slower = min(max(int(operations / plan.time), _RATE_MIN), rate)
     return plan.model_copy(update={"workload": _with_option(plan.workload, "rate", slower)})
 
 

@@ -33,8 +33,11 @@ _RESTARTS = 6
 _WORKING_S = 3.0
 """The time for which the system serves before an outage, and between two."""
 
-_RATE, _SLOW_RATE = 10, 1
-"""The request rates around outages of seconds, and of minutes. Most of these requests fail, and prove little."""
+_RATE = 10
+"""The request rate around outages of seconds. Most of these requests fail, and prove little."""
+
+_SLOW_RATES = (5, 1)
+"""The request rates around a long outage, if the run can afford its full length at the first rate, and otherwise."""
 
 _SCRIPT_S_MAX = 180.0
 
@@ -90,15 +93,17 @@ def _long_outages(subject: Subject) -> list[Schedule]:
     if subject.depth:
         roles = subject.random.sample(roles, min(len(roles), subject.random.randint(1, 2)))
     wanted_s = subject.waiting_s(subject.first_or_any(_MINUTES_S))
-    load_s = subject.profile.load_s or wanted_s + _BACKOFF_S_MAX
-    load_s = Allowance.of_waiting(subject.profile, subject.depth).loaded_s(_SLOW_RATE, load_s)
+    allowance = Allowance.of_waiting(subject.profile, subject.depth)
+    full_s = subject.profile.load_s or wanted_s + _BACKOFF_S_MAX
+    rate = _SLOW_RATES[0] if allowance.loaded_s(_SLOW_RATES[0], full_s) == full_s else _SLOW_RATES[1]
+    load_s = allowance.loaded_s(rate, full_s)
     lasts_s = round(min(max(load_s / 2, load_s - _BACKOFF_S_MAX), wanted_s), 1)
     afterwards_s = min(lasts_s, _BACKOFF_S_MAX)
     families = ["kill", "partition"] if len(subject.system.nodes) > 1 else ["kill"]
     schedules = []
     for family in families if roles else ():
         step = Step(_outage(subject, roles, family), lasts_s, f"long outage of {_scale(lasts_s)}", 3 * _WORKING_S)
-        schedules.append(_patient("long-outage", [step], _SLOW_RATE, afterwards_s=afterwards_s))
+        schedules.append(_patient("long-outage", [step], rate, afterwards_s=afterwards_s))
     return schedules
 
 

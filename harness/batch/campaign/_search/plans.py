@@ -18,6 +18,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
 )
 from splitbrain.harness.batch.campaign.profile import Profile
 from splitbrain.harness.batch.campaign.search_space import SearchSpace, measures_time
+from splitbrain.harness.contracts import observations
 from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Trial
@@ -39,6 +40,9 @@ RECOVERIES_S = (1.0, 2.0, 4.0)
 `RECOVERY_S` is the least time that is allowed for a recovery. Faults are paced by one of `RECOVERIES_S` if no failover
 was measured.
 """
+
+_RECOVERIES = 10
+"""A target gets this many times its declared recovery time to work again after a schedule's wait."""
 
 TIME_S_MIN, TIME_S = 12.0, 30.0
 """The shortest and the longest load, unless the system recovers slowly or the schedule has a script."""
@@ -218,11 +222,18 @@ def _waits(space: SearchSpace, profile: Profile, draft: Draft, schedule: _Genera
     usual = space.trials[0].fields if space.trials else {}
     is_scripted = isinstance(schedule, ScriptedSchedule)
     return {
+        "recovery": _recovery_bound_s(space, schedule),
         "time": time_s,
         "extend": ROOM * recovery_s if is_scripted else EXTENSION * min(time_s, TIME_S),
         "await_recovery": 0 if space.bounds.interval_s or is_scripted else min(ROOM * recovery_s, time_s / 2),
         "settle": max(settle_s, schedule.conditions.quiet_s, duration_s(usual.get("settle", 0))),
     }
+
+
+def _recovery_bound_s(space: SearchSpace, schedule: _Generated) -> float:
+    """Returns the plan's `recovery` if the schedule waits after its faults, or else 0, which leaves the usual one."""
+    wait_s = schedule.conditions.quiet_s + (schedule.afterwards_s if isinstance(schedule, ScriptedSchedule) else 0)
+    return wait_s + max(observations.RECOVERY_S, _RECOVERIES * (space.recovery_s or 0)) if wait_s else 0
 
 
 def _timeout_s(

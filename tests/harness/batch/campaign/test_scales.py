@@ -73,6 +73,7 @@ def test_no_claim_about_time_is_checked_after_a_long_outage(tmp_path: Path) -> N
     for plan in plans:
         [outage] = plan.script
         assert outage.lasts > 300 and plan.time - outage.at - outage.lasts > 120
+        assert plan.recovery > 180, "a correct system may wait two minutes before it retries"
         assert "recovers" in plan.skip
 
 
