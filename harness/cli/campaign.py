@@ -14,10 +14,11 @@ from zlib import crc32
 
 from splitbrain.harness.batch import machines
 from splitbrain.harness.batch.campaign import findings, runner, stored_profiles
+from splitbrain.harness.batch.campaign._search.candidates import any_plan
+from splitbrain.harness.batch.campaign._search.chooser import Chooser
+from splitbrain.harness.batch.campaign._search.owed_claims import required_claims
 from splitbrain.harness.batch.campaign.record import Recorder
-from splitbrain.harness.batch.campaign.search import Search, draw
 from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
-from splitbrain.harness.batch.campaign.unchecked import Unplanned
 from splitbrain.harness.batch.gate.judged_run import Keep
 from splitbrain.harness.cli import campaign_table
 from splitbrain.harness.cli._campaign_page import with_page
@@ -49,7 +50,7 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
     runs_max = given["runs_max"] or (CAMPAIGN_RUNS if min(budget_s, cpu_budget_s) == float("inf") else float("inf"))
     name = _name(targets, given)
     menus = _menus(targets, given, runs_root)
-    workers, pool = machines.workers(given["ray"], given["jobs"], [draw(one, 0) for one in menus])
+    workers, pool = machines.workers(given["ray"], given["jobs"], list(map(any_plan, menus)))
     settings = runner.Settings(
         runs_root=runs_root,
         workers=workers,
@@ -69,15 +70,18 @@ def run_campaign(targets: Sequence[str], runs_root: Path, as_json: bool, **given
         first = next(before.seeds(given["from_seed"]))
         call = {"at_s": round(time.time(), 3), "targets": list(targets), "bounds": menus[0].bounds.to_json()}
         from_seed = given["from_seed"] if given["from_seed"] is not None else first
-        unplanned = Unplanned(menus, before.runs, len(before.calls))
-        recorder.append({"call": {**call, "from_seed": from_seed, "claims": unplanned.required}})
+        recorder.append({"call": {**call, "from_seed": from_seed, "claims": required_claims(menus)}})
         try:
             with (
                 CampaignProgress(name, runs_max, budget_s) as progress,
                 runner.running(menus, recorder, settings, progress.watch) as running,
             ):
                 profiles = {} if given["blind"] else stored_profiles.completed(menus, recorder, running, first)
-                running.search(before.seeds(from_seed), Search(menus, profiles), unplanned)
+                chooser = Chooser(menus, profiles, before.runs, call=len(before.calls))
+                for scope in chooser.scopes():
+                    if scope != before.scopes.get(scope.target):
+                        recorder.append_scope(scope)
+                running.search(before.seeds(from_seed), chooser)
         except (KeyboardInterrupt, HarnessError) as stop:
             ending = stop
         record = recorder.read()
@@ -159,7 +163,7 @@ def _menus(targets: Sequence[str], given: dict[str, Any], runs_root: Path) -> li
         specs = [informed_target(spec, given["cluster"], given["nodes"], runs_root) for spec in specs]
     menus = [menu(spec, _storing(spec, bounds) if _value_size(given) else bounds) for spec in specs]
     for one in menus:
-        experiment = resolve(draw(one, 0))
+        experiment = resolve(any_plan(one))
         admit(experiment)
         download(experiment)
     return menus

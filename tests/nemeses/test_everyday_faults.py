@@ -12,7 +12,6 @@ import pytest
 
 import splitbrain
 from splitbrain import Outcome, UsageError, Verdict
-from splitbrain.harness.batch.campaign.random_plan import draw
 from splitbrain.harness.batch.campaign.search_space import Bounds, menu
 from splitbrain.harness.clusters.linux.disks import files
 from splitbrain.harness.contracts.system import Container, Mount, System, SystemNode
@@ -22,6 +21,7 @@ from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.replay.differences import explain
 from splitbrain.reports.finding import write_finding
+from tests.harness.batch.campaign.searching import plans_of
 from tests.supervised import needs_supervisor
 
 STORE = [sys.executable, "-S", "-I", str(Path(__file__).with_name("everyday_store.py")), "{address}", "{port}"]
@@ -176,7 +176,7 @@ def test_a_target_file_describes_membership_changes(tmp_path: Path) -> None:
 def test_campaigns_interrupt_the_commands_of_a_target_file(tmp_path: Path) -> None:
     plan = Plan.build({"target": described(tmp_path, single("none", operator={"backup": "true"}))})
     space = menu(plan.target, Bounds())
-    nemeses = [part for seed in range(1, 30) for part in draw(space, seed).nemeses]
+    nemeses = [part for plan in plans_of(space, range(1, 30)) for part in plan.nemeses]
     assert any(part.options.get("when") == "command" for part in nemeses)
     assert {part.name for part in nemeses} & {"restart", "wipe"} == {"restart"}, "no claim covers a wipe"
 

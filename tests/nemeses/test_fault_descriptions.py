@@ -13,7 +13,6 @@ import pytest
 
 import splitbrain
 from splitbrain.checkers.no_crash import NoCrash
-from splitbrain.harness.batch.campaign.random_plan import draw
 from splitbrain.harness.batch.campaign.search_space import Bounds, menu
 from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.faults import Effect, FaultDescription
@@ -26,6 +25,7 @@ from splitbrain.nemeses.kill import Kill
 from splitbrain.nemeses.targeted import Targeted
 from splitbrain.nemeses.victims import resolve as chosen
 from splitbrain.reports.finding import write_finding
+from tests.harness.batch.campaign.searching import plans_of
 from tests.supervised import needs_supervisor
 
 RELEASED = ("partition", "kill", "pause", "clock", "packet", "disk", "power", "corruption", "limits", "membership")
@@ -109,7 +109,7 @@ def test_a_report_uses_the_recorded_words(tmp_path: Path) -> None:
 def test_campaigns_and_all_include_a_covered_fault_unless_it_is_on_request() -> None:
     def drawn(bounds: Bounds) -> set[str]:
         space = menu(PluginSpec(name="raft"), bounds)
-        return {family for seed in range(1, 60) for family in draw(space, seed).families}
+        return {family for plan in plans_of(space, range(1, 60)) for family in plan.families}
 
     assert drawn(Bounds()) & {"evict", "rare"} == {"evict"}
     assert drawn(Bounds(families=("rare",))) == {"rare"}

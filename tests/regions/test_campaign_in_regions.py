@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from splitbrain.harness.batch.campaign.search import Search
+from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign.search_space import Bounds, menu
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.harness.running.planning import _regions
@@ -25,15 +25,15 @@ def bounds_of(folder: Path, plan: object, nodes: int | None = None) -> Bounds:
 
 def test_every_plan_has_the_layout_and_some_aim_at_regions(tmp_path: Path) -> None:
     bounds = bounds_of(tmp_path, {"regions": THREE_REGIONS, "time": "60s"})
-    search = Search([menu(PluginSpec(name="raft"), bounds)])
+    chooser = Chooser([menu(PluginSpec(name="raft"), bounds)])
     aimed = set()
     for seed in range(40):
-        plan, _ = search.plan(seed)
+        plan, _ = chooser.plan(seed)
         experiment = resolve(plan)
         check_nodes(experiment)
         assert list(experiment.layout.regions) == ["hyderabad", "london", "virginia"]
         if any("london" in json.dumps(nemesis.options) for nemesis in plan.nemeses):
-            aimed.add(search.draft(seed).schedule.name)
+            aimed.add(chooser.candidate(seed).draft.schedule.name)
     assert aimed == {"region-cut-off", "region-lost", "region-slow", "link-between-regions"}
     assert json.loads(json.dumps(bounds.to_json())) == bounds.to_json() != Bounds(workloads=("register",)).to_json()
 

@@ -24,9 +24,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, BinaryIO, Self
 
+from splitbrain.harness.batch._failure_identity import Identity
+from splitbrain.harness.batch.campaign._observations import KEPT, Observations
 from splitbrain.harness.batch.campaign._search.stored import Attempt, Scope
-from splitbrain.harness.batch.campaign.guided.observations import KEPT, Observations
-from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.errors import RecordingError, UsageError
 from splitbrain.harness.contracts.observations import Property
@@ -66,9 +66,8 @@ class Failure:
     cause: str = ""
 
     def matches(self, anomaly: Anomaly) -> bool:
-        """Returns whether an anomaly of any run has the same type, subject and cause as this failure."""
-        is_about_it = not self.subject or self.subject in anomaly.details.values()
-        return anomaly.type == self.anomaly and is_about_it and self.cause in ("", *causes_of(anomaly.details))
+        """Returns whether an anomaly of any run shows this failure."""
+        return Identity.of(self.anomaly, self.subject, self.cause).matches(anomaly)
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,8 +79,8 @@ class Run:
     saved. `at_s` is the end time in Unix seconds. `call` is the zero-based index of the command's invocation.
     `properties` are the target's assertions and test commands about which this run showed something new. `excused`
     lists the claims that passed only because indeterminate operations may explain missing data. `logged` has the
-    errors in the nodes' logs (`harness.batch.campaign.log_notes`). `skipped` lists the seeds that were passed over
-    before this run. A measuring run uses up no seed, and counts only if it does not pass.
+    errors in the nodes' logs (`harness.batch.campaign.log_notes`). `skipped` lists the seeds that version 0.3.0
+    passed over before this run. A measuring run uses up no seed, and counts only if it does not pass.
     """
 
     seed: int
@@ -328,6 +327,10 @@ class Recorder:
     def append(self, line: Mapping[str, Any]) -> None:
         """Appends a line and syncs it to disk."""
         self._write(_line(line))
+
+    def append_scope(self, scope: Scope) -> None:
+        """Appends the lines of a scope, which replaces the earlier one of its target."""
+        self._write(b"".join(_line({"profile": {"scope": line.to_json()}}) for line in scope.lines()))
 
     def _write(self, content: bytes) -> None:
         assert self._file is not None, "the recorder is open"

@@ -8,21 +8,23 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
 from splitbrain.harness.batch.campaign._cpu_budget import CpuBudget
-from splitbrain.harness.batch.campaign.guided.observations import Derivation, Observations
+from splitbrain.harness.batch.campaign._observations import Derivation, Observations
+from splitbrain.harness.batch.campaign._search.aims import Aims
+from splitbrain.harness.batch.campaign._search.chooser import Chooser
+from splitbrain.harness.batch.campaign._search.effects import Effects, EffectsObserver
+from splitbrain.harness.batch.campaign._search.stored import Attempt
 from splitbrain.harness.batch.campaign.log_notes import Examples
 from splitbrain.harness.batch.campaign.reached import Reached
 from splitbrain.harness.batch.campaign.record import Recorder, Run
-from splitbrain.harness.batch.campaign.repeats import Repeats
 from splitbrain.harness.batch.campaign.replays import replay_smallest
 from splitbrain.harness.batch.campaign.run_summary import MESSAGE_CHARS_MAX as MESSAGE_CHARS_MAX
 from splitbrain.harness.batch.campaign.run_summary import study, summary
-from splitbrain.harness.batch.campaign.search import Search
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
-from splitbrain.harness.batch.campaign.unchecked import Unplanned
 from splitbrain.harness.batch.gate import judged_run
 from splitbrain.harness.batch.gate.judged_run import Keep, Observe
 from splitbrain.harness.batch.parallel import processors
@@ -35,14 +37,11 @@ from splitbrain.harness.running.planning.plan import Plan
 ERRORS_MAX = 5
 """The number of consecutive harness failures after which a campaign stops, since later runs would also fail."""
 
-_CLOSING_SHARE = 0.2
-"""The last part of a campaign's runs or time. It is spent on the claims that no plan has covered, if there are any."""
-
 _RECOVERIES = 10
 """A target gets at least this many times its usual recovery time to recover from all faults."""
 
-_SKIPS_MAX = 8
-"""The number of consecutive seeds that may be skipped in search of a plan that does not repeat a known failure."""
+_MEASURING = "measuring"
+"""What the record calls the schedule of a measuring run, and the variant of its faults."""
 
 Watch = Callable[[Sequence[Run], Sequence[Plan]], object]
 """A callback that reports a campaign's progress. It receives the runs finished so far and the plans now running."""
@@ -67,6 +66,16 @@ class Choice(Protocol):
     def learn(self, seed: int, seen: Observations | None) -> None:
         """Records the observations of a finished run."""
         ...
+
+
+class _FirstPlans(Protocol):
+    """Plans that go before those of a `Choice`, for as long as any are left."""
+
+    def __len__(self) -> int: ...
+
+    def plan(self, seed: int) -> Plan: ...
+
+    def started(self, plan: Plan) -> None: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,7 +105,7 @@ class StartedRun:
     """A run in progress.
 
     `seed` identifies the run in the campaign. `plan.seed` can differ, because a derived plan may keep the seed of the
-    original run. `skipped` are the seeds before it whose plans would have repeated a known failure.
+    original run. `skipped` is always empty.
     """
 
     seed: int
@@ -119,7 +128,8 @@ def run_campaign(
 ) -> None:
     """Executes runs until a limit is reached (see `Runner.search`). By default, the system is not measured."""
     with running(menus, recorder, settings, watch) as runner:
-        runner.search(seeds, choice or Search(menus))
+        record = recorder.read()
+        runner.search(seeds, choice or Chooser(menus, earlier=record.runs, call=max(len(record.calls) - 1, 0)))
 
 
 @contextmanager
@@ -151,7 +161,6 @@ class Runner:
         self._workers = workers
         self._examples = Examples(recorder.read().runs)
         self._reached = Reached()
-        self._repeats = Repeats()
         self.ended: list[Run] = []
         self._deadline = time.monotonic() + settings.budget_s
         self.cpu = CpuBudget(settings.cpu_budget_s, settings.workers)
@@ -171,8 +180,11 @@ class Runner:
         """Executes plans that use up no seed. Returns what `observe` saw of each, or None if the run did not end."""
         seen: list[Any] = [None] * len(plans)
         for done in self._each(plans, observe, self._settings):
-            self._record(replace(self._summary(done), seed=done.tag.plan.seed, is_measuring=True), done)
-            seen[done.tag.seed] = done.result and done.result.seen
+            run = replace(self._summary(done), seed=done.tag.plan.seed, is_measuring=True, schedule=_MEASURING)
+            if run.failures:
+                run = replace(run, attempt=Attempt.of(0, (), Aims(default=_MEASURING).counted(_effects(done))))
+            self._record(run, done)
+            seen[done.tag.seed] = _effects(done).seen
         self.unfinished += seen.count(None)
         return seen
 
@@ -180,71 +192,44 @@ class Runner:
         """Like `measure`, but the runs are neither recorded nor saved, and do not wait for a recovery."""
         seen: list[Any] = [None] * len(plans)
         for done in self._each(plans, observe, replace(self._settings, keeping=Keep.NONE, recovery_s=0)):
-            seen[done.tag.seed] = done.result and done.result.seen
+            seen[done.tag.seed] = _effects(done).seen
         return seen
 
     def _each(self, plans: Sequence[Plan], observe: Observe, settings: Settings) -> Iterator[Done]:
         waiting = deque(StartedRun(place, plan, None) for place, plan in enumerate(plans))
         return self._results(lambda: bool(waiting) and self._begin(waiting.popleft(), observe, settings))
 
-    def search(self, seeds: Iterator[int], choice: Choice, unplanned: Unplanned | None = None) -> None:
-        """Executes the plans of `choice`, one for each seed. The last runs check the claims left in `unplanned`."""
-        upcoming, begun = deque([next(seeds)]), 0
+    def search(self, seeds: Iterator[int], choice: Choice, unplanned: _FirstPlans | None = None) -> None:
+        """Executes the plans of `choice`, one for each seed. The plans of `unplanned` go first."""
+        seed, place = next(seeds), 0
 
         def begin_next() -> bool:
-            nonlocal begun
-            if (runs_left := self._settings.runs_max - begun) <= 0:
+            nonlocal seed, place
+            if place >= self._settings.runs_max or self._is_over:
                 return False
-            if any(one.seed < choice.needs(upcoming[0]) for one in self._workers.tags):
+            needed = choice.needs(seed)
+            if any(running.seed < needed for running in self._workers.tags):
                 return False
-            if any(one.place < Repeats.settled(begun) for one in self._workers.tags):
+            cpu_limit_s = self.cpu.limit_s([running.cpu_limit_s for running in self._workers.tags])
+            if cpu_limit_s is None:
                 return False
-            if (cpu_limit_s := self.cpu.limit_s([run.cpu_limit_s for run in self._workers.tags])) is None:
-                return False
-            self._repeats.advance(begun)
-            if unplanned and self._is_closing(runs_left, len(unplanned)):
-                started = StartedRun(upcoming[0], unplanned.plan(upcoming[0]), None, is_searched=False)
-            else:
-                started = self._choose(choice, upcoming, seeds)
-            if not self._begin(replace(started, place=begun, cpu_limit_s=cpu_limit_s), choice.observe, self._settings):
+            plan, varied = (unplanned.plan(seed), None) if unplanned else choice.plan(seed)
+            started = StartedRun(seed, plan, varied, is_searched=not unplanned, place=place, cpu_limit_s=cpu_limit_s)
+            if not self._begin(started, choice.observe, self._settings):
                 return False
             if unplanned:
-                unplanned.started(started.plan)
-            for _ in range(1 + len(started.skipped)):
-                upcoming.popleft()
-            upcoming.extend([] if upcoming else [next(seeds)])
-            begun += 1
+                unplanned.started(plan)
+            seed, place = next(seeds), place + 1
             return True
 
         for done in self._results(begin_next):
             started: StartedRun = done.tag
-            seen = done.result.seen.of(started.varied) if done.result and done.result.seen else None
-            seen = seen if started.is_searched else None
-            run = self._summary(done)
+            run, effects = self._summary(done), _effects(done)
+            if started.is_searched and isinstance(choice, Chooser):
+                run = choice.accounted(run, effects)
+            seen = effects.seen.of(started.varied) if started.is_searched and effects.seen else None
             self._record(run, done, {"seen": seen.to_json()} if seen else None)
-            self._repeats.learn(started.place, run)
             choice.learn(started.seed, seen)
-
-    def _choose(self, choice: Choice, upcoming: deque[int], seeds: Iterator[int]) -> StartedRun:
-        """Returns the first upcoming run that is not expected to repeat a failure, or else the very first."""
-        first = StartedRun(upcoming[0], *choice.plan(upcoming[0]))
-        if choice.observe or not self._repeats.expects_failure(first.plan) or self._repeats.is_due():
-            return first
-        for place in range(1, _SKIPS_MAX + 1):
-            upcoming.extend([] if place < len(upcoming) else [next(seeds)])
-            other = StartedRun(upcoming[place], *choice.plan(upcoming[place]), skipped=tuple(upcoming)[:place])
-            if not self._repeats.expects_failure(other.plan):
-                return other
-        return first
-
-    def _is_closing(self, runs_left: float, claims: int) -> bool:
-        """Returns whether the next run must check one of the `claims` that no plan has covered."""
-        settings = self._settings
-        return (
-            runs_left <= min(claims, _CLOSING_SHARE * settings.runs_max)
-            or self._deadline - time.monotonic() < _CLOSING_SHARE * settings.budget_s
-            or self.cpu.left_s < _CLOSING_SHARE * settings.cpu_budget_s
-        )
 
     def _begin(self, started: StartedRun, observe: Observe | None, settings: Settings) -> bool:
         """Starts a run, unless the campaign is over or a run on real nodes would end after the deadline."""
@@ -255,7 +240,8 @@ class Runner:
         recovery_s = self._recovery_s(plan) if settings.recovery_s is None else settings.recovery_s
         fields = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
-        arguments = plan, (), settings.runs_root, settings.keeping, observe, study, None, started.cpu_limit_s
+        observer = partial(EffectsObserver, observe)
+        arguments = plan, (), settings.runs_root, settings.keeping, observer, study, None, started.cpu_limit_s
         self._workers.begin(replace(started, plan=plan), judged_run.run_and_judge, *arguments)
         return True
 
@@ -279,7 +265,7 @@ class Runner:
     def _summary(self, done: Done) -> Run:
         run = summary(done.tag.seed, done.tag.plan, done, self._settings.runs_root)
         news = self._reached.news(run.target, run.properties)
-        return replace(run, properties=news, logged=self._examples.news(run.logged), skipped=done.tag.skipped)
+        return replace(run, properties=news, logged=self._examples.news(run.logged), calls=_effects(done).calls)
 
     def _record(self, run: Run, done: Done, more: Mapping[str, Any] | None = None) -> None:
         is_evidence = not run.is_measuring or run.verdict in (Verdict.FAIL, Verdict.ERROR)
@@ -290,3 +276,9 @@ class Runner:
         self._errors = self._errors + 1 if run.verdict is Verdict.ERROR and not is_nodes_doing else 0
         if self._errors >= ERRORS_MAX:
             raise HarnessError(f"the harness failed in {self._errors} runs in a row; last error: {run.problem}")
+
+
+def _effects(done: Done) -> Effects:
+    """Returns what a run showed. Nothing is known of one that raised an exception."""
+    seen = done.result.seen if done.result else None
+    return seen if isinstance(seen, Effects) else Effects(seen=seen)

@@ -11,8 +11,8 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from splitbrain.harness.batch.campaign._search.schedule import Schedule
 from splitbrain.harness.batch.campaign.loads import detected, loads, revealing
-from splitbrain.harness.batch.campaign.schedules import SCHEDULES, SWARM, Schedule
 from splitbrain.harness.contracts.claims import TIMED as TIMED
 from splitbrain.harness.contracts.claims import Claim
 from splitbrain.harness.contracts.cluster import SupervisedCluster
@@ -23,7 +23,7 @@ from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.service import system_of
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.contracts.target import Target, Trial, optional
+from splitbrain.harness.contracts.target import Target, Trial
 from splitbrain.harness.running.planning import _regions, large_values
 from splitbrain.harness.running.planning._clusters import cluster_class
 from splitbrain.harness.running.planning._factories import make
@@ -69,10 +69,10 @@ class SearchSpace:
     the reason why each unusable family was left out. `loads` maps each workload to candidate options, and
     `revealing` to the options that it recommends. `recovery_s` is the target's declared recovery time, if any.
     `variants` are other options of the target, under which the same claims hold. `cluster` is the class of the
-    cluster, and `schedules` are those for replicated groups. `system` has the nodes and their roles, if the number of
+    cluster, and `schedules` are used besides the usual ones. `system` has the nodes and their roles, if the number of
     nodes is fixed. `detects` maps each workload to the symptoms that it detects well. `claims` are the claims that
     must hold, and `timed` has the fault families of those that depend on timing. `can_inject` tells whether a fault
-    is possible with a number of nodes.
+    is possible with a number of nodes, and `refusal` gives the reason if it is not.
     """
 
     target: PluginSpec
@@ -87,7 +87,7 @@ class SearchSpace:
     timed: Mapping[str, Sequence[frozenset[str]]] = field(default_factory=dict)
     variants: Sequence[Mapping[str, Any]] = ()
     cluster: type | None = None
-    schedules: Sequence[Schedule] = (SWARM,)
+    schedules: Sequence[Schedule] = ()
     system: System | None = None
     detects: Mapping[str, Collection[str]] = field(default_factory=dict)
     claims: Sequence[Claim] = ()
@@ -95,6 +95,7 @@ class SearchSpace:
     reuses_disks: bool = False
     large_values: Sequence[str] = ()
     can_inject: Callable[[PluginSpec, int], bool] = field(default=lambda fault, nodes: True)
+    refusal: Callable[[PluginSpec, int], str] = field(default=lambda fault, nodes: "")
 
     @property
     def runs_programs(self) -> bool:
@@ -130,7 +131,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     Raises `UnknownName`, `Unsupported` or `UsageError` if nothing can be tested within the bounds.
     """
     target: Target = make("targets", asked)
-    if needed := optional(target, "nodes_needed"):
+    if needed := OfTarget(target).nodes_needed:
         bounds = replace(bounds, nodes=bounds.nodes or needed)
     elif bounds.regions:
         usual = Plan.model_fields["nodes"].default
@@ -144,7 +145,7 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
     missing = _missing(target, bounds.cluster, named)
     if named and (impossible := [name for name in named if name in missing]):
         raise Unsupported(f"cluster {bounds.cluster} cannot inject {impossible[0]}: {missing[impossible[0]]}")
-    names = optional(target, "node_names") or numbered(bounds.nodes or 0)
+    names = OfTarget(target).node_names or numbered(bounds.nodes or 0)
     system = system_of(target, names) if names else None
     if system:
         _regions.layout_of(bounds.regions, system)  # reports a wrong layout
@@ -158,10 +159,11 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
             f"{asked.name} has no claim for {', '.join(bounds.workloads) or 'any workload'} under "
             f"{', '.join(named or ()) or 'no faults'}: a campaign tests only what a target claims"
         )
-    trials = optional(target, "trials")
+    trials = OfTarget(target).trials
     if bounds.nodes == 2:
         trials = tuple(map(_with_default_grudges, trials))
     cluster = cluster_class(PluginSpec(name=bounds.cluster), target)
+    injectable = _Injectable(target, cluster.probe(), bounds.regions)
     return SearchSpace(
         asked,
         bounds,
@@ -170,19 +172,19 @@ def menu(asked: PluginSpec, bounds: Bounds) -> SearchSpace:
         trials,
         missing,
         loads={workload: loads(target, workload) for workload in regimes},
-        recovery_s=optional(target, "recovery_s") or None,
+        recovery_s=OfTarget(target).recovery_s or None,
         revealing={workload: revealing(target, workload) for workload in regimes},
         timed={name: [covered(one.nemeses, named or ()) for one in claims[name] if is_timed(one)] for name in regimes},
-        variants=[one for one in optional(target, "variants") if _keeps_claims(target, asked, one)],
+        variants=[one for one in OfTarget(target).variants if _keeps_claims(target, asked, one)],
         cluster=cluster,
-        schedules=SCHEDULES,
         system=system,
         detects={workload: detected(workload) for workload in regimes},
         claims=[claim for name in regimes for claim in claims[name]],
-        is_standalone=bool(optional(target, "standalone")) and not bounds.nodes,
+        is_standalone=bool(OfTarget(target).standalone) and not bounds.nodes,
         reuses_disks=OfTarget(target).reuse_disks and issubclass(cluster, SupervisedCluster),
         large_values=[name for name in large_values.workloads_of(target) if name in regimes],
-        can_inject=_Injectable(target, cluster.probe(), bounds.regions),
+        can_inject=injectable,
+        refusal=injectable.refusal,
     )
 
 
@@ -194,17 +196,21 @@ class _Injectable:
         self._target = target
         self._capabilities = capabilities
         self._systems: dict[int, System] = {}
-        self._answers: dict[str, bool] = {}
+        self._refusals: dict[str, str] = {}
 
     def __call__(self, fault: PluginSpec, nodes: int) -> bool:
-        key = f"{nodes} {fault.plain()}"
-        if key not in self._answers:
-            self._answers[key] = self._is_possible(fault, nodes)
-        return self._answers[key]
+        return not self.refusal(fault, nodes)
 
-    def _is_possible(self, fault: PluginSpec, nodes: int) -> bool:
+    def refusal(self, fault: PluginSpec, nodes: int) -> str:
+        """Returns the reason why a fault is impossible, or "" if it is possible."""
+        key = f"{nodes} {fault.plain()}"
+        if key not in self._refusals:
+            self._refusals[key] = self._refusal(fault, nodes)
+        return self._refusals[key]
+
+    def _refusal(self, fault: PluginSpec, nodes: int) -> str:
         if nodes not in self._systems:
-            self._systems[nodes] = system_of(self._target, optional(self._target, "node_names") or numbered(nodes))
+            self._systems[nodes] = system_of(self._target, OfTarget(self._target).node_names or numbered(nodes))
         system = self._systems[nodes]
         try:
             fault = with_nodes(fault, _regions.layout_of(self._regions, system), system)
@@ -213,9 +219,10 @@ class _Injectable:
                 nemesis.meet(self._target)
             if isinstance(nemesis, ChecksNodes):
                 nemesis.check_nodes(system.names)
-        except UsageError:
-            return False
-        return not any(self._capabilities.get(need, "unknown") for need in nemesis.needs)
+        except UsageError as problem:
+            return str(problem)
+        reasons = (self._capabilities.get(need, "the cluster does not support it") for need in sorted(nemesis.needs))
+        return next(filter(None, reasons), "")
 
 
 def numbered(nodes: int) -> list[str]:
@@ -234,15 +241,24 @@ def is_timed(claim: Claim) -> bool:
 
 
 def _keeps_claims(target: Target, asked: PluginSpec, variant: Mapping[str, Any]) -> bool:
-    """Returns whether the options in `variant` can be added to the user's options without changing the claims.
+    """Returns whether the options in `variant` can be added to the user's options without weakening the claims.
 
+    A variant may promise more, unless that depends on timing: a plan's conditions follow from the usual claims.
     Returns False if the target rejects the combination.
     """
     try:
         varied = make("targets", PluginSpec(name=asked.name, options={**variant, **asked.options}))
     except UsageError:
         return False
-    return list(varied.claims) == list(target.claims)
+    usual, others = list(target.claims), list(varied.claims)
+    changed = [claim for claim in (*usual, *others) if (claim in usual) != (claim in others)]
+    if any(claim.expect.negated or is_timed(claim) for claim in changed):
+        return False
+    return all(any(_implies(other, claim) for other in others) for claim in usual)
+
+
+def _implies(stronger: Claim, claim: Claim) -> bool:
+    return stronger.nemeses >= claim.nemeses and replace(stronger, nemeses=claim.nemeses) == claim
 
 
 def _with_default_grudges(trial: Trial) -> Trial:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator, Sequence
+from itertools import accumulate
 from typing import Annotated, Any, Self
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, Field, ValidationError
@@ -12,8 +14,8 @@ from splitbrain.harness.batch.campaign._search.experiments import Disturbance, E
 NAME_CHARS_MAX = 200
 CLAIMS_MAX = 256
 
-FAULTS_MAX = 1000
-"""The number of disturbances that a run may record."""
+_FAULTS_BYTES_MAX = 150_000
+"""The room for disturbances in the line of a run. It holds about a thousand."""
 
 _ENTRIES_PER_LINE = 50
 """The scope is written in several lines, because the length of a line is limited."""
@@ -79,7 +81,14 @@ class Attempt(_Stored):
 
     part: _Count = 0
     claims: tuple[_Text, ...] = Field(default=(), max_length=CLAIMS_MAX)
-    faults: tuple[FaultCount, ...] = Field(default=(), max_length=FAULTS_MAX)
+    faults: tuple[FaultCount, ...] = ()
+
+    @classmethod
+    def of(cls, part: int, claims: Sequence[str], faults: Sequence[FaultCount]) -> Attempt:
+        """Returns an attempt that fits on a line of the record. It leaves out the last claims and faults if it must."""
+        sizes = accumulate(len(json.dumps(count.to_json())) for count in faults)
+        fitting = tuple(count for count, size in zip(faults, sizes, strict=True) if size <= _FAULTS_BYTES_MAX)
+        return cls(part=part, claims=tuple(claims[:CLAIMS_MAX]), faults=fitting)
 
 
 class Planned(_Disturbing):

@@ -18,9 +18,9 @@ RENAMED: dict[str, dict[str, str]] = {
     "targets.compose.project": {"interpolated": "targets.compose.environment:interpolated"},
     "harness.clusters.supervised.configuration": {"MODULES_CHARS": "_compat.constants:MODULES_CHARS"},
     "harness.running.supervised.inner_harness": {"BEGIN_S": "_compat.constants:BEGIN_S"},
-    "harness.batch.campaign.scheduled_plan": {"GRUDGE_NODES": "_compat.constants:GRUDGE_NODES"},
-    "harness.batch.campaign.random_plan": {
-        "RECOVERIES": "harness.batch.campaign.schedules:RECOVERIES",
+    "_compat.campaign.scheduled_plan": {"GRUDGE_NODES": "_compat.constants:GRUDGE_NODES"},
+    "_compat.campaign.random_plan": {
+        "RECOVERIES": "_compat.campaign.schedules:RECOVERIES",
         "STAYS": "_compat.constants:STAYS",
         "STANDARD_FAULTS": "_compat.constants:STANDARD_FAULTS",
         "STANDARD_SHARE": "_compat.constants:STANDARD_SHARE",
@@ -38,13 +38,12 @@ RENAMED: dict[str, dict[str, str]] = {
     "checkers.log_files": {"TOLD_MAX": "checkers.log_files:MATCHES_MAX"},
     "checkers.rw_register": {"AXIOMATIC": "_compat.constants:AXIOMATIC"},
     "harness.batch.campaign.findings": {"Promise": "harness.batch.campaign.findings:ClaimSummary"},
-    "harness.batch.campaign.guided.message_counts": {
-        "Heard": "harness.batch.campaign.guided.message_counts:MessageCounts"
+    "_compat.campaign.guided.message_counts": {"Heard": "_compat.campaign.guided.message_counts:MessageCounts"},
+    "harness.batch.campaign._observations": {
+        "Seen": "harness.batch.campaign._observations:Observations",
+        "Varied": "harness.batch.campaign._observations:Derivation",
     },
-    "harness.batch.campaign.guided.observations": {
-        "Seen": "harness.batch.campaign.guided.observations:Observations",
-        "Varied": "harness.batch.campaign.guided.observations:Derivation",
-    },
+    "harness.batch.campaign.unchecked": {"Unplanned": "_compat.campaign.unplanned:Unplanned"},
     "harness.batch.campaign.runner": {
         "Begun": "harness.batch.campaign.runner:StartedRun",
         "conduct": "harness.batch.campaign.runner:run_campaign",
@@ -124,7 +123,7 @@ RENAMED: dict[str, dict[str, str]] = {
     "harness.running.planning.plan": {"Part": "harness.running.planning.plan:PluginSpec"},
     "harness.running.replay.message_log": {"Overhearing": "harness.running.replay.replayers:Overhearing"},
     "harness.running.replay.violation_messages": {"same": "harness.running.replay.replayers:same"},
-    "harness.batch.campaign.schedules": {"GRUDGES": "nemeses.partition:DEFAULT", "VICTIMS": "nemeses.stopping:VICTIMS"},
+    "_compat.campaign.schedules": {"GRUDGES": "nemeses.partition:DEFAULT", "VICTIMS": "nemeses.stopping:VICTIMS"},
     "harness.contracts.faults": {
         "CUTS": "_compat.constants:CUTS",
         "RESTARTS": "_compat.constants:RESTARTS",

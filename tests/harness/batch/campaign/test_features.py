@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from splitbrain.harness.batch.campaign.guided.features import Features
-from splitbrain.harness.batch.campaign.guided.observations import Observations
+from splitbrain._compat.campaign.guided.features import Features
+from splitbrain.harness.batch.campaign._observations import Observations
 from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
 from splitbrain.harness.running.planning.plan import Plan
 

@@ -1,4 +1,4 @@
-"""The limits of a campaign, and how it treats a failure that it knows. A scripted pool stands in for the runs."""
+"""The limits of a campaign, and what it records. A scripted pool stands in for the runs."""
 
 from __future__ import annotations
 
@@ -12,11 +12,12 @@ from typing import Any, Self
 from splitbrain.harness.batch.campaign._cpu_budget import CpuBudget
 from splitbrain.harness.batch.campaign.findings import findings
 from splitbrain.harness.batch.campaign.record import Record, Recorder
-from splitbrain.harness.batch.campaign.runner import Settings, running
+from splitbrain.harness.batch.campaign.runner import Settings, run_campaign, running
 from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violation
 from splitbrain.harness.batch.worker_processes import Done, Pool
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
+from tests.harness.batch.campaign.searching import space_claiming
 
 FAMILIES = ("pause", "power", "power", "clock")
 
@@ -109,10 +110,12 @@ def test_it_stops_at_the_first_violation(tmp_path: Path) -> None:
     assert [run.is_measuring for run in record.runs] == [True]
 
 
-def test_a_known_failure_gets_few_runs(tmp_path: Path) -> None:
-    record, _ = campaign(tmp_path, runs_max=30)
-    points, stock = findings(record.runs)
-    assert (stock.failure.cause, points.failure.cause) == ("stock", "points")
-    assert len(record.runs) == 30
-    assert 2 < len(stock.runs) <= 8, "half of the plans have a power loss"
-    assert next(record.seeds(0)) == record.runs[-1].seed + 1, "a skipped seed is used up"
+def test_each_run_is_recorded_with_its_schedule_and_its_experiments(tmp_path: Path) -> None:
+    space = space_claiming(linearizable="partition power")
+    with Recorder(tmp_path, "x") as recorder:
+        settings = Settings(tmp_path, 1, runs_max=12, pool=lambda _: Scripted())
+        run_campaign([space], count(1), recorder, settings, lambda *_: None)
+        runs = recorder.read().runs
+    assert [run.seed for run in runs] == list(range(1, 13))
+    assert all(run.schedule and run.attempt and run.attempt.claims == ("linearizable",) for run in runs)
+    assert {finding.failure.cause for finding in findings(runs)} == {"stock", "points"}

@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Any
 from zlib import crc32
 
-from splitbrain.harness.batch.campaign.guided.message_counts import MessageCounts
-from splitbrain.harness.batch.campaign.guided.observations import (
+from splitbrain._compat.campaign.guided.message_counts import MessageCounts
+from splitbrain.harness.batch.campaign._observations import (
     FAULTS_MAX,
     MOMENTS_MAX,
     TIME_MS_MAX,

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.batch.campaign.scheduled_plan import CLIENTS as CLIENTS
-from splitbrain.harness.batch.campaign.scheduled_plan import ROOM as ROOM
-from splitbrain.harness.batch.campaign.scheduled_plan import TIME_S as TIME_S
-from splitbrain.harness.batch.campaign.schedules import FAMILIES_MAX as FAMILIES_MAX
-from splitbrain.harness.batch.campaign.search import Search
-from splitbrain.harness.batch.campaign.search import draw as draw
+from splitbrain._compat.campaign.scheduled_plan import CLIENTS as CLIENTS
+from splitbrain._compat.campaign.scheduled_plan import ROOM as ROOM
+from splitbrain._compat.campaign.scheduled_plan import TIME_S as TIME_S
+from splitbrain._compat.campaign.schedules import FAMILIES_MAX as FAMILIES_MAX
+from splitbrain._compat.campaign.search import Search
+from splitbrain._compat.campaign.search import draw as draw
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
 
 INTERVALS_MS = (500, 1000, 2000, 3000, 5000, 8000)

@@ -12,11 +12,11 @@ from collections.abc import Container, Mapping, Sequence
 from random import Random
 from typing import Protocol
 
-from splitbrain.harness.batch.campaign.guided.features import Features
-from splitbrain.harness.batch.campaign.guided.mutate import Parent, again, made_of, vary
-from splitbrain.harness.batch.campaign.guided.observations import REMEMBERED, Derivation, Observations
-from splitbrain.harness.batch.campaign.random_plan import draw, draw_or_try, round_of_trials
-from splitbrain.harness.batch.campaign.schedules import SCHEDULES
+from splitbrain._compat.campaign.guided.features import Features
+from splitbrain._compat.campaign.guided.mutate import Parent, again, made_of, vary
+from splitbrain._compat.campaign.random_plan import draw, draw_or_try, round_of_trials
+from splitbrain._compat.campaign.schedules import SCHEDULES
+from splitbrain.harness.batch.campaign._observations import REMEMBERED, Derivation, Observations
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
 from splitbrain.harness.batch.gate.judged_run import Observe
 from splitbrain.harness.contracts.randomness import Streams

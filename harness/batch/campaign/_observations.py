@@ -1,4 +1,4 @@
-"""Observations of finished runs. A campaign stores them in its record's field `seen`, and derives plans from them.
+"""The field `seen` of a campaign's record, which only a `Choice` with an observer writes, such as the guided search.
 
 A record is untrusted input, so plans are never read from a record. The field `varied` holds only the seeds from which a
 plan was generated. Only times and integers are read back.

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from splitbrain.harness.batch.campaign.schedules import Schedule
-from splitbrain.harness.batch.campaign.search import Search
+from splitbrain._compat.campaign.schedules import Schedule
+from splitbrain._compat.campaign.search import Search
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
 
 EXCHANGES = (True, True, True, False)

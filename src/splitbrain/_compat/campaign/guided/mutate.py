@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from random import Random
 
-from splitbrain.harness.batch.campaign.guided.observations import FAULTS_MAX, Derivation, FaultAt, Observations
-from splitbrain.harness.batch.campaign.random_plan import draw_or_try
+from splitbrain._compat.campaign.random_plan import draw_or_try
+from splitbrain.harness.batch.campaign._observations import FAULTS_MAX, Derivation, FaultAt, Observations
 from splitbrain.harness.batch.campaign.search_space import SearchSpace, nodes_min
 from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.running.planning.plan import FaultTime, Plan, PluginSpec

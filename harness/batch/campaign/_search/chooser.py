@@ -1,0 +1,201 @@
+"""Chooses the plans of a campaign. Each goes to the experiments that are untried, cheap and likely to find something.
+
+The plan for a seed depends only on the profile and on the runs with lower seeds. The results of the latest of those
+runs are not used (`lag`), so that the plans are the same for any number of workers, and after an interruption.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from math import sqrt
+from typing import Any
+
+from splitbrain.harness.batch.campaign._search import sweeping
+from splitbrain.harness.batch.campaign._search.candidates import Candidate, Candidates
+from splitbrain.harness.batch.campaign._search.effects import Effects
+from splitbrain.harness.batch.campaign._search.known_failures import KnownFailures
+from splitbrain.harness.batch.campaign._search.ledger import Ledger
+from splitbrain.harness.batch.campaign._search.owed_claims import OwedClaims, required_claims
+from splitbrain.harness.batch.campaign._search.plans import plan_of
+from splitbrain.harness.batch.campaign._search.scope import scope_of
+from splitbrain.harness.batch.campaign._search.stored import Attempt, Scope
+from splitbrain.harness.batch.campaign.profile import Profile
+from splitbrain.harness.batch.campaign.record import Run
+from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.batch.campaign.unchecked import unchecked
+from splitbrain.harness.running.planning.plan import Plan
+
+_LAG_MIN, _LAG_MAX = 8, 256
+
+_NEW_FAMILY = 2.0
+"""The factor for a run with a claimed fault family that no run has had. It reaches code that none has reached."""
+
+_KNOWN_FAILURE = 0.1
+"""The share of its value that a run keeps if it is expected to repeat a failure. It may still hold another one."""
+
+
+def lag(place: int) -> int:
+    """Returns how many of the latest runs may be unfinished when run number `place` is chosen."""
+    return min(max(_LAG_MIN, place // 4), _LAG_MAX)
+
+
+class _Target:
+    """The state of the search of one target."""
+
+    def __init__(self, space: SearchSpace, profile: Profile, owed: OwedClaims, only: str | None) -> None:
+        self.candidates = Candidates(space, profile)
+        self.ledger = Ledger()
+        self.owed = owed
+        self.failures = KnownFailures()
+        self._parts = [part for part in self.candidates.parts if only in (None, part[0])]
+        if not self._parts:
+            raise ValueError(f"no schedule called {only!r} suits {space.target.name}")
+
+    def best(self) -> Candidate:
+        """Returns the candidate of the highest value. One that checks an owed claim goes before all others."""
+        candidates = [
+            candidate for part in self._parts for candidate in self.candidates.of(part, self.ledger.runs_of_part[part])
+        ]
+        owed = self.owed.claims()
+        if owed:
+            candidates = [candidate for candidate in candidates if candidate.checks_any(owed)] or candidates
+        best, best_value = candidates[0], 0.0
+        for candidate in candidates:
+            ceiling = self._value_if_untried(candidate)
+            if ceiling > best_value:  # most candidates cannot win, and their novelty takes long to compute
+                value = ceiling * self._novelty(candidate)
+                if value > best_value:
+                    best, best_value = candidate, value
+        return best
+
+    def _value_if_untried(self, candidate: Candidate) -> float:
+        # Each run of a schedule is evidence against its prior, whichever experiments the run made.
+        value = candidate.promise / sqrt(1 + self.ledger.runs_of_schedule[candidate.part[0]])
+        if not candidate.claimed_families <= self.ledger.families:
+            value *= _NEW_FAMILY
+        return value
+
+    def _novelty(self, candidate: Candidate) -> float:
+        draft = candidate.draft
+        novelty = self.ledger.novelty(draft.workload, candidate.claims, candidate.aims.disturbances)
+        if self.failures.expects_failure(draft.workload, draft.families):
+            return novelty * _KNOWN_FAILURE
+        return novelty
+
+
+@dataclass(slots=True)
+class _Unsettled:
+    """A run whose result is not used yet. Its `candidate` and `plan` are None if it is from an earlier invocation."""
+
+    target: _Target
+    run: Run | None = None
+    candidate: Candidate | None = None
+    plan: Plan | None = None
+
+
+class Chooser:
+    """The plans of one invocation of a campaign, whose targets take turns. It implements `runner.Choice`.
+
+    Args:
+        profiles: The profile of each target, by name. A target without one counts as unmeasured.
+        earlier: The runs in the campaign's record.
+        call: The number of this invocation.
+        only: The name of the one schedule to use, for benchmarks. Raises ValueError if it does not suit a target.
+    """
+
+    observe = None
+
+    def __init__(
+        self,
+        spaces: Sequence[SearchSpace],
+        profiles: Mapping[str, Profile] | None = None,
+        earlier: Sequence[Run] = (),
+        call: int = 0,
+        only: str | None = None,
+    ) -> None:
+        self._targets: list[_Target] = []
+        for space in spaces:
+            profile = (profiles or {}).get(space.target.name) or Profile()
+            owed = OwedClaims(unchecked(required_claims([space]), earlier, call))
+            self._targets.append(_Target(space, profile, owed, only))
+        self._by_name = {target.candidates.space.target.name: target for target in self._targets}
+        accounted = [run for run in earlier if run.attempt and not run.is_measuring and run.target in self._by_name]
+        self._earlier = deque(sorted(accounted, key=lambda run: run.seed))
+        self._unsettled: deque[tuple[int, _Unsettled]] = deque()
+        self._chosen: dict[int, _Unsettled] = {}
+        self._place = 0
+
+    def scopes(self) -> list[Scope]:
+        """Returns what the search of each target can try."""
+        return [scope_of(target.candidates) for target in self._targets]
+
+    def needs(self, seed: int) -> int:
+        """Returns a seed `n` such that every run with a seed below `n` must finish before `plan(seed)` is called."""
+        self._count_earlier_runs(below=seed)
+        due = len(self._unsettled) - lag(self._place)
+        return self._unsettled[due - 1][0] + 1 if due > 0 and seed not in self._chosen else 0
+
+    def plan(self, seed: int) -> tuple[Plan, None]:
+        """Returns the plan for a seed. Seeds must not decrease."""
+        if seed not in self._chosen:
+            self._count_earlier_runs(below=seed)
+            self._settle()
+            self._choose(seed)
+        plan = self._chosen[seed].plan
+        assert plan is not None, "the runs of this invocation have plans"
+        return plan, None
+
+    def candidate(self, seed: int) -> Candidate:
+        """Returns the candidate from which the plan for a recent seed was made."""
+        candidate = self._chosen[seed].candidate
+        assert candidate is not None, "the runs of this invocation have candidates"
+        return candidate
+
+    def accounted(self, run: Run, effects: Effects) -> Run:
+        """Notes that a run has ended, and returns it with its schedule and its experiments."""
+        candidate = self.candidate(run.seed)
+        run = replace(run, schedule=candidate.part[0], attempt=_attempt(candidate, effects))
+        self._chosen[run.seed].run = run
+        return run
+
+    def learn(self, seed: int, seen: Any) -> None:
+        """Does nothing, because the chooser has no observer. It learns from `accounted`."""
+
+    def _choose(self, seed: int) -> None:
+        target = self._targets[seed % len(self._targets)]
+        candidate = target.best()
+        draft, candidates = candidate.draft, target.candidates
+        plan = plan_of(candidates.space, candidates.profile, draft, seed, candidate.depth)
+        plan = sweeping.with_earlier_hits(plan, target.ledger.request_hits)
+        target.ledger.begin(candidate.part[0], draft.workload, _attempt(candidate, Effects()))
+        target.owed.begin(draft.workload, candidate.claims)
+        self._chosen[seed] = _Unsettled(target, candidate=candidate, plan=plan)
+        self._unsettled.append((seed, self._chosen[seed]))
+        self._place += 1
+
+    def _count_earlier_runs(self, below: int) -> None:
+        while self._earlier and self._earlier[0].seed < below:
+            run = self._earlier.popleft()
+            assert run.attempt is not None, "runs without experiments were left out"
+            target = self._by_name[run.target]
+            target.ledger.begin(run.schedule, run.workload, run.attempt)
+            self._unsettled.append((run.seed, _Unsettled(target, run)))
+            self._place += 1
+
+    def _settle(self) -> None:
+        """Begins to use the results of all but the latest runs. A plan that was never executed stays presumed."""
+        while len(self._unsettled) > lag(self._place):
+            seed, oldest = self._unsettled.popleft()
+            if oldest.run:
+                oldest.target.ledger.settle(oldest.run)
+            if self._chosen.get(seed) is oldest:
+                del self._chosen[seed]
+                if oldest.run:
+                    oldest.target.owed.settle(oldest.run)
+                    oldest.target.failures.add(oldest.run)
+
+
+def _attempt(candidate: Candidate, effects: Effects) -> Attempt:
+    return Attempt.of(candidate.part[1], candidate.claims, candidate.aims.counted(effects))

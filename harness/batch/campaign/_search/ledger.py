@@ -1,0 +1,81 @@
+"""Counts what the runs of one target have tried, in the form that the choice of the next plan needs."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
+
+from splitbrain.harness.batch.campaign._search.account import Outcome, outcomes
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Experiment, PlaceKind
+from splitbrain.harness.batch.campaign._search.stored import Attempt
+from splitbrain.harness.batch.campaign.record import Run
+
+_WEIGHTS = {
+    Outcome.PASSED: 1.0,
+    Outcome.FAILED: 1.0,
+    # An experiment that came to nothing is repeated sooner than one that was made, but not forever.
+    Outcome.NO_EFFECT: 0.25,
+    Outcome.UNJUDGED: 0.25,
+    Outcome.NOT_REACHED: 0.0,
+}
+"""How much of a try each outcome is. The sums of these values are exact, so they do not depend on their order."""
+
+
+class Ledger:
+    """The tries of each experiment. A run is presumed to make those at which it aims, until it is settled."""
+
+    def __init__(self) -> None:
+        self.runs_of_schedule: Counter[str] = Counter()
+        self.runs_of_part: Counter[tuple[str, int]] = Counter()
+        self.families: set[str] = set()
+        """The fault families at which a run has aimed."""
+        self.request_hits: Counter[Disturbance] = Counter()
+        """How often a sweep has hit each kind of request with each action, including the pairs that it has missed."""
+        self._of_experiment: dict[Experiment, float] = {}
+        self._of_disturbance: dict[Disturbance, float] = {}
+
+    def begin(self, schedule: str, workload: str, attempt: Attempt) -> None:
+        """Counts a run whose result must not be used yet."""
+        self.runs_of_schedule[schedule] += 1
+        self.runs_of_part[schedule, attempt.part] += 1
+        self.families |= {count.family for count in attempt.faults if count.is_aimed}
+        self._add(_presumed(workload, attempt, 1.0))
+
+    def settle(self, run: Run) -> None:
+        """Replaces what was presumed of a run with what it did."""
+        assert run.attempt is not None, "only runs that were begun are settled"
+        self._add(_presumed(run.workload, run.attempt, -1.0))
+        self._add((experiment, _WEIGHTS[outcome]) for experiment, outcome in outcomes(run))
+        for count in run.attempt.faults:
+            if count.disturbance.place.kind is PlaceKind.REQUEST:
+                self.request_hits[count.disturbance] += count.times
+
+    def novelty(self, workload: str, claims: Sequence[str], aims: Collection[Disturbance]) -> float:
+        """Returns how new the experiments of a run would be: 1 if all are untried, and 1/(n+1) after n tries of each.
+
+        A try with another claim counts half, because many bugs show under several claims.
+        """
+        families = {aim.family for aim in aims}
+        disturbances = [*aims, *(request for request in self.request_hits if request.family in families)]
+        total = 0.0
+        for disturbance in disturbances:
+            with_any_claim = self._of_disturbance.get(disturbance, 0.0)
+            for claim in claims:
+                with_this_claim = self._of_experiment.get(Experiment(workload, claim, disturbance), 0.0)
+                total += 1 / (1 + (with_any_claim + with_this_claim) / 2)
+        return total / (len(disturbances) * len(claims))
+
+    def _add(self, weighted: Iterable[tuple[Experiment, float]]) -> None:
+        """Adds the experiments of one run."""
+        of_disturbance: dict[Disturbance, float] = {}
+        for experiment, weight in weighted:
+            self._of_experiment[experiment] = self._of_experiment.get(experiment, 0.0) + weight
+            disturbance = experiment.disturbance
+            of_disturbance[disturbance] = max(of_disturbance.get(disturbance, weight), weight)
+        for disturbance, weight in of_disturbance.items():
+            self._of_disturbance[disturbance] = self._of_disturbance.get(disturbance, 0.0) + weight
+
+
+def _presumed(workload: str, attempt: Attempt, weight: float) -> list[tuple[Experiment, float]]:
+    aims = [count.disturbance for count in attempt.faults if count.is_aimed]
+    return [(Experiment(workload, claim, aim), weight) for aim in aims for claim in attempt.claims]

@@ -1,0 +1,45 @@
+"""Carries the counts of a sweep of requests from its runs to the account, and from there to later plans."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any
+
+from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
+from splitbrain.harness.running.planning.plan import Plan, PluginSpec
+
+FAMILY_OF = {"stall-thread": "sweep-pause", "kill-caller": "sweep-kill", "kill-callee": "sweep-kill"}
+
+_NO_ROLE = "nodes"
+"""What a sweep calls the role of nodes that have none."""
+
+
+def hits(request_kinds: Iterable[Mapping[str, Any]], roles: Collection[str]) -> dict[Disturbance, int]:
+    """Returns how often a run hit each kind of request with each behaviour, or 0. `roles` are those of the system."""
+    counts = {}
+    for kind in request_kinds:
+        ends = (kind["caller"], kind["callee"])
+        caller, callee = ("" if end == _NO_ROLE and end not in roles else end for end in ends)
+        place = Place(PlaceKind.REQUEST, caller, callee, kind["request"])
+        for behaviour, times in kind["hits"].items():
+            counts[Disturbance(FAMILY_OF.get(behaviour, "sweep"), behaviour, place)] = times
+    return counts
+
+
+def with_earlier_hits(plan: Plan, earlier: Mapping[Disturbance, int]) -> Plan:
+    """Returns a plan whose sweeps begin with the pairs that earlier runs have hit least."""
+
+    def informed(nemesis: PluginSpec) -> PluginSpec:
+        by_place: dict[Place, dict[str, int]] = {}
+        for disturbance, times in earlier.items():
+            if disturbance.family == nemesis.name and times:
+                by_place.setdefault(disturbance.place, {})[disturbance.variant] = times
+        tried = [_row(place, counts) for place, counts in sorted(by_place.items())]
+        return PluginSpec(name=nemesis.name, options=nemesis.options | {"tried": tried}) if tried else nemesis
+
+    return plan.model_copy(update={"nemeses": list(map(informed, plan.nemeses))})
+
+
+def _row(place: Place, counts: Mapping[str, int]) -> dict[str, Any]:
+    ends = {"caller": place.role or _NO_ROLE, "callee": place.callee or _NO_ROLE}
+    return ends | {"request": place.name, "hits": dict(sorted(counts.items()))}

@@ -1,0 +1,1 @@
+"""The released generator of campaign plans, as adapters to the current one, and the released guided search."""
