@@ -18,6 +18,7 @@ VALUES_MAX = 1000
 """The most values in one body. References can make the smallest valid body exponentially large."""
 
 _DEPTH_MAX = 8
+_SAMPLE_NUMBER = 731_942
 _EXAMPLE_CHARS_MAX = 2000
 _UUID = "00000000-0000-4000-8000-abcdef<n>"
 _INSTANT = "2099-01-01T00:00:00Z"
@@ -116,9 +117,8 @@ class Values:
     def _object(self, schema: Schema, depth: int) -> dict[str, Any]:
         if depth >= _DEPTH_MAX:
             return {}
-        overridden = [name for name, part in schema.properties.items() if _defaults_to_address(part, name)]
-        names = dict.fromkeys([*schema.required, *overridden])
-        return {name: self._first(schema.property_named(name), name, depth + 1) for name in names}
+        required = {name: self._first(schema.property_named(name), name, depth + 1) for name in schema.required}
+        return confined_defaults(schema) | required
 
     def _elements(self, schema: Schema, name: str, count: int, depth: int) -> list[Any]:
         elements = [self._first(schema.items, name, depth + 1) for _ in range(count)]
@@ -141,11 +141,14 @@ def _examples(schema: Schema, name: str) -> list[Any]:
     return [confined(example) for example in schema.examples if len(json.dumps(example)) <= _EXAMPLE_CHARS_MAX]
 
 
-def _defaults_to_address(schema: Schema, name: str) -> bool:
-    default = schema.get("default")
-    if not default or schema.choices or len(json.dumps(default)) > _EXAMPLE_CHARS_MAX:
-        return False
-    return bool(confined(default, name) != default)
+def confined_defaults(schema: Schema) -> dict[str, Any]:
+    """Returns the fields that must be sent because the server would otherwise use an outside address."""
+    found = {}
+    for name, part in schema.properties.items():
+        default = part.get("default")
+        if default and len(json.dumps(default)) <= _EXAMPLE_CHARS_MAX and confined(default, name) != default:
+            found[name] = confined(default, name)
+    return found
 
 
 def number(schema: Schema) -> int | float:
@@ -188,7 +191,7 @@ def text(schema: Schema, name: str) -> str:
         if matching and not templates.is_unique(matching) and not pattern.endswith("$"):
             matching = patterns.matching(f"(?:{pattern})[a-z]*", shortest, longest)
         if matching:
-            return _without_address(matching)
+            return templates.generalized(confined(_sample(matching)), _SAMPLE_NUMBER)
     known = [_BY_WORD[word] for word in words(format_name) + words(name)[-1:] if word in _BY_WORD]
     for template in (*known, TEXT, "<letters>"):
         if _length(template) <= longest:
@@ -196,13 +199,10 @@ def text(schema: Schema, name: str) -> str:
     return "x" * max(shortest, min(longest, 1))
 
 
-def _without_address(template: str) -> str:
-    sample = _sample(template)
-    return template if confined(sample) == sample else str(confined(template.replace("<", "").replace(">", "")))
-
-
 def _sample(template: str) -> str:
-    return templates.PLACEHOLDER.sub(lambda found: str(templates.spelled(found["number"] or "n", 123456)), template)
+    return templates.PLACEHOLDER.sub(
+        lambda found: str(templates.spelled(found["number"] or "n", _SAMPLE_NUMBER)), template
+    )
 
 
 def _length(template: str) -> int:

@@ -92,7 +92,6 @@ def number_in(template: Any, value: Any) -> int | None:
 
 def generalized(text: str, number: int) -> str:
     """Returns `text` with placeholders wherever it spells `number`."""
-    text = re.sub(rf"(?<![0-9]){number}(?![0-9])", "<n>", text)
-    for placeholder in ("letters", "LETTERS"):
+    for placeholder in ("n", "letters", "LETTERS"):
         text = text.replace(str(spelled(placeholder, number)), f"<{placeholder}>")
     return text

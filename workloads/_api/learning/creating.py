@@ -92,7 +92,7 @@ class Creator:
             yield places.merged(self._extended(schema, simplest, added), dict(self.example))
         for example in self.values.alternatives(schema, "")[1:2]:
             if isinstance(example, dict):
-                yield places.merged(self._extended(schema, example, chosen), dict(self.example))
+                yield places.merged(self._extended(schema, simplest | example, chosen), dict(self.example))
 
     def _extended(self, schema: Schema, body: Any, added: Mapping[str, Any]) -> Any:
         """Adds optional fields. The envelope of such a field gets its required fields too."""
@@ -123,6 +123,8 @@ class Creator:
         raise refusals[max(refusals)]
 
     def _advice(self, status: int, named: list[str]) -> str:
+        if status == NO_ANSWER:
+            return "see the service's log for the reason"
         if status == 401 or (status == 403 and not named):
             return "put credentials with this permission in `headers`, or add the path to `skip`"
         if not named:

@@ -11,7 +11,7 @@ from typing import Any
 
 from splitbrain.workloads._api.description.addresses import confined
 from splitbrain.workloads._api.description.schemas import Schema
-from splitbrain.workloads._api.description.values import Values
+from splitbrain.workloads._api.description.values import Values, confined_defaults
 from splitbrain.workloads._api.description.words import mentions, words
 from splitbrain.workloads._api.learned import places, templates
 from splitbrain.workloads._api.learning.fields import leaf
@@ -50,6 +50,8 @@ def _phrases(value: Any, depth: int) -> Iterator[str]:
             yield from _phrases(part, depth + 1)
     elif isinstance(value, dict) and depth < 6:
         for key, part in value.items():
+            if key == "loc" and isinstance(part, list):
+                part = part[1:]  # The first step says only that the field is in the body.
             is_field = isinstance(part, list) and all(isinstance(phrase, str) for phrase in part)
             if key in _ECHOES and not is_field:
                 continue
@@ -99,10 +101,11 @@ class Repairer:
         return None
 
     def _slots(self, schema: Schema, body: Any, place: str = "") -> Iterator[_Slot]:
+        required = {*schema.required, *confined_defaults(schema)}
         for name in dict.fromkeys([*schema.properties, *body]) if isinstance(body, dict) else ():
             inner = places.joined(place, name)
             if "." not in name and inner not in self._pinned:
-                yield _Slot(inner, schema.property_named(name), name in body, name in schema.required)
+                yield _Slot(inner, schema.property_named(name), name in body, name in required)
                 yield from self._slots(schema.property_named(name), body.get(name), inner)
 
     def _named(self, body: Any, message: str) -> list[_Slot]:

@@ -1,0 +1,230 @@
+"""The learner keeps what holds for a service, and says why it leaves anything out."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+
+import pytest
+
+from splitbrain.workloads._api.learned import file
+from splitbrain.workloads._api.learned.items import Item, Scope, marked
+from splitbrain.workloads._api.learned.pages import read_list
+from splitbrain.workloads._api.messages import NO_ANSWER, Response
+from tests.openapi.services import SERVER, TEXT, Collection, Service, answer
+
+
+def learned_notes(**options):
+    return Service(Collection("/notes", **options)).learned().resources["/notes"]
+
+
+def test_a_plain_resource():
+    notes = learned_notes()
+    assert (notes.create.request, notes.create.body) == ("POST /notes", {"name": "sb<n>"})
+    assert (notes.read.request, notes.delete.request) == ("GET /notes/<got.id>", "DELETE /notes/<got.id>")
+    assert {place: field.update.body for place, field in notes.fields.items()} == {
+        "body": {"body": "sb<n>"},
+        "owner": {"owner": "sb<n>"},
+    }
+    assert (notes.list.longest, notes.list.paging, notes.list.eventual, notes.list.row_as) == (12, None, False, "")
+    assert notes.list.fields == {"body": "body", "owner": "owner"}
+    assert not (notes.unique_names or notes.updates_create or notes.notes)
+
+
+def test_learning_is_deterministic_and_frugal():
+    services = [Service(Collection("/teams", paging="offset"), Collection("/teams/{team}/notes")) for _ in range(2)]
+    first, second = (file.dumps(service.learned()) for service in services)
+    assert first == second
+    assert services[0].requests == services[1].requests
+    assert len(services[0].requests) < 2 * 50
+
+
+def test_an_item_with_a_name_is_addressed_without_the_response():
+    notes = learned_notes(key="name", unique=True, absent=403)
+    assert notes.read.request == "GET /notes/<sent.name>"
+    assert notes.unique_names and notes.reusable_names
+    assert 403 in notes.absent
+
+
+def test_the_address_may_be_only_in_the_location_header():
+    assert learned_notes(only_location=True).read.request == "GET /notes/<got-location>"
+
+
+def test_nested_resources_and_a_number_within_the_parent():
+    paths = ["/orgs/{org}/repos/{repo}/issues", "/orgs/{org}/repos", "/orgs"]
+    learned = Service(*map(lambda path, key: Collection(path, key=key), paths, ["index", "name", "id"])).learned()
+    issues = learned.resources[paths[0]]
+    assert issues.read.request == "GET /orgs/<org.got.id>/repos/<repo.sent.name>/issues/<got.number>"
+    assert issues.parents == {"org": "/orgs", "repo": paths[1]}
+    assert learned.ancestors(paths[0]) == ["/orgs", paths[1]]
+
+
+def test_a_body_may_refer_to_a_resource_that_comes_later():
+    projects = Collection("/projects")
+    tasks = Collection("/tasks", {"name": TEXT, "projectId": {"type": "integer"}}, ("name", "projectId"))
+    tasks.refuse = lambda body: None if f"/projects/{body['projectId']}" in projects.items else {"message": "no"}
+    learned = Service(tasks, projects).learned()
+    assert learned.resources["/tasks"].create.body["projectId"] == "<project.got.id>"
+    assert list(learned.resources) == ["/projects", "/tasks"]
+
+
+@pytest.mark.parametrize(
+    ("style", "kind"),
+    [
+        ("page", "page"),
+        ("page-from-zero", "page"),
+        ("fixed-pages", "page"),
+        ("offset", "offset"),
+        ("cursor", "cursor"),
+        ("link", "link"),
+        ("next-url", "link"),
+    ],
+)
+def test_learned_paging_reads_a_longer_list_than_any_seen(style, kind):
+    notes = learned_notes(paging=style)
+    assert notes.list.paging.kind == kind
+
+    async def listed():
+        service, scope = Service(Collection("/notes", paging=style)), Scope(SERVER)
+        for number in range(200000, 200030):
+            await service.send(scope.request(notes.create, number=number))
+        return await read_list(notes.list, scope, service.send)
+
+    result = asyncio.run(listed())
+    assert [marked(notes.list.mark, row) for row in result.rows] == list(range(200000, 200030))
+    assert result.complete
+    assert all(request.path.startswith("/notes") for request, _ in result.pages)
+
+
+def test_a_list_without_working_paging_is_complete_only_while_it_is_short():
+    service = Service(Collection("/notes", paging="ignored"))
+    listing = service.learned().resources["/notes"].list
+    assert listing.paging is None
+    assert not asyncio.run(read_list(listing, Scope(SERVER), service.send)).complete
+    assert asyncio.run(read_list(listing, Scope(SERVER), Service(Collection("/notes")).send)).complete
+
+
+def test_a_list_that_lags():
+    notes = learned_notes(lag_s=1.5)
+    assert notes.list.eventual and notes.delete
+    assert learned_notes(lag_s=600).notes == ("no list shows each item once",)
+
+
+def test_a_put_that_replaces_the_item_keeps_one_field():
+    notes = learned_notes(update="PUT")
+    assert [field.update.body for field in notes.fields.values()] == [{"name": "<sent.name>", "body": "sb<n>"}]
+    assert notes.updates_create
+    assert "an update of owner also changes body" in notes.notes[0]
+
+
+def test_a_flag_is_a_field_unless_it_changes_behaviour():
+    flag = {"type": "boolean"}
+    notes = Collection("/notes", {"name": TEXT, "archived": flag, "private": flag}, ("name", "archived", "private"))
+    fields = Service(notes).learned().resources["/notes"].fields
+    assert {place: field.reads for place, field in fields.items()} == {"private": True}
+
+
+def test_a_delete_that_leaves_the_item_is_not_used():
+    notes = learned_notes(soft_delete=True)
+    assert notes.delete is None
+    assert notes.notes == ("a read of a deleted item is answered with 200",)
+
+
+@pytest.mark.parametrize(
+    ("name", "error"),
+    [
+        ("owner", {"message": "[Owner]: Required"}),
+        ("owner", {"message": "OwnerIsRequired"}),
+        ("owner", {"owner": ["This field is required."]}),
+        ("owner", {"detail": [{"type": "missing", "loc": ["body", "owner"], "input": {"name": "x"}}]}),
+        ("owner", "owner must not be empty"),
+        ("undeclared", {"message": "Missing option: undeclared"}),
+        ("undeclared", {"error": "'undeclared' is a required property"}),
+        ("undeclared", {"undeclared": ["This field is required."]}),
+    ],
+)
+def test_a_missing_field_is_added(name, error):
+    notes = learned_notes(refuse=lambda body: None if name in body else error)
+    assert notes.create.body == {"name": "sb<n>", name: "sb<n>"}
+
+
+def test_a_value_is_taken_from_the_error():
+    error = {"message": "owner must be one of [alice, bob]"}
+    notes = learned_notes(refuse=lambda body: None if body.get("owner") == "alice" else error)
+    assert notes.create.body["owner"] == "alice"
+
+
+def test_an_unusable_resource_has_the_answer_and_advice_that_works():
+    def service():
+        error = {"message": "the owner is no member"}
+        notes = Collection("/notes", refuse=lambda body: None if body.get("owner") == "alice" else error)
+        return Service(notes, Collection("/notes/{note}/comments"))
+
+    reports = []
+    unusable = service().learned(reports.append).unusable
+    assert unusable["/notes"].answer == '422 {"message": "the owner is no member"}'
+    assert unusable["/notes"].advice == "give a valid value: `examples: {'/notes': {owner: ...}}`"
+    assert unusable["/notes/{note}/comments"].reason == "no usable resource gives a value for {note}"
+    assert [(report.done, report.total) for report in reports] == [(1, 2), (2, 2)]
+    assert len(service().learned(examples={"/notes": {"owner": "alice"}}).resources) == 2
+
+
+def test_a_create_that_relied_on_another_experiment_is_left_out():
+    tags = Collection("/repos/{repo}/tags")
+
+    class Coupled(Service):
+        async def send(self, request):
+            parent = request.path.rpartition("/")[0]
+            has_tags = any(path.startswith(f"{parent}/") for path in tags.items)
+            if request.method == "POST" and request.path.endswith("/releases") and not has_tags:
+                return answer(409, {"message": "empty"})
+            return await super().send(request)
+
+    learned = Coupled(Collection("/repos"), tags, Collection("/repos/{repo}/releases")).learned()
+    assert list(learned.resources) == ["/repos", "/repos/{repo}/tags"]
+    assert learned.unusable["/repos/{repo}/releases"].reason == "a create is refused under new parents"
+
+
+def test_skipped_paths_get_no_request():
+    service = Service(Collection("/notes"), Collection("/mirrors"), Collection("/mirrors/{id}/keys"))
+    assert service.learned(skip=("/mirrors",)).skipped == ("/mirrors", "/mirrors/{id}/keys")
+    assert not any("mirrors" in request.path for request in service.requests)
+
+
+def test_no_request_has_an_outside_address():
+    properties = {
+        "name": TEXT,
+        "callback": {"type": "string", "example": "https://hooks.evil.com/x"},
+        "contact": {"type": "string", "format": "email", "default": "root@evil.com"},
+        "sink": {"type": "string", "default": "amqp://user@evil.com:5672/q"},
+        "peers": {"type": "array", "items": TEXT, "example": ["evil.com:9092", "203.0.113.9"]},
+    }
+    error = {"message": "callback, contact, sink and peers must be one of evil.com"}
+    service = Service(Collection("/hooks", properties, refuse=lambda body: error))
+    service.learned()
+    sent = json.dumps([request.body for request in service.requests])
+    assert "evil" not in sent and "203.0.113" not in sent
+    assert f"amqp://{SERVER}/q" in json.dumps(service.requests[0].body)
+
+
+@pytest.mark.parametrize(("response", "advice"), [(answer(401), "`headers`"), (Response(NO_ANSWER), "log")])
+def test_a_hopeless_service_gets_few_requests(response, advice):
+    class Closed(Service):
+        async def send(self, request):
+            self.requests.append(request)
+            return response
+
+    service = Closed(*(Collection(f"/kind{number}") for number in range(9)))
+    assert all(advice in unusable.advice for unusable in service.learned().unusable.values())
+    assert 0 < len(service.requests) <= 9
+
+
+def test_a_wrong_placeholder_in_an_example_is_reported():
+    unusable = Service(Collection("/notes")).learned(examples={"/notes": {"owner": "<user.got.id>"}}).unusable
+    assert unusable["/notes"].reason == "a request cannot be built: there is no value for <user.got.id>"
+
+
+def test_a_row_stands_in_for_a_lost_response():
+    notes = learned_notes()
+    item = Item(200000).listed(notes.list, {"id": "a/../b", "name": "sb200000"})
+    assert Scope(SERVER).request(notes.read, item).path == "/notes/a%2F..%2Fb"
