@@ -322,7 +322,8 @@ class Recorder:
         """Returns the current contents. Raises `UsageError` as `Record.read` does."""
         assert self._file is not None, "the recorder is open"
         self._file.seek(0)
-        return Record.read(lines(self._file), str(self.path))
+        with open(self._file.fileno(), "rb", closefd=False) as buffered:  # the file itself reads lines byte by byte
+            return Record.read(lines(buffered), str(self.path))
 
     def append(self, line: Mapping[str, Any]) -> None:
         """Appends a line and syncs it to disk."""

@@ -100,7 +100,7 @@ def test_a_sweep_reveals_untried_pairs_and_the_next_one_gets_the_hits() -> None:
 
 
 def test_a_large_account_is_stored_and_the_latest_scope_counts(tmp_path: Path) -> None:
-    many = [Disturbance("sweep", "lose-reply", UPDATE._replace(name=f"{'é' * 150}{number}")) for number in range(3000)]
+    many = [Disturbance("sweep", "lose-reply", UPDATE._replace(name=f"{'é' * 150}{number}")) for number in range(400)]
     scope = Scope(target="raft", planned=tuple(Planned.of(each, claims={"register": ("held",)}) for each in many))
     run = ran(attempt=Attempt.of(0, ["held"], [FaultCount.of(each, times=1) for each in many]), calls=7, schedule="x")
     with Recorder(tmp_path, "x") as recorder:

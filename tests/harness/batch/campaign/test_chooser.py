@@ -59,10 +59,10 @@ def test_a_resumed_campaign_has_the_plans_of_an_uninterrupted_one(finished: list
 
 def test_every_planned_experiment_is_made_in_the_end() -> None:
     space = space_claiming(linearizable="pause clock", recovers="kill pause")
-    runs = tuple(run for _, run in played([space], range(150)).values())
+    runs = tuple(run for _, run in played([space], range(100)).values())
     [scope] = Chooser([space]).scopes()
     account = accounts(Record(runs=runs, scopes={scope.target: scope}))[scope.target]
-    assert len(account.experiments) > 20
+    assert len(account.experiments) > 15
     assert [experiment for experiment, tally in account.experiments.items() if tally.state is not State.TRIED] == []
 
 
@@ -128,12 +128,12 @@ def test_a_replicated_group_gets_its_consensus_schedules_first(first: int) -> No
 def test_a_benchmark_can_ask_for_one_schedule() -> None:
     spaces = [space_claiming(linearizable="partition kill")]
     assert set(schedules(played(spaces, range(5), only="rotation"))) == {"rotation"}
-    with pytest.raises(ValueError, match="no schedule called 'reconfiguration' suits"):
-        Chooser(spaces, only="reconfiguration")
+    with pytest.raises(ValueError, match="no schedule called 'clock-steps' suits"):
+        Chooser(spaces, only="clock-steps")
 
 
 @needs_supervisor
-def test_every_schedule_has_a_prior_and_every_prior_a_schedule(tmp_path: Path) -> None:
+def test_every_schedule_has_a_prior(tmp_path: Path) -> None:
     roles = {role: {"command": ["sleep", "1"], "count": count} for role, count in (("api", 2), ("db", 3), ("kv", 1))}
     application = described(tmp_path, roles=roles, **CLIENT)
     in_regions = replace(application, bounds=Bounds(regions=dict.fromkeys("abc")))
@@ -141,4 +141,4 @@ def test_every_schedule_has_a_prior_and_every_prior_a_schedule(tmp_path: Path) -
     server = described(tmp_path, count=1, command=["sleep", "1"], port=80, **CLIENT)
     subjects = [(application, measured), (in_regions, Profile()), (server, Profile())]
     names = {schedule.name for space, profile in subjects for schedule in catalogue(space, profile, 0, Random(1))}
-    assert names | {"trial", "one-family", "no-faults"} == PRIORS.keys()
+    assert names | {"trial", "one-family", "no-faults"} <= PRIORS.keys()

@@ -77,7 +77,7 @@ def test_the_scope_has_clock_steps_for_each_claim_and_says_what_is_impossible() 
     reasons = {(entry.family, name): entry.why for entry in scope.impossible for name in entry.schedules}
     assert reasons["partition", "failover"] == "no claim covers it"
     assert ("kill", "rotation") not in reasons
-    assert "real programs" in reasons["kill", "interrupted-write"]
+    assert reasons["kill", "interrupted-write"] == "the cluster does not support it"
 
 
 @needs_supervisor
