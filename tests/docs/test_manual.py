@@ -59,6 +59,6 @@ def test_the_index_lists_every_page() -> None:
 
 
 def test_the_readme_shows_the_target_file_that_its_command_writes(tmp_path: Path) -> None:
-    [shown] = re.findall(r"```yaml\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
+    [shown] = re.findall(r"```yaml\n(command: .*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
     assert shell.run("splitbrain new target kv", tmp_path).returncode == 0
     assert yaml.safe_load((tmp_path / "kv" / "kv.yaml").read_text()) == yaml.safe_load(shown)
