@@ -125,7 +125,7 @@ class WorkerPool(Pool):
     Exiting the context interrupts the workers and gives the workers `cleanup_s` seconds to clean up. No process or
     temporary file remains afterwards. `done` calls `hear` with a task's tag and each progress value that the task
     reports. If `temporary_folder` is false, workers get no `TMPDIR` of their own, and tasks must remove their temporary
-    files.
+    files. If `shares_path` is false, workers search for modules as a new command would, not where this process does.
     """
 
     def __init__(
@@ -135,12 +135,14 @@ class WorkerPool(Pool):
         cleanup_s: float = CLEANUP_S,
         hear: Callable[[Any, Any], None] | None = None,
         temporary_folder: bool = True,
+        shares_path: bool = True,
     ) -> None:
         super().__init__(count)
         self._on_progress = hear
         self._cleanup_s = cleanup_s
         self._workers: list[_Worker] = []
         self._wants_folder = temporary_folder
+        self._shares_path = shares_path
         self._folder: str | None = None
 
     def __enter__(self) -> Self:
@@ -174,7 +176,7 @@ class WorkerPool(Pool):
         """
         worker = next((worker for worker in self._workers if not worker.busy), None)
         if worker is None:
-            worker = _Worker(self._folder, self._cleanup_s)
+            worker = _Worker(self._folder, self._cleanup_s, shares_path=self._shares_path)
             self._workers.append(worker)
         worker.begin(tag, function, args, with_progress=self._on_progress is not None)
 
@@ -193,7 +195,7 @@ class WorkerPool(Pool):
 
 
 class _Worker:
-    def __init__(self, folder: str | None, cleanup_s: float) -> None:
+    def __init__(self, folder: str | None, cleanup_s: float, *, shares_path: bool) -> None:
         ours, theirs = socketpair()
         with theirs:
             number = theirs.fileno()
@@ -213,7 +215,7 @@ class _Worker:
                 env={
                     **os.environ,
                     **({"TMPDIR": folder} if folder else {}),
-                    "PYTHONPATH": os.pathsep.join(path),
+                    **({"PYTHONPATH": os.pathsep.join(path)} if shares_path else {}),
                     "PYTHONHASHSEED": "0",
                 },
             )

@@ -17,6 +17,8 @@ from splitbrain.harness.running.planning import _given_options as given_options
 from splitbrain.harness.running.planning import _spellings as spellings
 from splitbrain.harness.running.planning import documents, file_records, target_files
 from splitbrain.harness.running.planning._factories import needed_nodes
+from splitbrain.harness.running.planning._scenario import collecting
+from splitbrain.harness.running.planning._scenario.description import SCENARIO
 from splitbrain.harness.running.planning._secrets import secret_references
 from splitbrain.harness.running.planning.experiment import resolve, secrets_of
 from splitbrain.harness.running.planning.inputs import Inputs
@@ -33,6 +35,16 @@ def target_to_test(plan: Plan, named: str | None, *, is_portable: bool) -> Any:
 
     A compose file is read again, because a plan pins its images. `is_portable` requires a target without a definition.
     """
+    scenario = plan.target.options.get(SCENARIO)
+    if scenario is None or (named and collecting.is_test(named)):
+        return _system_to_test(plan, named, is_portable=is_portable)
+    if is_portable:
+        raise UsageError("--add-to needs the test: splitbrain verify RUN FILE.py::TEST --add-to CLAIMS.yaml")
+    name, options = spellings.name_and_options(_system_to_test(plan, named, is_portable=False))
+    return spellings.written(name, {**options, SCENARIO: scenario})
+
+
+def _system_to_test(plan: Plan, named: str | None, *, is_portable: bool) -> Any:
     options = plan.target.options
     if not named and COMPOSE not in options:
         if is_portable and definition(options):

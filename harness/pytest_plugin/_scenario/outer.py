@@ -130,7 +130,8 @@ class Scenarios:
         """Executes a run in a worker process, which later tests use again. Raises `SplitbrainError`."""
         config = self._config
         if self._pool is None:
-            self._pool = self._open.enter_context(WorkerPool(1))
+            # Simulated programs see the module path, and pytest's depends on the directory and the collected files.
+            self._pool = self._open.enter_context(WorkerPool(1, shares_path=False))
         runs_root = config.invocation_params.dir / config.getoption("splitbrain_runs")
         try:
             self._pool.begin(None, worker.execute, fields, runs_root, config.getoption("splitbrain_keep") == "all")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping
 from contextlib import contextmanager
+from itertools import count
 from time import monotonic, sleep
 from typing import Any, Literal, Protocol, TypeVar
 
@@ -58,7 +59,7 @@ class Service:
         if not argv or not all(isinstance(word, str) for word in argv):
             raise UsageError(f'run() takes a program and its arguments, as in run("ls", "/data"), not {argv!r}')
         if timeout is not None:
-            _check_timeout(timeout)
+            _check_seconds("timeout", timeout)
         return Finished(**self._call("run", node=self.name, argv=argv, timeout_s=timeout))
 
     def logs(self) -> str:
@@ -106,6 +107,20 @@ class System:
             raise
         self._call("heal", id=id, awaits_nodes=True)
 
+    def rounds(self, pause: float = 0.2) -> Iterator[int]:
+        """Yields 0, 1, 2 and so on, with `pause` seconds in between, until the plan's `time` is up.
+
+        A loop over the rounds lasts as long as the faults that a plan or a campaign adds.
+        """
+        __tracebackhide__ = True
+        _check_seconds("pause", pause)
+        end_s = monotonic() + self._call("load_left_s")
+        for number in count():
+            yield number
+            sleep(pause)
+            if monotonic() >= end_s:
+                return
+
     def stop_faults(self) -> None:
         """Ends and heals the faults that a plan or a campaign has added, and waits for the nodes to be ready.
 
@@ -122,7 +137,7 @@ class System:
         __tracebackhide__ = True
         if not callable(check):
             raise UsageError(f"wait_until() takes a function, such as `lambda: ...`, not {check!r:.80}")
-        _check_timeout(timeout)
+        _check_seconds("timeout", timeout)
         began_s = monotonic()
         error: Exception | None
         while True:
@@ -153,7 +168,7 @@ def _must_be_awaited(value: object) -> bool:
     return isinstance(value, Awaitable)
 
 
-def _check_timeout(timeout: object) -> None:
+def _check_seconds(name: str, seconds: object) -> None:
     __tracebackhide__ = True
-    if not isinstance(timeout, int | float) or not timeout > 0:
-        raise UsageError(f"timeout must be a positive number of seconds, not {timeout!r}")
+    if not isinstance(seconds, int | float) or not seconds > 0:
+        raise UsageError(f"{name} must be a positive number of seconds, not {seconds!r}")

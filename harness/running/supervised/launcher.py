@@ -30,6 +30,7 @@ from splitbrain.harness.running.execution.lifecycle import Progress
 from splitbrain.harness.running.execution.live_checks import Stop
 from splitbrain.harness.running.execution.probes import bound_s
 from splitbrain.harness.running.planning import target_paths
+from splitbrain.harness.running.planning._scenario.libraries import installed_versions
 from splitbrain.harness.running.planning._secrets.masks import rewrite
 from splitbrain.harness.running.planning.experiment import Experiment, resolve
 from splitbrain.harness.running.planning.inputs import Inputs
@@ -91,6 +92,8 @@ def simulate(
             configuration, layout = recorded_layout.settle(_configuration(ready, home), home)
             inputs = Inputs.read(run) or target_paths.inputs_of(experiment.plan.model_dump())
             inputs = inputs.model_copy(update={"layout": layout, "images": _images(ready)})
+            if experiment.scenario:
+                inputs = inputs.model_copy(update={"machine": inputs.machine | installed_versions()})
             inputs.write(run)
             settings |= disks.install(home) if disks else {}
             settings |= {"messages": str(experiment.message_log)} if experiment.message_log else {}

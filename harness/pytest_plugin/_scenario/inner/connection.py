@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import os
 import socket
 import threading
 from collections.abc import Callable
 from itertools import count
+from json import dumps, loads  # bound now, so that a test may mock the module's functions
 from queue import SimpleQueue
 from typing import Any
 
@@ -28,7 +28,7 @@ class Connection:
         self._ids = count(1)
         self._sending = threading.Lock()
         self._answers: dict[int, SimpleQueue[dict[str, Any]]] = {}
-        self.greeting: dict[str, Any] = json.loads(self._lines.readline())
+        self.greeting: dict[str, Any] = loads(self._lines.readline())
 
     def listen(self, on_interrupt: Callable[[str], None]) -> None:
         threading.Thread(target=self._receive, args=(on_interrupt,), name="splitbrain", daemon=True).start()
@@ -40,7 +40,7 @@ class Connection:
             raise UsageError("`system` works in the threads of a test, but not in a process that the test has forked")
         id = next(self._ids)
         try:
-            line = json.dumps({"id": id, "call": name, "arguments": arguments})
+            line = dumps({"id": id, "call": name, "arguments": arguments})
         except (TypeError, ValueError) as problem:
             raise UsageError(f"`system` takes only values that a plan could hold, such as lists: {problem}") from None
         self._answers[id] = answers = SimpleQueue[dict[str, Any]]()
@@ -57,7 +57,7 @@ class Connection:
 
     def _receive(self, on_interrupt: Callable[[str], None]) -> None:
         try:
-            for message in map(json.loads, self._lines):
+            for message in map(loads, self._lines):
                 if "interrupt" in message:
                     on_interrupt(message["interrupt"])
                 else:

@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import Any
 
 from splitbrain.harness.contracts.cluster import Cluster, StartsClients, SupervisedCluster
-from splitbrain.harness.contracts.errors import HarnessError, NodeError
+from splitbrain.harness.contracts.errors import HarnessError, NodeError, UsageError
 from splitbrain.harness.contracts.generators import Generator, concat, sleep
 from splitbrain.harness.contracts.observations import COMMAND, COMMANDS, REQUESTS
 from splitbrain.harness.contracts.operation import Operation, Type
@@ -69,6 +69,8 @@ class ScenarioLoad:
         self._is_set_up = asyncio.Event()
         self._is_loading = asyncio.Event()
         self._has_awaited_recovery = not injectors
+        self._load_end_ns: int | None = None
+        self._lasts_whole_load = False
         self._result: dict[str, Any] | None = None
         self._is_over = False
 
@@ -86,6 +88,7 @@ class ScenarioLoad:
     def follow(self, op: Operation) -> None:
         """Handles an operation of the harness's own thread, such as the start of a phase."""
         if op.value == "load":
+            self._load_end_ns = self._journal.now() + round(self._experiment.plan.time * 1e9)
             self._is_loading.set()
         elif op.f == FAULTS_STOPPED or op.value == "heal":
             self._planned.healed.set()
@@ -139,13 +142,17 @@ class ScenarioLoad:
         }
 
     async def _interrupt_at_limit(self, channel: Channel) -> None:
-        """Returns when the test has used up its time and its grace period. The plan's faults stop the clock."""
+        """Returns when the test has used up its time and its grace period.
+
+        The fixtures have a limit of their own. The time under the plan's faults, or in `rounds`, does not count.
+        """
         limit_s = self._scenario.limit_s(is_simulated=self._is_simulated)
         with suppress(TimeoutError):
-            if not self._planned.healed.is_set():
-                await asyncio.wait_for(self._is_set_up.wait(), limit_s)
-                await self._planned.healed.wait()
+            await asyncio.wait_for(self._is_set_up.wait(), limit_s)
+            await self._planned.healed.wait()
             await asyncio.sleep(limit_s)
+            if self._lasts_whole_load and not self._experiment.nemeses:
+                await asyncio.sleep(self._experiment.plan.time)
         channel.send({"interrupt": f"{self._overdue()}: raise `time` in its marker if it only needs longer"})
         await asyncio.sleep(_GRACE_S)
 
@@ -170,6 +177,7 @@ class ScenarioLoad:
             "inject": self._faults.inject,
             "heal": self._heal,
             "stop_faults": self._stop_faults,
+            "load_left_s": self._load_left_s,
             "run": self._services.run,
             "logs": self._services.logs,
         }
@@ -177,6 +185,12 @@ class ScenarioLoad:
     async def _begin_load(self) -> None:
         self._is_set_up.set()
         await self._is_loading.wait()
+
+    async def _load_left_s(self) -> float:
+        if self._load_end_ns is None:
+            raise UsageError("rounds() belongs in the test function: the load begins after the fixtures are set up")
+        self._lasts_whole_load = True
+        return (self._load_end_ns - self._journal.now()) / 1e9
 
     async def _end_load(self) -> None:
         self._planned.stop()

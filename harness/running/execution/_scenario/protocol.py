@@ -5,7 +5,7 @@ That process imports this module, which therefore imports nothing costly.
     harness: {"scenario": {...}, "seed": 1, "hosts": {"db": "10.0.0.1"}, "names": {...}, "is_simulated": true}
     test:    {"id": 1, "call": "kill", "arguments": {"node": "db"}}
     harness: {"id": 1, "result": 1}, or {"id": 1, "error": "UsageError", "text": "..."}
-    harness: {"interrupt": "the test did not end within 2h"}
+    harness: {"interrupt": "the test did not end within 60s"}
 """
 
 from __future__ import annotations
@@ -25,6 +25,8 @@ STACK_FILE = "stack.log"
 
 class FaultNotApplied(SplitbrainError):
     """The error for a fault that a test asked for, but that did not take effect. The run is then inconclusive."""
+
+    __module__ = "splitbrain"  # its public name, which a failure shows
 
 
 ERRORS = {error.__name__: error for error in (FaultNotApplied, NodeError, Unsupported, UsageError, HarnessError)}
