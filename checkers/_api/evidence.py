@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import combinations
+from itertools import permutations
 from typing import TYPE_CHECKING
 
 from splitbrain.checkers._api import anomalies
@@ -73,11 +73,14 @@ def _last_error(history: History, tried: Sequence[Request]) -> str:
 
 
 def concurrent_updates(lives: Sequence[Life]) -> int:
-    """Returns the number of items on which acknowledged updates overlapped, and that were then found."""
+    """Returns the number of items on which an acknowledged update overlapped another, and that were then found.
+
+    The other need not be acknowledged: a server may rightly refuse it as a conflict.
+    """
     return sum(
         any(
-            first.ok and second.ok and overlap(first, second) and _is_found_after(life, second)
-            for first, second in combinations(life.updates, 2)
+            first.ok and overlap(first, second) and _is_found_after(life, first)
+            for first, second in permutations(life.updates, 2)
         )
         for life in lives
     )

@@ -171,7 +171,12 @@ class Handler(BaseHTTPRequestHandler):
     do_GET = do_POST = do_PATCH = do_DELETE = handle_request  # noqa: N815
 
 
-if BUG == "late-commit":
-    threading.Thread(target=commit_every_second, daemon=True).start()
-ThreadingHTTPServer.request_queue_size = 64
-ThreadingHTTPServer((os.environ["ADDRESS"], int(os.environ["PORT"])), Handler).serve_forever()
+def main():
+    if BUG == "late-commit":
+        threading.Thread(target=commit_every_second, daemon=True).start()
+    ThreadingHTTPServer.request_queue_size = 64
+    ThreadingHTTPServer((os.environ["ADDRESS"], int(os.environ["PORT"])), Handler).serve_forever()
+
+
+if __name__ == "__main__":
+    main()

@@ -106,6 +106,8 @@ class Service:
         self.writes += is_write
         state = {"is_restarted": self.has_died, "age_s": now_s - HEAL_S, "is_write": is_write, "writes": self.writes}
         status = next((found for one in self.traits if (found := behaviour.answer(one, **state)) != 200), 200)
+        if self.has_died and now_s < HEAL_S and "one-database" in self.traits:
+            return behaviour.UNAVAILABLE, "no database"
         if status == behaviour.NOT_LISTENING or (self.has_died and now_s < HEAL_S):
             raise NotSent("refused")
         if status == behaviour.HANGS:

@@ -52,7 +52,8 @@ class Episodes:
         if record is None:
             return
         try:
-            if resource.fields and not has_twin:  # a late twin could rightly reset the fields
+            # A late twin could rightly reset the fields. If updates get lost, some episodes must still reach a delete.
+            if resource.fields and not has_twin and not (self._suspects[name] and random.random() < 0.5):
                 yield from self.send(record, self.updates(record))
             is_sound = yield from self._look(record)
             if not is_sound or not resource.delete or record.may_be_created_again:
