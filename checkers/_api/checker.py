@@ -32,7 +32,7 @@ class Api:
     Args:
         check: the anomalies to look for; all except `stale-read` by default.
         accepted: for each anomaly, the resources in which it is accepted; the workload sets it.
-        extent: the part of the API that the run must cover; the workload sets it.
+        extent: what was learned of the API; the workload sets it.
     """
 
     def __init__(
@@ -54,7 +54,7 @@ class Api:
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks each resource. `stats` has `items`, `resources`, and the violating items of each anomaly."""
         parsed = parse(history)
-        usages = {name: Usage(name) for name in self._extent.functions} | parsed.usages
+        usages = parsed.usages
         judged = {name: Violations(history, usage, budget) for name, usage in sorted(usages.items())}
         try:
             found = {(anomaly, name): judged[name].of(anomaly) for anomaly in self._anomalies for name in judged}
@@ -80,7 +80,7 @@ class Api:
             stats["outage"] = any(map(_has_stopped, usages.values()))
             return Result(Verdict.INCONCLUSIVE, "api", (), stats, _joined(*gaps[:_GAPS_SHOWN], more, *remarks))
         shown = [self._tested(anomaly, usages, judged) for anomaly in self._anomalies]
-        share = self._extent.share() if is_first_claim else ""
+        share = self._extent.share(usages) if is_first_claim else ""
         return Result(Verdict.PASS, "api", (), stats, _joined(*shown, share, *remarks))
 
     def _tested(self, anomaly: str, usages: Mapping[str, Usage], judged: Mapping[str, Violations]) -> str:
@@ -105,7 +105,7 @@ class Api:
         for (_, name), violations in unsettled.items():
             if violations:
                 yield f"{name}: perhaps {violations[0].sentence}, but the read could not be repeated"
-        concurrent = [life for name in self._extent.concurrent for life in judged[name].lives]
+        concurrent = [life for name in judged if name in self._extent.concurrent for life in judged[name].lives]
         if anomalies.LOST_UPDATE in self._anomalies and concurrent and not evidence.concurrent_updates(concurrent):
             yield "no two updates of an item overlapped: raise --time or --concurrency"
 
@@ -116,7 +116,7 @@ class Api:
             "items": sum(len(usage.lives) for usage in usages.values()),
             "resources": len(usages),
             "resources_described": self._extent.candidates,
-            "writing_operations": self._extent.operations_used,
+            "writing_operations": self._extent.operations_of(usages),
             "writing_operations_described": self._extent.operations,
         }
         for wanted in self._anomalies:

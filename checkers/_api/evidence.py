@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import permutations
 from typing import TYPE_CHECKING
@@ -18,25 +18,32 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Extent:
-    """The part of an API that a run is meant to test.
+    """What was learned of an API, and the size of its description.
 
-    `functions` has the kinds of operation of each resource. `concurrent` lists the resources with several fields.
+    `functions` has the kinds of operation of each resource, and `writes` its writing operations in the description.
+    `concurrent` lists the resources with several fields.
     """
 
     functions: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    writes: Mapping[str, Sequence[str]] = field(default_factory=dict)
     concurrent: Sequence[str] = ()
     candidates: int = 0
-    operations_used: int = 0
     operations: int = 0
     digest: str = ""
     file: str = ""
 
-    def share(self) -> str:
+    def operations_of(self, names: Collection[str]) -> int:
+        return len({write for name in names for write in self.writes.get(name, ())})
+
+    def share(self, names: Collection[str]) -> str:
+        """Returns how much of the API the resources of a run are."""
         if not self.candidates:
             return ""
-        resources = f"{len(self.functions)} of {count(self.candidates, 'resource')}"
-        operations = f"{self.operations_used} of {count(self.operations, 'writing operation')}"
-        return f"the run covers {resources} and {operations}"
+        resources = f"{len(names)} of {count(self.candidates, 'resource')}"
+        operations = f"{self.operations_of(names)} of {count(self.operations, 'writing operation')}"
+        unreached = len(self.functions) - len(names)
+        rest = f" ({unreached} more were learned, but not reached)" if unreached > 0 else ""
+        return f"the run covers {resources}{rest} and {operations}"
 
     def change(self, digest: str | None) -> str:
         """Returns what to do if the service's description is not the one that was learned."""

@@ -25,19 +25,31 @@ _BROKEN_MAX = 2
 """The half-done items of a resource after which the others are not examined. Each takes the whole patience."""
 
 
+_RESOURCES_MIN = 8
+"""The resources that even the shortest run tests. Testing all of a large API would cost more than most loads do."""
+
+
+def _audited(ledger: Ledger, names: Sequence[str]) -> list[str]:
+    """Returns the resources that the load has reached, some more if those are few, and their ancestors."""
+    unreached = [name for name in names if name not in ledger.attempted]
+    chosen = {*ledger.attempted, *unreached[: max(0, _RESOURCES_MIN - len(ledger.attempted))]}
+    chosen.update(ancestor for name in list(chosen) for ancestor in ledger.learned.ancestors(name))
+    return [name for name in ledger.learned.resources if name in chosen]
+
+
 class Audit:
-    """`names` are the resources of the run. `patience_s` is the time that a wrong answer gets to become right."""
+    """`names` are the resources to choose from. `patience_s` is the time that a wrong answer gets to become right."""
 
     def __init__(self, ledger: Ledger, episodes: Episodes, names: Sequence[str], patience_s: float) -> None:
         self._ledger = ledger
         self._episodes = episodes
-        self._names = names
+        self._names = _audited(ledger, names)
         self._patience_s = patience_s
 
-    def run(self, clients: int) -> Task[None]:
+    def run(self) -> Task[None]:
         if (yield from self._create(self._names[0], _FIRST_TRIES)):
             yield from self._use_every_resource()
-        inspection = Inspection(self._ledger, clients, self._patience_s)
+        inspection = Inspection(self._ledger, self._patience_s)
         present = yield from inspection.run()
         for record in {record.name: record for record in inspection.unreadable}.values():
             yield from unreadable(self._ledger, record)

@@ -17,7 +17,7 @@ _EARLY_PAUSES_S = (0.0, 0.25, 1.0)
 """The pauses before the rounds that get past broken connections and short delays. The last round follows later."""
 
 _LISTERS_MAX = 3
-"""The clients that read each list. Consecutive clients belong to different nodes."""
+"""The nodes from which each list is read."""
 
 
 @dataclass(eq=False)
@@ -37,9 +37,9 @@ class _Collection:
 
 
 class Inspection:
-    def __init__(self, ledger: Ledger, clients: int, patience_s: float) -> None:
+    def __init__(self, ledger: Ledger, patience_s: float) -> None:
         self._records = list(ledger.records)
-        self._clients = clients
+        self._clients = list(ledger.clients.values())
         self._patience_s = patience_s
         self._reads: dict[Record, Any] = {}
         """The result of the latest read of each item, if it succeeded."""
@@ -81,7 +81,7 @@ class Inspection:
         collections = []
         for records in groups.values():
             witnesses = [record.thread for record in records if record.thread is not None][:1]
-            threads = dict.fromkeys([*witnesses, *range(min(self._clients, _LISTERS_MAX))])
+            threads = dict.fromkeys([*witnesses, *self._clients])
             collections += [_Collection(records, thread) for thread in list(threads)[:_LISTERS_MAX]]
         return collections
 

@@ -119,6 +119,10 @@ class Ledger:
         """For each resource, the item under which the items of its children are created. It is never deleted."""
         self.successes = Counter[tuple[str, str]]()
         """The successful operations of each resource and kind."""
+        self.attempted: set[str] = set()
+        """The resources for which a create was drafted."""
+        self.clients: dict[str | None, int] = {}
+        """A client thread of each node."""
         self._numbers: Iterator[int] = cycle(range(_FIRST_NUMBER, templates.NUMBERS.stop))
 
     def number(self) -> int:
@@ -126,12 +130,14 @@ class Ledger:
 
     def draft(self, name: str, ancestors: Mapping[str, Record]) -> Record:
         """Returns an item that is about to be created. Raises `UnknownValue`."""
+        self.attempted.add(name)
         record = Record(name, self.learned.resources[name], Item(self.number()), ancestors)
         record.item = Item.sent(record.number, record.scope.request(record.resource.create, record.item))
         return record
 
     def note(self, record: Record, reply: Reply) -> None:
         """Takes note of the reply to an operation in the life of an item."""
+        self.clients.setdefault(reply.event.node, reply.thread)
         if not reply.ok:
             return
         f, value = reply.event.f, reply.event.value

@@ -65,12 +65,12 @@ class _Lane:
 
 
 class Script(Generator):
-    """Runs the tasks that `start` returns, given the number of clients, side by side.
+    """Runs the tasks that `start` returns side by side.
 
     The script ends early once every operation has failed for `silence_s`.
     """
 
-    def __init__(self, start: abc.Callable[[int], abc.Iterable[Task[None]]], dice: Dice, silence_s: float = 0) -> None:
+    def __init__(self, start: abc.Callable[[], abc.Iterable[Task[None]]], dice: Dice, silence_s: float = 0) -> None:
         self._start = start
         self._dice = dice
         self._silence_ns = round(silence_s * 1e9) or NEVER
@@ -82,7 +82,7 @@ class Script(Generator):
     def op(self, ctx: Context) -> Answer:
         if not self._is_started:
             self._is_started = True
-            for task in self._start(ctx.crew.concurrency):
+            for task in self._start():
                 self._lanes.append(lane := _Lane(task))
                 self._advance(ctx, lane, None)
         if not self._lanes:

@@ -15,7 +15,8 @@ from splitbrain.harness.contracts.generators import Generator, lift
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import duration, flag
 from splitbrain.harness.contracts.suggestions import no_such
-from splitbrain.workloads._api.learned.model import Learned
+from splitbrain.workloads._api.learned import templates
+from splitbrain.workloads._api.learned.model import Learned, Resource
 from splitbrain.workloads._api.learning.options import names
 from splitbrain.workloads._api.load.audit import Audit
 from splitbrain.workloads._api.load.episodes import Episodes
@@ -35,7 +36,7 @@ class Api(BaseWorkload):
     `delete`, each with its HTTP request.
 
     Args:
-        resources: the resources to use, by their paths; all by default.
+        resources: the resources to use, by their paths, along with their parents; all by default.
         patience: time after which an answer that is still wrong after the load counts as a violation.
         learn: learn the API instead of testing it; splitbrain sets this for the run that precedes the first test.
     """
@@ -72,10 +73,10 @@ class Api(BaseWorkload):
         self.resources = [name for name in known if any(names(path, name) for path in self._wanted)] or known
         self._learned, self._description = learned, description
         extent = Extent(
-            functions={name: functions_of(learned.resources[name]) for name in self.resources},
-            concurrent=[name for name in self.resources if len(learned.resources[name].fields) > 1],
+            functions={name: functions_of(resource) for name, resource in learned.resources.items()},
+            writes={name: _writes(resource) for name, resource in learned.resources.items()},
+            concurrent=[name for name, resource in learned.resources.items() if len(resource.fields) > 1],
             candidates=len({*known, *learned.unusable, *learned.skipped}),
-            operations_used=learned.operations_used(list(self.resources)),
             operations=learned.writing_operations,
             digest=learned.digest,
             file=file,
@@ -92,13 +93,13 @@ class Api(BaseWorkload):
 
     def generator(self) -> Generator:
         if self._learns:
-            return Script(lambda _: [_learning()], self._dice)
+            return Script(lambda: [_learning()], self._dice)
         if not self.resources:
             raise UsageError("the API has not been learned yet: run the target once with `splitbrain run`")
         self._begin()
         return Script(self._tasks, self._dice)
 
-    def _tasks(self, _clients: int) -> Iterator[Task[None]]:
+    def _tasks(self) -> Iterator[Task[None]]:
         if self._description:
             yield _reading(self._description)
         turns = self._turns()
@@ -113,10 +114,16 @@ class Api(BaseWorkload):
         if self._learns:
             return lift(None)
 
-        def start(clients: int) -> list[Task[None]]:
-            return [Audit(self._ledger, self._episodes, self.resources, self._patience_s).run(clients)]
+        def start() -> list[Task[None]]:
+            return [Audit(self._ledger, self._episodes, self.resources, self._patience_s).run()]
 
         return Script(start, self._dice, SILENCE_S_MAX + self._patience_s)
+
+
+def _writes(resource: Resource) -> list[str]:
+    """Returns the writing operations of the description that a resource uses."""
+    requests = [resource.create, resource.delete, *(field.update for field in resource.fields.values())]
+    return sorted({templates.PLACEHOLDER.sub("{}", write.request) for write in requests if write})
 
 
 def _reading(description: str) -> Task[None]:
