@@ -34,7 +34,7 @@ def test_a_clean_store_passes_leaves_a_line_a_run_and_goes_on(splitbrain: Any, f
     assert (found["verdict"], found["runs"], found["total"]["runs"], found["call"]) == ("pass", 2, 5, 1)
     lines = [json.loads(line) for line in (folder / RECORD).read_text().splitlines()]
     assert sorted(runs_in(folder / RECORD)) == [1, 2, 3, 4, 5]
-    assert sum("profile" in line for line in lines) == 1, "the target is measured once"
+    assert sum("measured" in line.get("profile", ()) for line in lines) == 1, "the target is measured once"
     assert "raft, as measured:" in done.stdout and found["profiles"]["raft"]["lines"]
 
 
