@@ -56,7 +56,8 @@ A run's CPU time depends mostly on its operations, so a run with a low rate can 
 _PYTHON_FACTOR = 5
 """The factor by which the runs of Python stores have more operations, each of which costs far less.
 
-A script triples it, because its faults must find the nodes busy for a long time.
+A script triples it, because its faults must find the nodes busy for a long time. That excludes a workload that keeps
+all writes in one collection, which every read returns.
 """
 
 _RATE_MIN = 10
@@ -149,7 +150,7 @@ def _time_and_rate(
     rate = random.choice(rates)
     if space.bounds.time_s:
         return space.bounds.time_s, rate
-    operations = schedule.load.operations or _operations(space, schedule, depth, random)
+    operations = schedule.load.operations or _operations(space, draft, depth, random)
     if isinstance(schedule, ScriptedSchedule):
         time_s = _script_s(draft.workload, schedule, profile, scale_s)
     else:
@@ -159,11 +160,14 @@ def _time_and_rate(
     return time_s, min(rate, max(ceil(operations / time_s), _RATE_MIN))
 
 
-def _operations(space: SearchSpace, schedule: _Generated, depth: int, random: Random) -> int:
+def _operations(space: SearchSpace, draft: Draft, depth: int, random: Random) -> int:
     operations = random.choice((OPERATIONS, OPERATIONS_MAX)) if depth else _OPERATIONS_FIRST
     if space.runs_programs:
         return operations
-    return operations * _PYTHON_FACTOR * (3 if isinstance(schedule, ScriptedSchedule) else 1)
+    keeps_writes = LOST_WRITES in space.detects.get(draft.workload, ())
+    has_keys = any("keys" in options for options in space.loads[draft.workload])
+    is_tripled = isinstance(draft.schedule, ScriptedSchedule) and (has_keys or not keeps_writes)
+    return operations * _PYTHON_FACTOR * (3 if is_tripled else 1)
 
 
 def _scale_s(profile: Profile, random: Random) -> float:

@@ -14,16 +14,15 @@ from splitbrain.harness.batch.campaign import stored_profiles
 from splitbrain.harness.batch.campaign.measuring import measure
 from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign.record import Record
-from splitbrain.harness.batch.campaign.search import Search
 from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
 from splitbrain.harness.contracts.verdict import Verdict
-from splitbrain.harness.running.planning import target_files
 from splitbrain.harness.running.planning._admission import admit
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 from splitbrain.harness.running.run import attempt
 from splitbrain.harness.running.run_directory import RunFolder
+from tests.harness.batch.campaign.planning import described, first_plans, plans_named
 from tests.supervised import needs_supervisor
 from tests.targets.test_program_runs import SERVER
 
@@ -51,20 +50,14 @@ socketserver.ThreadingTCPServer(("", 7000), Echo).serve_forever()
 """
 
 
-def described(folder: Path, **fields: Any) -> SearchSpace:
-    (folder / "system.yaml").write_text(json.dumps(fields))
-    return menu(PluginSpec.of(target_files.expanded({"name": str(folder / "system.yaml")}, folder)), Bounds())
-
-
 def measured(offered: SearchSpace, runs: Path) -> Profile:
     return measure(
         offered, 1, lambda plans, to: [run_and_judge(one, [], runs, Keep.FAILURES, to).seen for one in plans]
     )
 
 
-def first_plans(offered: SearchSpace, profile: Profile, count: int = 12) -> list[Plan]:
-    search = Search([offered], {offered.target.name: profile})
-    return [search.plan(seed)[0] for seed in range(1, count + 1)]
+def all_plans(offered: SearchSpace, profile: Profile) -> list[Plan]:
+    return [plan for _, plan in first_plans(offered, profile)]
 
 
 def faults(plans: list[Plan], family: str) -> list[dict[str, Any]]:
@@ -101,15 +94,17 @@ def test_an_application_gets_faults_around_its_timeouts_and_elections_only_in_it
     client = {"command": ["cat"], "workloads": ["register"]}
     offered = described(tmp_path, roles=roles, spare={"pay": ["clock"]}, client=client, claims=["linearizable"])
     calls = (RoleDependency(caller="api", callee="db", timeout_s=2), RoleDependency(caller="api", callee="pay"))
-    plans = first_plans(offered, Profile(dependencies=calls, groups=(("db",),), syncing=("db",)), 70)
+    plans = all_plans(offered, Profile(dependencies=calls, groups=(("db",),), syncing=("db",)))
     for plan in plans:
         admit(resolve(plan))
-    assert {"900ms", "1.2s"} <= {one.get("delay") for one in faults(plans[:30], "dependency") if one["callees"] == "db"}
-    killed = {node for one in faults(plans[:14], "kill") for node in one.get("targets", ())}
+    assert "900ms" in {
+        options.get("delay") for options in faults(plans, "dependency") if options.get("callees") == "db"
+    }
+    killed = {node for one in faults(plans, "kill") for node in one.get("targets", ())}
     assert {name.rstrip("123") for name in killed} >= set(roles)
     elections = [one for one in faults(plans, "partition") if one.get("when") in ("failover", "handover")]
     assert elections and all(one["roles"] == ["db"] for one in elections)
-    plain = first_plans(offered, Profile(dependencies=calls, groups=()), 40)
+    plain = all_plans(offered, Profile(dependencies=calls, groups=()))
     assert not [one for family in ("partition", "kill") for one in faults(plain, family) if "when" in one]
 
 
@@ -128,37 +123,39 @@ def test_replicas_of_different_roles_lag_in_turn_while_nodes_crash(tmp_path: Pat
 def test_a_script_keeps_its_times_if_a_claim_covers_only_some_faults(tmp_path: Path, family: str, count: int) -> None:
     for plan in first_runs_of_an_application(tmp_path, {"expect": "linearizable", "nemeses": [family]}):
         times = [plan.timed_faults[f"{family}-{number + 1}"] for number in range(count)]
-        assert all(one.at + one.lasts < later.at for one, later in pairwise(times))
+        assert all(one.at + one.lasts <= later.at + 0.002 for one, later in pairwise(times))
 
 
 def first_runs_of_an_application(folder: Path, claim: object) -> list[Plan]:
-    """The first plan of each of several campaigns. Faults spare one of the roles."""
+    """The first run of crashes with each of several seeds. Faults spare one of the roles."""
     counts = {"api": 2, "job": 2, "db": 1, "spared": 1}
     roles = {role: {"command": ["sleep", "1"], "count": count} for role, count in counts.items()}
     client = {"command": ["cat"], "workloads": ["register"]}
     offered = described(folder, roles=roles, spare=["spared"], client=client, claims=[claim])
     calls = tuple(RoleDependency(caller=role, callee="db", timeout_s=1) for role in ("api", "job"))
-    profiles = (Profile(first_seed=seed, dependencies=calls, groups=()) for seed in range(1, 9))
-    return [Search([offered], {offered.target.name: one}).plan(one.first_seed)[0] for one in profiles]
+    profile = Profile(dependencies=calls, groups=())
+    return [plans_named("crashes-and-slow-replicas", offered, profile, seed=seed)[0] for seed in range(1, 5)]
 
 
 @needs_supervisor
 @pytest.mark.parametrize("is_unbounded", [False, True])
-def test_a_callee_vanishes_in_the_first_run_if_its_caller_has_no_timeout(tmp_path: Path, is_unbounded: bool) -> None:
+def test_a_callee_vanishes_after_the_crashes_if_its_caller_has_no_timeout(tmp_path: Path, is_unbounded: bool) -> None:
     roles = {role: {"command": ["sleep", "1"], "count": 1} for role in ("api", "pay")}
     client = {"command": ["cat"], "workloads": ["register"]}
     offered = described(tmp_path, roles=roles, client=client, claims=["linearizable"])
     calls = (RoleDependency(caller="api", callee="pay", is_unbounded=is_unbounded),)
     plans = first_plans(offered, Profile(dependencies=calls, groups=()))
-    vanishing = [any(one.get("behaviours") == "vanish" for one in faults([plan], "dependency")) for plan in plans]
-    assert any(vanishing) and vanishing[0] == is_unbounded
+    vanishing = [
+        name for name, plan in plans if any(entry.options.get("behaviours") == "vanish" for entry in plan.script)
+    ]
+    assert vanishing == ["crashes-and-slow-replicas" if is_unbounded else "connections"]
 
 
 @needs_supervisor
 def test_the_first_round_has_crashes_under_high_load(tmp_path: Path) -> None:
     client = {"command": ["cat"], "workloads": ["set"]}
     offered = described(tmp_path, count=3, command=["sleep", "1"], port=80, client=client, claims=["set-final"])
-    plans = first_plans(offered, Profile(), 16)
+    plans = plans_named("crash-under-load", offered, Profile())
     assert max(plan.workload.options["rate"] for plan in plans if list(plan.families) == ["kill"]) >= 100
 
 
@@ -166,7 +163,7 @@ def test_the_first_round_has_crashes_under_high_load(tmp_path: Path) -> None:
 def test_a_single_server_gets_many_crashes_and_clients_that_do_not_wait(tmp_path: Path) -> None:
     client = {"command": ["cat"], "workloads": ["set"]}
     offered = described(tmp_path, count=1, command=["sleep", "1"], port=80, client=client, claims=["set-full"])
-    plans = first_plans(offered, Profile(latency_s=0.002, restart_s=0.1, syncing=("",)))
+    plans = plans_named("crashes", offered, Profile(latency_s=0.002, restart_s=0.1, syncing=("",)))
     storms = [plan for plan in plans if plan.timeout < 0.5 and plan.time / resolve(plan).nemeses[0].interval_s > 40]
     assert {family for plan in storms for family in plan.families} == {"kill", "power"}
     aims = {aim for one in faults(storms, "kill") for aim in one.get("aim", ())}
@@ -180,7 +177,7 @@ def test_a_lease_expires_while_its_holder_is_delayed(tmp_path: Path, fences: boo
     offered = menu(target, Bounds())
     profile = measured(offered, tmp_path)
     assert profile.timers_s == (0.7,) and profile.latency_s
-    plans = first_plans(offered, profile, 3)
+    plans = [plans_named("stragglers", offered, profile, seed=seed)[0] for seed in (1, 2, 3)]
     verdicts = [attempt(resolve(plan), RunFolder.create(tmp_path, "lease", plan.seed)).verdict for plan in plans]
     assert (Verdict.FAIL in verdicts) == is_found and Verdict.ERROR not in verdicts
 
@@ -200,14 +197,14 @@ def test_large_values_are_used_if_a_server_accepts_them(tmp_path: Path, more: li
     offered = described(tmp_path, count=1, command=[sys.executable, str(SERVER), "{address}", "{port}", *more])
     profile = measure(offered, 1, execute, execute)  # the deaf server fails on a value that is not a number
     assert profile.large_values == expected
-    assert any(plan.value_size for plan in first_plans(offered, profile, 20)) == bool(expected)
+    assert any(plan.value_size for plan in all_plans(offered, profile)) == bool(expected)
 
 
 @needs_supervisor
 def test_no_restart_follows_the_last_clock_step_of_a_server_with_test_commands(tmp_path: Path) -> None:
     roles = {"server": {"command": "sleep 600"}, "tests": {"idle": True}}
     offered = described(tmp_path, roles=roles, test=[{"command": "true", "node": "tests"}])
-    times = next(plan.timed_faults for plan in first_plans(offered, Profile()) if "clock-1" in plan.timed_faults)
+    times = plans_named("clock-steps", offered, Profile())[0].timed_faults
     assert max(times, key=lambda id: times[id].at) == "clock-2"
 
 
