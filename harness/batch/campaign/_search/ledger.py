@@ -20,6 +20,9 @@ _WEIGHTS = {
 }
 """How much of a try each outcome is. The sums of these values are exact, so they do not depend on their order."""
 
+_OTHER_CLAIMS_MAX = 2.0
+"""The number of tries with other claims that count. Without a limit, they would put off an untried claim for ever."""
+
 
 class Ledger:
     """The tries of each experiment. A run is presumed to make those at which it aims, until it is settled."""
@@ -62,7 +65,8 @@ class Ledger:
             with_any_claim = self._of_disturbance.get(disturbance, 0.0)
             for claim in claims:
                 with_this_claim = self._of_experiment.get(Experiment(workload, claim, disturbance), 0.0)
-                total += 1 / (1 + (with_any_claim + with_this_claim) / 2)
+                with_others = min(with_any_claim - with_this_claim, _OTHER_CLAIMS_MAX)
+                total += 1 / (1 + with_this_claim + with_others / 2)
         return total / (len(disturbances) * len(claims))
 
     def _add(self, weighted: Iterable[tuple[Experiment, float]]) -> None:
