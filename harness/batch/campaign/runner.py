@@ -17,6 +17,7 @@ from splitbrain.harness.batch.campaign._observations import Derivation, Observat
 from splitbrain.harness.batch.campaign._search.aims import Aims
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign._search.effects import Effects, EffectsObserver
+from splitbrain.harness.batch.campaign._search.experiments import USUAL_LOAD
 from splitbrain.harness.batch.campaign._search.stored import Attempt
 from splitbrain.harness.batch.campaign.log_notes import Examples
 from splitbrain.harness.batch.campaign.reached import Reached
@@ -182,7 +183,8 @@ class Runner:
         for done in self._each(plans, observe, self._settings):
             run = replace(self._summary(done), seed=done.tag.plan.seed, is_measuring=True, schedule=_MEASURING)
             if run.failures:
-                run = replace(run, attempt=Attempt.of(0, (), Aims(default=_MEASURING).counted(_effects(done))))
+                aims = Aims(() if run.nemeses else (USUAL_LOAD,), default=_MEASURING)
+                run = replace(run, attempt=Attempt.of(0, (), aims.counted(_effects(done))))
             self._record(run, done)
             seen[done.tag.seed] = _effects(done).seen
         self.unfinished += seen.count(None)

@@ -13,6 +13,7 @@ from splitbrain.harness.batch.campaign._schedules import catalogue
 from splitbrain.harness.batch.campaign._search import priors
 from splitbrain.harness.batch.campaign._search.aims import Aims, aims_of
 from splitbrain.harness.batch.campaign._search.drafting import Draft, drafts
+from splitbrain.harness.batch.campaign._search.experiments import USUAL_LOAD
 from splitbrain.harness.batch.campaign._search.plans import plan_of
 from splitbrain.harness.batch.campaign._search.schedule import (
     AT_RANDOM,
@@ -143,7 +144,7 @@ def _for_any_target(space: SearchSpace, random: Random) -> list[Schedule]:
         conditions = Conditions(nodes=(max(3, nodes_min(family)),))
         parts = [[swarmed(family, random)]]
         schedules.append(RandomSchedule("one-family", parts, variant=AT_RANDOM, conditions=conditions))
-    return [*schedules, RandomSchedule("no-faults", variant="usual load")]
+    return [*schedules, RandomSchedule("no-faults", variant=USUAL_LOAD.variant)]
 
 
 def claimed_families(space: SearchSpace) -> list[str]:

@@ -85,6 +85,10 @@ class Disturbance(NamedTuple):
         return f"{self.family or 'no faults'} ({self.variant})"
 
 
+USUAL_LOAD = Disturbance("", "usual load", Place())
+"""The disturbance of a run with nothing unusual in it."""
+
+
 class Experiment(NamedTuple):
     """A claim that is judged under a disturbance. `claim` is the claim's ID."""
 

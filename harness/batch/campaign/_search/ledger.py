@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
+from math import fsum
 
 from splitbrain.harness.batch.campaign._search.account import Outcome, outcomes
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Experiment, PlaceKind
@@ -56,18 +57,18 @@ class Ledger:
     def novelty(self, workload: str, claims: Sequence[str], aims: Collection[Disturbance]) -> float:
         """Returns how new the experiments of a run would be: 1 if all are untried, and 1/(n+1) after n tries of each.
 
-        A try with another claim counts half, because many bugs show under several claims.
+        Each disturbance is as new as it is for the claim that has had it least.
         """
         families = {aim.family for aim in aims}
         disturbances = [*aims, *(request for request in self.request_hits if request.family in families)]
-        total = 0.0
-        for disturbance in disturbances:
-            with_any_claim = self._of_disturbance.get(disturbance, 0.0)
-            for claim in claims:
-                with_this_claim = self._of_experiment.get(Experiment(workload, claim, disturbance), 0.0)
-                with_others = min(with_any_claim - with_this_claim, _OTHER_CLAIMS_MAX)
-                total += 1 / (1 + with_this_claim + with_others / 2)
-        return total / (len(disturbances) * len(claims))
+        tries = [min(self._tries(workload, claim, disturbance) for claim in claims) for disturbance in disturbances]
+        return fsum(1 / (1 + count) for count in tries) / len(tries)
+
+    def _tries(self, workload: str, claim: str, disturbance: Disturbance) -> float:
+        """Returns the tries of an experiment. One with another claim counts half: many bugs show under several."""
+        with_this_claim = self._of_experiment.get(Experiment(workload, claim, disturbance), 0.0)
+        with_others = self._of_disturbance.get(disturbance, 0.0) - with_this_claim
+        return with_this_claim + min(with_others, _OTHER_CLAIMS_MAX) / 2
 
     def _add(self, weighted: Iterable[tuple[Experiment, float]]) -> None:
         """Adds the experiments of one run."""

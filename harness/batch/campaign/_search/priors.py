@@ -86,8 +86,11 @@ PRIORS = {
 
 _UNLISTED = Prior(0.1, 0.1, 0.1, 0.1, "nothing is known of the schedule")
 
-_MILD = 0.5
-"""The factor for a run that cannot have the slow conditions and crowds that its schedule allows."""
+_MILD = 0.7
+"""The factor for a run that cannot have the slow conditions and crowds that its schedule allows.
+
+With this value, a claim about time gets about the third run of a schedule.
+"""
 
 _BLIND_WORKLOAD = 0.4
 """The factor for a workload that does not detect the schedule's symptom well, if another one does."""

@@ -10,6 +10,9 @@ from random import Random
 from typing import Any, Self
 
 from splitbrain.harness.batch.campaign._cpu_budget import CpuBudget
+from splitbrain.harness.batch.campaign._search.account import accounts
+from splitbrain.harness.batch.campaign._search.effects import AppliedFault, Effects
+from splitbrain.harness.batch.campaign._search.experiments import Place
 from splitbrain.harness.batch.campaign.findings import findings
 from splitbrain.harness.batch.campaign.record import Record, Recorder
 from splitbrain.harness.batch.campaign.runner import Settings, run_campaign, running
@@ -62,7 +65,8 @@ class Scripted(Pool):
         fails = "power" in plan.families
         judged = (Judged("held", False, Verdict.FAIL if fails else Verdict.PASS, "", broken * fails),)
         self.plans.append(plan)
-        result = JudgedRun(plan.seed, judged, "", "", 1, 1, 1, tuple(plan.families), cpu_s=10)
+        effects = Effects(tuple(AppliedFault(f"{family}-1", family, (Place(),)) for family in plan.families))
+        result = JudgedRun(plan.seed, judged, "", "", 1, 1, 1, tuple(plan.families), effects, cpu_s=10)
         if (limit_s := args[-1]) < result.cpu_s:
             result = replace(result, cpu_s=limit_s, is_abandoned=True)
         self.cpu_s += result.cpu_s
@@ -108,6 +112,8 @@ def test_it_stops_at_the_first_violation(tmp_path: Path) -> None:
     assert [run.seed for run in record.runs] == [0, 1]
     record, _ = campaign(tmp_path / "measuring", measured=(1, 0), runs_max=50, stop_on_violation=True)
     assert [run.is_measuring for run in record.runs] == [True]
+    [(experiment, tally)] = accounts(record)["raft"].experiments.items()
+    assert (experiment.claim, experiment.disturbance.fault, tally.failed) == ("held", "power (measuring)", 1)
 
 
 def test_each_run_is_recorded_with_its_schedule_and_its_experiments(tmp_path: Path) -> None:
