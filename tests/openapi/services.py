@@ -28,6 +28,7 @@ _PAGING_PARAMETERS = {
     "link": ["limit"],
     "next-url": ["limit"],
     "fixed-pages": ["page"],
+    "strict-pages": ["page", "size"],
     "ignored": ["page", "limit"],
 }
 
@@ -144,6 +145,8 @@ class Service:
         start = int(query.get("offset") or query.get("pageToken") or query.get("position") or 0)
         if "page" in query:
             start = max(int(query["page"]) - (collection.paging != "page-from-zero"), 0) * size
+        if collection.paging == "strict-pages" and start and start >= len(rows):
+            return answer(404, {"detail": "Invalid page."})
         page, has_more = rows[start : start + size], start + size < len(rows)
         url = f"https://proxy.example{path}?limit={size}&position={start + size}" if has_more else None
         if collection.paging == "link":

@@ -7,6 +7,7 @@ import json
 
 import pytest
 
+from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.workloads._api.learned import file
 from splitbrain.workloads._api.learned.items import Item, Scope, marked
 from splitbrain.workloads._api.learned.pages import read_list
@@ -63,7 +64,10 @@ def test_a_body_may_refer_to_a_resource_that_comes_later():
     projects = Collection("/projects")
     tasks = Collection("/tasks", {"name": TEXT, "projectId": {"type": "integer"}}, ("name", "projectId"))
     tasks.refuse = lambda body: None if f"/projects/{body['projectId']}" in projects.items else {"message": "no"}
-    learned = Service(tasks, projects).learned()
+    service = Service(tasks, projects)
+    service.paths["/tasks"]["get"]["parameters"].append({"name": "projectId", "in": "query"})
+    learned = service.learned()
+    assert learned.resources["/tasks"].list.request.request == "GET /tasks?projectId=<project.got.id>"
     assert learned.resources["/tasks"].create.body["projectId"] == "<project.got.id>"
     assert list(learned.resources) == ["/projects", "/tasks"]
 
@@ -74,6 +78,7 @@ def test_a_body_may_refer_to_a_resource_that_comes_later():
         ("page", "page"),
         ("page-from-zero", "page"),
         ("fixed-pages", "page"),
+        ("strict-pages", "page"),
         ("offset", "offset"),
         ("cursor", "cursor"),
         ("link", "link"),
@@ -86,12 +91,12 @@ def test_learned_paging_reads_a_longer_list_than_any_seen(style, kind):
 
     async def listed():
         service, scope = Service(Collection("/notes", paging=style)), Scope(SERVER)
-        for number in range(200000, 200030):
+        for number in range(200000, 200032):
             await service.send(scope.request(notes.create, number=number))
         return await read_list(notes.list, scope, service.send)
 
     result = asyncio.run(listed())
-    assert [marked(notes.list.mark, row) for row in result.rows] == list(range(200000, 200030))
+    assert [marked(notes.list.mark, row) for row in result.rows] == list(range(200000, 200032))
     assert result.complete
     assert all(request.path.startswith("/notes") for request, _ in result.pages)
 
@@ -222,6 +227,11 @@ def test_a_hopeless_service_gets_few_requests(response, advice):
 def test_a_wrong_placeholder_in_an_example_is_reported():
     unusable = Service(Collection("/notes")).learned(examples={"/notes": {"owner": "<user.got.id>"}}).unusable
     assert unusable["/notes"].reason == "a request cannot be built: there is no value for <user.got.id>"
+
+
+def test_an_example_for_no_resource_is_an_error():
+    with pytest.raises(UsageError, match="`examples` has '/note': did you mean"):
+        Service(Collection("/notes")).learned(examples={"/note": {"owner": "alice"}})
 
 
 def test_a_row_stands_in_for_a_lost_response():

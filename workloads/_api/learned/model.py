@@ -103,6 +103,8 @@ class Paging(_Part):
     """The query parameter that selects the page."""
     first: int = 1
     """The number of the first page, if `kind` is `page`."""
+    past_end: int | None = None
+    """The status of a page after the last one, if the server refuses it instead of sending no rows."""
     place: str = ""
     """The place of the cursor or the URL in the response."""
     header: str = ""
@@ -239,12 +241,3 @@ class Learned(_Part):
             if other in needed:
                 needed.update(self.resources[other].parents.values())
         return [other for other in self.resources if other in needed and other != name]
-
-    def operations_used(self, names: list[str] | None = None) -> int:
-        """Returns how many of the writing operations the given resources use. The default is all resources."""
-        used = set()
-        for name in self.resources if names is None else names:
-            resource = self.resources[name]
-            writes = [resource.create, resource.delete, *(field.update for field in resource.fields.values())]
-            used |= {templates.PLACEHOLDER.sub("{}", write.request) for write in writes if write}
-        return len(used)

@@ -39,6 +39,9 @@ async def read_list(listing: Listing, scope: Scope, send: Send, pages_max: int =
     while len(listed.pages) < pages_max:
         response = await send(request)
         listed.pages.append((request, response))
+        if len(listed.pages) > 1 and listing.paging and response.status == listing.paging.past_end:
+            listed.complete = True
+            break
         rows = rows_in(response, listing.rows)
         if rows is None:
             listed.ok = False

@@ -7,6 +7,8 @@ from collections.abc import Callable
 
 from pydantic import ValidationError
 
+from splitbrain.harness.contracts.errors import UsageError
+from splitbrain.harness.contracts.suggestions import did_you_mean
 from splitbrain.workloads._api.description.operations import PARAMETER, Description, prefix
 from splitbrain.workloads._api.description.values import VALUES_MAX, TooLarge, Values
 from splitbrain.workloads._api.learned.items import Item, UnknownValue
@@ -18,7 +20,7 @@ from splitbrain.workloads._api.learning.deleting import find_delete, find_unique
 from splitbrain.workloads._api.learning.family import Family, Located
 from splitbrain.workloads._api.learning.laboratory import Laboratory, LeftOut, Sleep
 from splitbrain.workloads._api.learning.listing import Lister
-from splitbrain.workloads._api.learning.options import Options, Progress
+from splitbrain.workloads._api.learning.options import Options, Progress, names
 from splitbrain.workloads._api.learning.rehearsal import fresh_item, rehearse
 from splitbrain.workloads._api.learning.updating import Updater
 from splitbrain.workloads._api.messages import Send
@@ -41,7 +43,7 @@ async def learn(
 ) -> Learned:
     """Learns the API of a service that nobody else uses. The experiments leave items behind.
 
-    `server` is the address and port of one of its nodes, to which generated URLs point.
+    `server` is the address and port of one of its nodes, to which generated URLs point. Raises `UsageError`.
     """
     base = description.base if options.base is None else prefix(options.base)
     laboratory = Laboratory(description, base, send, server, sleep)
@@ -55,6 +57,7 @@ class _Learner:
         self._progress = progress
         self._family = Family(laboratory)
         everything = candidates(laboratory.description)
+        _check_examples(options, [candidate.name for candidate in everything])
         self._skipped = [candidate.name for candidate in everything if options.skips(candidate.name)]
         self._candidates = [candidate for candidate in everything if not options.skips(candidate.name)]
         self._resources: dict[str, Resource] = {}
@@ -96,8 +99,8 @@ class _Learner:
         assert candidate.create.body
         try:
             path = await self._family.locate(candidate, self._options.example(candidate.name))
-            names = [fields.leaf(place) for place, _ in fields.fields(candidate.create.body)]
-            inputs = (path, [self._family.references(name, candidate)[:1] for name in names])
+            in_body = [fields.leaf(place) for place, _ in fields.fields(candidate.create.body)]
+            inputs = (path, [self._family.references(name, candidate)[:1] for name in in_body])
             if self._inputs.get(candidate.name) != inputs:
                 self._inputs[candidate.name] = inputs
                 self._record(candidate.name, await self._experiment(candidate, path))
@@ -179,6 +182,15 @@ class _Learner:
             if alias not in self._laboratory.parents:
                 await self._create_parents(self._resources[name])
                 self._laboratory.parents[alias] = await fresh_item(self._laboratory, self._resources[name])
+
+
+def _check_examples(options: Options, resources: list[str]) -> None:
+    for path in options.examples:
+        if not any(names(path, resource) for resource in resources):
+            hint = did_you_mean(path, resources)
+            raise UsageError(
+                f"`examples` has {path!r}: {hint}expected the path, or its end, at which items are created"
+            )
 
 
 def _unusable(problem: Exception) -> Unusable:

@@ -14,19 +14,21 @@ from splitbrain.workloads._api.description.values import Values
 from splitbrain.workloads._api.description.words import words
 from splitbrain.workloads._api.learned import templates
 from splitbrain.workloads._api.learned.items import Item, marked
-from splitbrain.workloads._api.learned.model import Listing, Resource, Template
+from splitbrain.workloads._api.learned.model import Listing, Paging, Resource, Template
 from splitbrain.workloads._api.learned.pages import read_list, rows_in, with_parameter
 from splitbrain.workloads._api.learning import paging
 from splitbrain.workloads._api.learning.candidates import above, ends_in_parameter, shape
 from splitbrain.workloads._api.learning.creating import best_mark
 from splitbrain.workloads._api.learning.family import Located
-from splitbrain.workloads._api.learning.laboratory import DELAYS_S, Laboratory, noted
+from splitbrain.workloads._api.learning.laboratory import DELAYS_S, Laboratory, in_url, noted
 from splitbrain.workloads._api.messages import Response
 
 _COUNTS = (6, 12)
 """How many items to create. Six fill several small pages. A list without paging gets twelve, because the workload can
 trust it only while it is shorter than one that was seen whole."""
 _PAGE_SIZE = 100
+_FAR_PAGE = 999
+_PAST_END = (400, 404, 416, 422)
 _LISTS_MAX = 3
 _GUESSES_MAX = 5
 _SEARCHES = ("search", "filter", "query", "list")
@@ -42,7 +44,7 @@ class Lister:
 
     async def find(self, resource: Resource) -> Resource:
         """Returns the resource with its list, or with a note."""
-        lists = list(islice(self._lists(), _LISTS_MAX))
+        lists = list(islice(self._lists(resource.create), _LISTS_MAX))
         if not lists:
             return noted(resource, "the description has no list of these items")
         listing = None
@@ -60,7 +62,7 @@ class Lister:
             return noted(resource, "no list shows each item once")
         return resource.model_copy(update={"list": listing})
 
-    def _lists(self) -> Iterator[tuple[Operation, Template]]:
+    def _lists(self, create: Template) -> Iterator[tuple[Operation, Template]]:
         """Yields the operations that may list the items, the likeliest first."""
         collections = [
             (self.create_path, shape(self.create_path.described)),
@@ -74,9 +76,8 @@ class Lister:
                     if operation and is_list(path, collection):
                         found.setdefault(located.fill_start(path), operation)
         for filled, operation in found.items():
-            has_body = operation.body and operation.method == "POST"
-            body = Values().simplest(operation.body) if operation.body and has_body else None
-            template = self.laboratory.template(operation, filled, body)
+            body = Values().simplest(operation.body) if operation.body and operation.method == "POST" else None
+            template = _under_parents(self.laboratory.template(operation, filled, body), operation, create)
             if not PARAMETER.search(filled) and _needs_no_item(template):
                 yield operation, template
 
@@ -136,18 +137,15 @@ class Lister:
             small = _with(small, size, page_rows)
             first_page = await self.laboratory.call(small)
         for guess in islice(paging.guesses(operation, first_page, listing.rows), _GUESSES_MAX):
-            start = (guess.parameter, guess.first) if guess.kind == "page" else None
-            changes = {"paging": guess, "longest": page_rows, "request": _with(small, *start) if start else small}
-            listed = await read_list(listing.model_copy(update=changes), self.laboratory.scope, self.laboratory.send)
+            if guess.kind in ("page", "offset"):
+                beyond = await self.laboratory.call(_with(small, guess.parameter, _FAR_PAGE))
+                guess = guess.model_copy(update={"past_end": beyond.status if beyond.status in _PAST_END else None})
+            trial = _with_paging(listing.model_copy(update={"request": small, "longest": page_rows}), guess)
+            listed = await read_list(trial, self.laboratory.scope, self.laboratory.send)
             is_cut = len(listed.rows) > page_rows and len(listed.pages) > 1
-            if (
-                is_cut
-                and listed.complete
-                and len(listed.rows) >= listing.longest
-                and self._each_once(listing, listed.rows)
-            ):
-                request = _with(listing.request, *start) if start else listing.request
-                return listing.model_copy(update={"paging": guess, "request": request})
+            is_whole = listed.complete and len(listed.rows) >= listing.longest
+            if is_cut and is_whole and self._each_once(listing, listed.rows):
+                return _with_paging(listing, guess)
         return None
 
     def _each_once(self, listing: Listing, rows: list[Any]) -> bool:
@@ -183,6 +181,22 @@ def _needs_no_item(template: Template) -> bool:
 
 def _with(template: Template, name: str, value: object) -> Template:
     return template.model_copy(update={"request": with_parameter(template.request, name, value)})
+
+
+def _with_paging(listing: Listing, guess: Paging) -> Listing:
+    """Names the first page, because some servers ignore the size of a page without its number."""
+    request = _with(listing.request, guess.parameter, guess.first) if guess.kind == "page" else listing.request
+    return listing.model_copy(update={"paging": guess, "request": request})
+
+
+def _under_parents(template: Template, operation: Operation, create: Template) -> Template:
+    """Filters a list by the parents in the body of the create. Without that, it may show only a default parent's."""
+    line = template.request
+    for name, value in create.body.items() if isinstance(create.body, dict) else ():
+        is_parent = isinstance(value, str) and any(found["parent"] for found in templates.placeholders(value))
+        if is_parent and name in operation.query:
+            line = with_parameter(line, name, "") + in_url(value)
+    return template.model_copy(update={"request": line})
 
 
 def _arrays(value: Any, place: str) -> Iterator[tuple[str, list[Any]]]:
