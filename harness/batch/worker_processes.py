@@ -199,14 +199,16 @@ class _Worker:
         ours, theirs = socketpair()
         with theirs:
             number = theirs.fileno()
+            # The path is not passed in PYTHONPATH, which the programs under test would inherit in a worker only.
             path = [entry or os.curdir for entry in sys.path]
+            prelude = f"import sys; sys.path[:] = {path!a}; " if shares_path else ""
             # The worker's stdout goes to stderr, so that it cannot mix with the command's output.
             self._process = subprocess.Popen(
                 [
                     sys.executable,
                     "-P",
                     "-c",
-                    f"from {__name__} import serve; serve{number, folder, cleanup_s}",
+                    f"{prelude}from {__name__} import serve; serve{number, folder, cleanup_s}",
                 ],
                 stdin=subprocess.DEVNULL,
                 stdout=2,
@@ -215,7 +217,6 @@ class _Worker:
                 env={
                     **os.environ,
                     **({"TMPDIR": folder} if folder else {}),
-                    **({"PYTHONPATH": os.pathsep.join(path)} if shares_path else {}),
                     "PYTHONHASHSEED": "0",
                 },
             )

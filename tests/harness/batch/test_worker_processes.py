@@ -156,3 +156,21 @@ def test_workers_do_not_outlive_a_controller_that_is_ended(tmp_path: Path, how: 
         controller.kill()
         controller.wait()
     assert until(ended)
+
+
+def search_paths() -> tuple[list[str], str | None]:
+    return sys.path, os.environ.get("PYTHONPATH")
+
+
+def test_a_worker_finds_the_same_modules_but_passes_only_the_users_path_on(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Nodes inherit PYTHONPATH, so a run would otherwise differ between a worker and its replay."""
+    monkeypatch.setenv("PYTHONPATH", "/of/the/user")
+    monkeypatch.syspath_prepend(tmp_path / "añadido's")
+    with WorkerPool(1) as workers:
+        workers.begin("paths", search_paths)
+        [done] = workers.results(lambda: False)
+    path, variable = done.result
+    assert str(tmp_path / "añadido's") in path
+    assert variable == "/of/the/user"
