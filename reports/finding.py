@@ -36,7 +36,18 @@ _FACTS_MAX = 6
 
 _FIELD = re.compile(r"\{(\w+)\}")
 
-_DESCRIBED = ("nodes", "drops", "elected", "aimed", "timed", "roles")
+_DESCRIBED = (
+    "nodes",
+    "drops",
+    "elected",
+    "aimed",
+    "timed",
+    "roles",
+    "summary",
+    "behaviour",
+    "caller_role",
+    "callee_role",
+)
 """The fault parameters that the report describes in words. `_step` omits them when it lists the other parameters."""
 
 

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from splitbrain.harness.clusters.supervised import refusals
-from splitbrain.harness.contracts import faults, plugins
+from splitbrain.harness.contracts import _requests, faults, plugins
 from splitbrain.harness.contracts.cluster import SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, HealError, NodeError, QuotaExceeded
 from splitbrain.harness.contracts.explaining import explaining
@@ -240,6 +240,8 @@ def assess(
     timing |= {"crashes": [crash.to_json() for crash in crashes(history)]}
     timing |= {"simulation": simulated.to_json()} if simulated else {}
     spans = [span.to_json() for span in faults.spans(history)]
+    if kinds := folder.request_kinds():
+        timing |= {"request_kinds": _requests.counted(kinds, spans)}
     with explaining("likely causes could not be determined", notes.append):
         claims = node_errors.explained(claims, folder.logs)
         notes += likely_mistakes.notes(experiment.plan.workload.name, claims, spans, folder.logs)

@@ -94,6 +94,7 @@ class Described:
         self.claims: Sequence[Claim] = self._all_claims()
         self.trials: Sequence[Trial] = [trial_of(one, self.workloads) for one in fields.trials]
         self.recovery_s = fields.recovery_time
+        self.max_delay_s = fields.max_delay
         self.reuse_disks = fields.reuse_disks
         if fields.replica:  # only a target that has this attribute is `Replicated`
             self.replica = partial(copy_of, self, fields.replica)

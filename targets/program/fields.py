@@ -374,6 +374,7 @@ class TestFields(Strict):
     membership: MembershipFields | None = None
     replica: Annotated[Replica | None, BeforeValidator(_step)] = None
     recovery_time: Seconds | None = None
+    max_delay: Seconds | None = None
     reuse_disks: bool = False
     trials: list[TrialFields] = []
 

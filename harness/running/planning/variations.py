@@ -16,6 +16,7 @@ from splitbrain.harness.contracts.nemesis import ROLES
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.running.planning._script import entries, recording, trimming
+from splitbrain.harness.running.planning._single_hits import with_single_hits
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import FaultTime, Plan, PluginSpec
 
@@ -46,7 +47,7 @@ def timed(plan: Plan, spans: Sequence[Mapping[str, Any]]) -> Plan:
 
     Faults whose schedule reacts to the system, such as a series of failovers, keep that schedule.
     """
-    experiment = resolve(plan)
+    experiment = resolve(with_single_hits(plan, spans))
     plan, system = experiment.plan, experiment.system
     spans = _own_faults.of_plan(spans)
     injected = [span for span in spans if span["status"] != Status.SKIPPED]
