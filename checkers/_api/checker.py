@@ -10,6 +10,7 @@ from splitbrain.checkers._api.evidence import Extent
 from splitbrain.checkers._api.operations import CREATE, LIST, Usage, parse
 from splitbrain.checkers._api.registers import Undecided
 from splitbrain.checkers._api.violations import Violation, Violations
+from splitbrain.checkers.requests import Request
 from splitbrain.harness.contracts.checker import Budget, Result
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import spans
@@ -19,7 +20,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
-_GAPS_SHOWN = 3
+_REASONS_SHOWN = 3
 
 
 class Api:
@@ -73,12 +74,11 @@ class Api:
             if (settled := [violation for violation in violations if violation.is_settled])
         ]
         if reported:
-            subjects = ", ".join(anomaly.details["subject"] for anomaly in reported)
-            return Result(Verdict.FAIL, "api", reported, stats, _joined(subjects, *remarks))
+            subjects = [anomaly.details["subject"] for anomaly in reported]
+            return Result(Verdict.FAIL, "api", reported, stats, _joined(*_first(subjects), *remarks))
         if gaps := list(self._gaps(history, usages, judged, found)):
-            more = f"and {len(gaps) - _GAPS_SHOWN} more" if gaps[_GAPS_SHOWN:] else ""
             stats["outage"] = any(map(_has_stopped, usages.values()))
-            return Result(Verdict.INCONCLUSIVE, "api", (), stats, _joined(*gaps[:_GAPS_SHOWN], more, *remarks))
+            return Result(Verdict.INCONCLUSIVE, "api", (), stats, _joined(*_first(gaps), *remarks))
         shown = [self._tested(anomaly, usages, judged) for anomaly in self._anomalies]
         share = self._extent.share(usages) if is_first_claim else ""
         return Result(Verdict.PASS, "api", (), stats, _joined(*shown, share, *remarks))
@@ -86,7 +86,7 @@ class Api:
     def _tested(self, anomaly: str, usages: Mapping[str, Usage], judged: Mapping[str, Violations]) -> str:
         names = [name for name in usages if name not in self._accepted.get(anomaly, ())]
         lives = [life for name in names for life in judged[name].lives]
-        return evidence.tested(anomaly, lives, sum(len(_final_lists(usages[name])) for name in names))
+        return evidence.tested(anomaly, lives, [listing for name in names for listing in _final_lists(usages[name])])
 
     def _gaps(
         self,
@@ -125,9 +125,10 @@ class Api:
         return stats
 
 
-def _final_lists(usage: Usage) -> set[str]:
-    """Returns the parents under which the audit has listed a resource."""
-    return {str(listing.asked.get("parents")) for listing in usage.lists if listing.asked.get("audit")}
+def _final_lists(usage: Usage) -> list[Request]:
+    """Returns the last list of the audit under each parent."""
+    audited = (listing for listing in usage.lists if listing.asked.get("audit"))
+    return list({str(listing.asked.get("parents")): listing for listing in audited}.values())
 
 
 def _has_stopped(usage: Usage) -> bool:
@@ -135,6 +136,11 @@ def _has_stopped(usage: Usage) -> bool:
     creates = [request for request in usage.operations if request.f == CREATE and "step" not in request.asked]
     closing = [create.ok for create in creates if create.final]
     return bool(closing) and not any(closing) and any(create.ok for create in creates)
+
+
+def _first(reasons: Sequence[str]) -> list[str]:
+    more = len(reasons) - _REASONS_SHOWN
+    return [*reasons[:_REASONS_SHOWN], f"and {more} more" if more > 0 else ""]
 
 
 def _joined(*parts: str) -> str:

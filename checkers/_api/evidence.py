@@ -97,19 +97,21 @@ def _is_found_after(life: Life, write: Request) -> bool:
     return any(read.got["found"] and read.start > write.end for read in life.reads)
 
 
-def tested(anomaly: str, lives: Sequence[Life], lists: int) -> str:
+def tested(anomaly: str, lives: Sequence[Life], lists: Sequence[Request]) -> str:
     """Returns what a run without the anomaly has shown."""
     if anomaly == anomalies.LOST_ITEM:
-        return f"none of {count(sum(life.is_acknowledged for life in lives), 'acknowledged item')} was lost"
+        return f"{count(sum(life.is_acknowledged for life in lives), 'acknowledged item')}, none lost"
     if anomaly == anomalies.REVIVED_ITEM:
-        return f"none of {count(sum(life.is_deleted for life in lives), 'deleted item')} came back"
+        return f"{count(sum(life.is_deleted for life in lives), 'deleted item')}, none came back"
     if anomaly == anomalies.WRONG_LIST:
-        return f"{count(lists, 'final list')} showed each item once, and no deleted one"
+        cut = sum(not listing.got["complete"] for listing in lists)
+        limit = f" ({cut} may have been cut off, and so cannot show that an item is missing)" if cut else ""
+        return f"{count(len(lists), 'final list')} showed each item once, and no deleted one{limit}"
     if anomaly == anomalies.LOST_UPDATE:
         updates = count(sum(update.ok for life in lives for update in life.updates), "acknowledged update")
-        return f"none of {updates} was lost; updates overlapped on {count(concurrent_updates(lives), 'item')}"
+        return f"{updates}, none lost; updates overlapped on {count(concurrent_updates(lives), 'item')}"
     if anomaly == anomalies.PARTIAL_WRITE:
         if interrupted := sum(life.interrupted is not None for life in lives):
             return f"{count(interrupted, 'interrupted write')} left nothing half done"
         return "no create or delete was interrupted"
-    return f"none of {count(sum(len(life.reads) for life in lives), 'read')} was outdated"
+    return f"{count(sum(len(life.reads) for life in lives), 'read')}, none outdated"

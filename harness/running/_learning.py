@@ -121,6 +121,8 @@ def _learn(plan: Plan, runs_root: Path) -> str:
         why = news.get("problem", f"it was not finished within {_LIMIT_S / 60:g} minutes")
         raise UsageError(f"the API could not be learned: {why}\nthe logs are in {folder.logs}")
     shutil.rmtree(folder.path, ignore_errors=True)
+    with suppress(OSError):  # it may hold the logs of an earlier failure
+        folder.path.parent.rmdir()
     return str(experiment.confidential.masks.decode(news["result"]))
 
 

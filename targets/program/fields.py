@@ -435,6 +435,13 @@ class Fields(TestFields, NodeFields):
     variants: dict[RoleName, Override] = {}
     variant: str | None = None
 
+    @model_validator(mode="before")
+    @classmethod
+    def _one_server_of_an_api(cls, fields: Any) -> Any:
+        """Several copies of a web application would each have their own data, and so seem to lose writes."""
+        has_own_size = not isinstance(fields, Mapping) or fields.keys() & {"count", "roles", "overrides", "standalone"}
+        return fields if has_own_size or not fields.get("api") or "client" in fields else {**fields, "count": 1}
+
     @model_validator(mode="after")
     def _is_consistent(self, info: ValidationInfo) -> Fields:
         if self.image is not None and self.dockerfile is not None:

@@ -42,8 +42,8 @@ class Project:
         assert done.stdout, done.stderr
         return json.loads(done.stdout) | {"stderr": done.stderr}
 
-    def run(self, *words: str) -> dict[str, Any]:
-        return self.answer("run", "tracker.yaml", "--time", "2s", "--settle", "0s", "--seed", "1", *words)
+    def run(self, *words: str, time: str = "2s") -> dict[str, Any]:
+        return self.answer("run", "tracker.yaml", "--time", time, "--settle", "0s", "--seed", "1", *words)
 
 
 def subjects(answer: dict[str, Any]) -> set[str]:

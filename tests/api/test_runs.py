@@ -14,7 +14,7 @@ from tests.supervised import needs_supervisor
 pytestmark = needs_supervisor
 
 TOKEN = "Zq7kLm29xWp4Rt6v"
-KILLS = ("--nemesis", "kill", "--interval", "1s", "--time", "20s", "--rate", "60")
+KILLS = ("--nemesis", "kill", "--interval", "1s", "--rate", "60")
 
 
 @pytest.mark.system
@@ -86,10 +86,10 @@ def test_a_reference_to_another_host_is_a_usage_error(tmp_path: Path) -> None:
 def test_each_planted_bug_is_found(tmp_path: Path, bug: str, anomaly: str, needs_fault: bool) -> None:
     project = Project(tmp_path)
     project.describe(bug)
-    answer = project.run("--time", "8s")
+    answer = project.run(time="8s")
     if needs_fault:
         assert answer["verdict"] == "pass"
-        answer = project.run(*KILLS)
+        answer = project.run(*KILLS, time="20s")
     assert f"{anomaly} in /projects" in subjects(answer)
 
 

@@ -58,6 +58,7 @@ def test_an_api_is_learned_once_and_its_plan_needs_no_file(shop: Shop) -> None:
         "no-lost-update",
         "no-partial-write",
     ]
+    assert experiment.plan.nodes == 1
     shop.file.unlink()
     stored = resolve(Plan.model_validate(yaml.safe_load(experiment.plan.to_yaml())))
     assert _learning.informed(stored, shop.folder).workload.resources == ["/boards", CARDS]
