@@ -20,8 +20,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from benchmarks.common import Parser, one_of, positive
-from benchmarks.searching import campaigns, defects, installation, mutants, rows, systems
-from benchmarks.searching.case import Case, Subject, Workplace
+from benchmarks.searching import campaigns, defects, installation, mutants, rows, schedules, systems
+from benchmarks.searching.case import Case, Workplace
 from benchmarks.searching.installation import Installation
 from benchmarks.searching.outcomes import Outcome
 from benchmarks.searching.summary import describe, summary
@@ -63,11 +63,24 @@ def measure_campaign(case: Case, version: Installation, first_seed: int, workpla
     key = campaigns.key_of(case, version, first_seed)
     campaign = [row for row in rows.read(results) if row.key == key]
     if not campaign:
-        subject: Subject = case.install(workplace)
+        subject = case.install(workplace)
         runs = workplace.folder / "runs" / version.version / case.name / str(first_seed)
         campaign = campaigns.run_campaign(case, subject, version, first_seed, runs)
         rows.append(results, campaign)
     print(f"{case.name:42} {first_seed:6} {version.version:8} {describe(case, Outcome(tuple(campaign)))}", flush=True)
+
+
+def measure_schedules(case: Case, version: Installation, first_seed: int, workplace: Workplace, results: Path) -> None:
+    stored = rows.read(results)
+    key = schedules.key_of(case, version.version, first_seed)
+    if any(row.key == key for row in stored):
+        return
+    subject = case.install(workplace)
+    runs = workplace.folder / "schedules" / case.name / str(first_seed)
+    made = schedules.run_schedules(case, subject, version.version, first_seed, runs, stored)
+    rows.append(results, made)
+    hits = ", ".join(row.schedule for row in made if row.hit)
+    print(f"{case.name:42} {first_seed:6} {version.version:8} {len(made):3} runs; hits: {hits or 'none'}", flush=True)
 
 
 def main() -> None:
@@ -82,10 +95,11 @@ def main() -> None:
             for case in cases:
                 print(f"{case.name:42} {case.install(workplace).target}", flush=True)
             return
+        measure = measure_schedules if options.schedules else measure_campaign
         for first_seed in () if options.report else first_seeds:
             for case in cases:
                 for version in versions:
-                    measure_campaign(case, version, first_seed, workplace, results)
+                    measure(case, version, first_seed, workplace, results)
         print("\n".join(summary(cases, rows.read(results))))
 
 

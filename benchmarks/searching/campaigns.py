@@ -34,17 +34,21 @@ def run_campaign(case: Case, subject: Subject, installation: Installation, first
     watched, total_s = watch(words, runs, subject.variables, case.is_shown, is_enough)
     key = key_of(case, installation, first_seed)
     blank = Row(installation.version, case.name, CAMPAIGN, key, first_seed, case.budget_s)
-    rows, previous_s = [], 0.0
-    for entry in watched:
-        rows.append(row_of(blank, entry, previous_s))
-        previous_s = entry.at_cpu_s
-        if rows[-1].hit and not case.is_control:
-            return rows
-    return [*rows, replace(blank, schedule=UNFINISHED, cpu_s=round(total_s - previous_s, 2))]
+    rows = rows_of(blank, watched)
+    hits = [place for place, row in enumerate(rows) if row.hit]
+    if hits and not case.is_control:
+        return rows[: hits[0] + 1]
+    rest_s = total_s - (watched[-1].at_cpu_s if watched else 0)
+    return [*rows, replace(blank, schedule=UNFINISHED, cpu_s=round(rest_s, 2))]
 
 
-def row_of(blank: Row, entry: Watched, previous_s: float) -> Row:
-    """Fills a row with the result of a run. The previous run ended at the CPU time `previous_s`."""
+def rows_of(blank: Row, watched: Sequence[Watched]) -> list[Row]:
+    """Returns a copy of `blank` for each run, filled with the run's result."""
+    starts_s = [0.0, *(entry.at_cpu_s for entry in watched)]
+    return [_row_of(blank, entry, start_s) for entry, start_s in zip(watched, starts_s, strict=False)]
+
+
+def _row_of(blank: Row, entry: Watched, start_s: float) -> Row:
     run = entry.run
     return replace(
         blank,
@@ -55,5 +59,5 @@ def row_of(blank: Row, entry: Watched, previous_s: float) -> Row:
         failures=" ".join(sorted({f"{failure.claim}/{failure.anomaly}" for failure in run.failures})),
         ops=run.ops,
         calls=run.calls,
-        cpu_s=round(entry.at_cpu_s - previous_s, 2),
+        cpu_s=round(entry.at_cpu_s - start_s, 2),
     )

@@ -24,10 +24,20 @@ class Installation:
 
 
 def this() -> Installation:
-    """Returns this checkout, named by the last commit that changed the product, and by its uncommitted changes."""
-    commit = _output("git", "log", "-1", "--format=%H", "--", *_PRODUCT)[:8] or _release(*SPLITBRAIN)
-    changes = _output("git", "diff", "HEAD", "--", *_PRODUCT)
-    return Installation(f"{commit}+{digest(changes)}" if changes else commit, SPLITBRAIN)
+    """Returns this checkout."""
+    return Installation(_version_of(*_PRODUCT), SPLITBRAIN)
+
+
+def executor_version() -> str:
+    """Returns the version of the code that executes and judges a given plan, which excludes the search."""
+    return _version_of(*_PRODUCT, ":!harness/batch/campaign")
+
+
+def _version_of(*paths: str) -> str:
+    """Returns the last commit that changed the paths, and a digest of their uncommitted changes."""
+    commit = _output("git", "log", "-1", "--format=%H", "--", *paths)[:8] or _release(*SPLITBRAIN)
+    changes = _output("git", "diff", "HEAD", "--", *paths)
+    return f"{commit}+{digest(changes)}" if changes else commit
 
 
 def other(program: Path) -> Installation:

@@ -40,10 +40,11 @@ class Estimate:
 
 
 def cells_of(rows: Iterable[Row]) -> Cells:
-    """Groups the rows of one bug."""
-    by_seed: dict[tuple[str, int], list[Row]] = defaultdict(list)
+    """Groups the rows of one bug. A schedule that was run again with the same first seed replaces its earlier rows."""
+    by_seed: dict[tuple[str, int], list[Row]] = {}
     for row in rows:
-        by_seed[row.schedule, row.first_seed if row.schedule == MEASURING else row.seed].append(row)
+        earlier = by_seed.get((row.schedule, row.first_seed), [])
+        by_seed[row.schedule, row.first_seed] = [*(run for run in earlier if run.key == row.key), row]
     cells = defaultdict(list)
     for (schedule, _), runs in by_seed.items():
         cells[schedule].append(Sample(any(run.hit for run in runs), sum(run.cpu_s for run in runs)))

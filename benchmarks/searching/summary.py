@@ -104,8 +104,8 @@ def _controls(cases: Sequence[Case], outcomes: Outcomes) -> Iterator[str]:
 
 
 def _orders(cases: Sequence[Case], rows: Sequence[Row]) -> Iterator[str]:
-    latest = {(row.bug, row.key): row for row in rows if row.kind == SCHEDULE}.values()
-    cells = {case.name: orders.cells_of(row for row in latest if row.bug == case.name) for case in cases}
+    single_runs = [row for row in rows if row.kind == SCHEDULE]
+    cells = {case.name: orders.cells_of(row for row in single_runs if row.bug == case.name) for case in cases}
     measured = [case for case in cases if cells[case.name]]
     if not measured:
         return

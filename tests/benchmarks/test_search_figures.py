@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+from concurrent.futures import Future
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from benchmarks import search
-from benchmarks.searching import campaigns, orders, rows
-from benchmarks.searching.case import Workplace
+from benchmarks.searching import campaigns, orders, rows, schedules
+from benchmarks.searching.case import Subject, Workplace
 from benchmarks.searching.installation import Installation
 from benchmarks.searching.intervals import wilson
 from benchmarks.searching.orders import Sample
 from benchmarks.searching.rows import CAMPAIGN, MEASURING, SCHEDULE, UNFINISHED, Row
 from benchmarks.searching.summary import summary
+from benchmarks.searching.watching import Watched
 from splitbrain.harness.batch.campaign.record import Failure, Run
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -136,3 +139,26 @@ def test_an_order_is_fitted_neither_to_the_scored_bug_nor_to_held_out_ones(teach
 
 def test_the_interval_of_no_failure_in_fifty_runs_is_not_empty() -> None:
     assert wilson(0, 50) == pytest.approx((0, 0.0714), abs=1e-4)
+
+
+def test_only_schedules_with_a_new_plan_take_the_result_of_a_new_run(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def run_only_the_changed_one(_words: Any, runs: Path, variables: Any, *_: Any, **__: Any) -> Any:
+        assert variables["KNOWN_KEYS"] == "same outdated"
+        (runs / "keys.json").write_text('{"swarm": "changed", "crashes": "same"}')
+        run = Run(1, "nsq", "queue", (), (), 1, Verdict.PASS, {}, {}, (), "", "", "", 1, 1.0, 1.0, schedule="swarm")
+        examination: Future[bool] = Future()
+        examination.set_result(False)
+        return [Watched(run, 3.0, examination)], 3.0
+
+    monkeypatch.setattr(schedules, "watch", run_only_the_changed_one)
+    stored = [
+        Row("old", "nsq-1", SCHEDULE, key, 1, 150, schedule, hit=1, cpu_s=7)
+        for key, schedule in (("same", "crashes"), ("outdated", "swarm"))
+    ]
+    made = schedules.run_schedules(CASES["nsq-1"], Subject("nsq"), "new", 1, tmp_path, stored)
+    assert [(row.version, row.schedule, row.hit, row.cpu_s) for row in made] == [
+        ("new", "swarm", 0, 3),
+        ("new", "crashes", 1, 7),
+    ]
