@@ -4,6 +4,7 @@
 //!
 //! - `state`: a program has started or exited, or a node was paused or resumed.
 //! - `ended NAME`: the command `NAME` has exited.
+//! - `hits`: a fault that is aimed at a request has begun or ended.
 //! - `sdk`: a program has written to a file of the Antithesis SDKs. The next such line comes only after the command
 //!   `sdk` has collected the names of the files.
 use super::control::COMMAND;
@@ -63,7 +64,7 @@ impl Engine {
         files.into_iter().map(|(node, name)| json!([self.world.nodes[node].name, name])).collect()
     }
 
-    fn announce(&mut self, line: &str) {
+    pub(super) fn announce(&mut self, line: &str) {
         let Some(client) = self.changes.subscriber else { return };
         let control = self.world.control;
         let Some(stream) = self.world.stream(client).filter(|stream| stream.remote == control) else {

@@ -25,7 +25,8 @@ impl Engine {
             _ => self.command(&command),
         });
         let reply = encode(&reply.map_or_else(|error| json!({"error": error}), |result| json!({"ok": result})));
-        self.record.trace_line(&format!("  command {line}: {reply}"));
+        let traced = if line.contains("sweep-describe") { "with secrets" } else { line };
+        self.record.trace_line(&format!("  command {traced}: {reply}"));
         if let Some(stream) = self.world.stream(client) {
             stream.received.extend(format!("{reply}\n").bytes());
             self.world.notify(client);
@@ -54,6 +55,9 @@ impl Engine {
             "dependencies" | "requests" | "disrupt" | "restore" | "intercept" | "intercepted" | "release" => {
                 let links = if command["links"].is_null() { vec![] } else { self.links(command)? };
                 self.world.dependency_command(command, &links)
+            }
+            "sweep-describe" | "sweep-arm" | "sweep-disarm" | "sweep-hits" | "sweep-release" => {
+                self.world.sweep_command(command)
             }
             "clock" => self.set_clock(command),
             "reseed" => {

@@ -36,6 +36,7 @@ mod shortcuts;
 mod signals;
 mod snapshot;
 mod start;
+mod swept_threads;
 #[allow(non_upper_case_globals)] // system call constants keep their libc names
 mod syscalls;
 mod sysmon;

@@ -223,6 +223,9 @@ impl Engine {
             self.schedule.pause(why, tid);
             return false;
         }
+        if state == State::Called && self.stall_if_chosen(call) {
+            return false;
+        }
         self.set_costs(tid);
         self.world.enter_thread(tid, self.processes[process].program.starts_with(super::control::COMMAND));
         let outcome = match state {

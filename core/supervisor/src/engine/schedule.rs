@@ -10,6 +10,8 @@ pub enum Pause {
     Node(usize),
     /// The process was stopped by `SIGSTOP`.
     Process(usize),
+    /// The sweep of requests has stalled the thread with this ID.
+    Thread(i32),
 }
 
 #[derive(Default)]

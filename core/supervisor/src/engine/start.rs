@@ -167,6 +167,7 @@ impl Engine {
             "machine": self.report_machine(),
             "paths": self.report_paths(),
             "dependencies": self.world.report_calls(),
+            "request_kinds": self.world.report_request_kinds(),
             "waits": self.report_long_waits(),
             "disks": self.report_disk_events(),
             "programs": self.list_programs(true),

@@ -8,7 +8,7 @@ use crate::engine::world::World;
 use serde_json::{json, Value};
 
 /// Reads an optional duration in milliseconds, and returns it in nanoseconds.
-fn duration(command: &Value, name: &str) -> Result<Option<u64>, String> {
+pub(super) fn duration(command: &Value, name: &str) -> Result<Option<u64>, String> {
     match (&command[name], command[name].as_f64()) {
         (Value::Null, _) => Ok(None),
         (_, Some(ms @ 0.0..1e12)) => Ok(Some((ms * MILLISECOND as f64) as u64)),

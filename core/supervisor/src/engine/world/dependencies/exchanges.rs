@@ -6,6 +6,7 @@
 //!
 //! Most messages are heartbeats and polls. A fault therefore first picks one of the recent *patterns* of messages, all
 //! with the same probability, and then waits for a message of that pattern.
+use super::sweep::Conversation;
 use super::{Flow, Side};
 use crate::engine::clock::MILLISECOND;
 use crate::engine::random::Random;
@@ -27,6 +28,7 @@ pub struct Turn {
     last_write: Option<(u64, u64)>,
     /// The size of the last message that the socket received before one of its writes.
     heard: u64,
+    pub(super) conversation: Conversation,
 }
 
 /// The features that distinguish one kind of message from another: its route, and the approximate sizes.
@@ -39,7 +41,7 @@ struct Pattern {
 }
 
 /// Rounds `size` down to its `bits` most significant bits.
-fn rounded(size: u64, bits: u32) -> u64 {
+pub(super) fn rounded(size: u64, bits: u32) -> u64 {
     let dropped = (u64::BITS - size.leading_zeros()).saturating_sub(bits);
     size >> dropped << dropped
 }
@@ -113,35 +115,61 @@ impl Exchanges {
         let pattern = by_link.get(index(by_link.len())).map(|patterns| patterns[index(patterns.len())]);
         self.faults.insert(name.into(), Interception { order, pattern, hit: None });
     }
+    /// Holds back what the first of `sockets` sends to the second, until the fault is removed.
+    pub fn hold(&mut self, name: String, action: Action, flow: Flow, sockets: [usize; 2], now: u64) {
+        let order = Order { links: BTreeSet::new(), is_reply: false, action, after: None, selective_until: 0 };
+        let hit = Hit { flow, bytes: 0, at: now, ended: None, sockets, held: vec![] };
+        self.faults.insert(name, Interception { order, pattern: None, hit: Some(hit) });
+    }
+    /// Returns whether a fault holds back data of a connection. A second one could then deliver data out of order.
+    pub fn holds(&self, flow: Flow) -> bool {
+        let holding = self.faults.values().filter(|fault| !matches!(fault.order.action, Action::Pause(_)));
+        let mut hits = holding.filter_map(|fault| fault.hit.as_ref());
+        hits.any(|hit| hit.flow == flow && hit.ended.is_none())
+    }
     pub fn hit(&self, name: &str) -> Option<&Hit> {
         self.faults.get(name)?.hit.as_ref()
     }
 }
 
 impl World {
-    /// Notes that `from` is about to send `bytes` bytes to `to`. A write that begins a message can trigger a fault.
-    pub(in crate::engine::world) fn watch_write(&mut self, from: usize, to: usize, bytes: usize) {
+    /// Notes that `from` is about to send `bytes` to `to`, which can trigger a fault.
+    pub(in crate::engine::world) fn watch_write(&mut self, from: usize, to: usize, bytes: &[u8]) {
         let now = self.clock.now();
-        let Some(flow) = self.flow_of(from).filter(|_| bytes > 0) else { return };
+        let Some(flow) = self.flow_of(from).filter(|_| !bytes.is_empty()) else { return };
         if from == flow.client {
             self.begin_call(flow);
         }
         let Some(tcp) = self.stream(from).map(|stream| &mut stream.tcp) else { return };
         let last_write = tcp.turn.last_write.replace((now, tcp.bytes_received));
-        match tcp.bytes_received - last_write.map_or(0, |(_, received)| received) {
-            0 if last_write.is_some_and(|(time, _)| now < time + GAP) => return,
-            0 => {}
-            heard => tcp.turn.heard = heard,
+        let heard = tcp.bytes_received - last_write.map_or(0, |(_, received)| received);
+        let is_first = heard > 0 || last_write.is_none_or(|(time, _)| now >= time + GAP);
+        if heard > 0 {
+            tcp.turn.heard = heard;
         }
+        let heard = tcp.turn.heard;
+        if is_first {
+            self.watch_message(flow, [from, to], bytes.len(), heard);
+        }
+        self.sweep_write(flow, [from, to], bytes, is_first);
+    }
+
+    /// Notes the first write of a message. `heard` is the size of the last message that its sender received.
+    fn watch_message(&mut self, flow: Flow, [from, to]: [usize; 2], bytes: usize, heard: u64) {
+        let now = self.clock.now();
         let (request, reply) = match from == flow.client {
             true => (bytes as u64, None),
-            false => (tcp.turn.heard, Some(rounded(bytes as u64, 1))),
+            false => (heard, Some(rounded(bytes as u64, 1))),
         };
         let pattern = Pattern { link: flow.link, port: flow.port, request: rounded(request, 4), reply };
         let exchanges = &mut self.dependencies.exchanges;
         exchanges.note(pattern, now);
+        let is_held = exchanges.holds(flow);
         let is_triggered = |fault: &&mut Interception| {
             let Interception { order, pattern: picked, hit } = fault;
+            if is_held && !matches!(order.action, Action::Pause(_)) {
+                return false;
+            }
             let is_picked = now >= order.selective_until || picked.is_none_or(|picked| picked == pattern);
             hit.is_none() && is_picked && order.is_reply == reply.is_some() && order.links.contains(&flow.link)
         };

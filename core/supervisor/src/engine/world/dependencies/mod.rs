@@ -5,6 +5,7 @@ mod calls;
 mod commands;
 pub mod exchanges;
 mod requests;
+mod sweep;
 
 use super::event_queue::Event;
 use super::links::{Fate, Link, Message, Packet, LOCAL_DELAY};
@@ -62,6 +63,7 @@ pub struct Dependencies {
     exchanges: exchanges::Exchanges,
     calls: calls::Calls,
     requests: requests::Requests,
+    sweep: sweep::Sweep,
 }
 
 impl Fault {

@@ -165,7 +165,7 @@ impl World {
         }
         stream.tcp.in_flight += bytes.len();
         stream.tcp.bytes_sent += bytes.len() as u64;
-        self.watch_write(object, to, bytes.len());
+        self.watch_write(object, to, &bytes);
         self.send(link, Packet::Data(Segment { from: object, to, bytes, is_end }));
     }
     pub(super) fn segment_arrived(&mut self, link: Link, Segment { from, to, bytes, is_end }: Segment) {

@@ -27,6 +27,10 @@ pub enum Timer {
     },
     /// A fault on an exchange has something to do.
     Exchange,
+    /// The time of a fault that was aimed at a request is up.
+    Hit {
+        key: u64,
+    },
 }
 
 /// The retransmission state of a socket with unacknowledged segments. The state can outlive the socket.
@@ -123,6 +127,7 @@ impl World {
             Timer::Retransmission { due } => self.retransmit(socket, due),
             Timer::Keepalive { due } => self.keep_alive(socket, due),
             Timer::Exchange => self.end_due_actions(),
+            Timer::Hit { key } => self.hit_is_due(key),
         }
     }
     fn retransmit(&mut self, socket: usize, due: u64) {

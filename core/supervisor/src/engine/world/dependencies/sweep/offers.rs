@@ -1,0 +1,113 @@
+//! Offers each write of a request to the orders, of which at most one takes it.
+use super::hits::Choice;
+use super::orders::Order;
+use super::{words, Behaviour, Request, Sweep, Write};
+use crate::engine::world::World;
+
+/// An order's wish to disturb a request.
+struct Claim {
+    behaviour: Behaviour,
+    number: Option<u64>,
+    lasts: Option<u64>,
+}
+
+impl Order {
+    fn selects(&self, write: &Write, request: &Request, kind_name: &str) -> bool {
+        let is_named = self.request.as_ref().is_none_or(|name| *name == request.full_name || name == kind_name);
+        if !is_named || !self.links.contains(&write.flow.link) {
+            return false;
+        }
+        let Some(wanted) = &self.containing else { return write.is_first };
+        let seam = [&request.tail, &write.bytes[..write.bytes.len().min(wanted.len() - 1)]].concat();
+        [write.bytes, &seam, &request.text].iter().any(|bytes| words::find(bytes, wanted).is_some())
+    }
+
+    /// Returns the behaviours that would affect no spared node. Commands are never stalled or killed.
+    fn possible(&self, write: &Write) -> Vec<Behaviour> {
+        let link = write.flow.link;
+        let is_exposed = |node: usize| self.exposed.contains(&node) && !(node == link.0 && write.is_of_command);
+        self.behaviours.keys().copied().filter(|behaviour| behaviour.victim(link).is_none_or(is_exposed)).collect()
+    }
+}
+
+impl Sweep {
+    /// Returns whether an order must wait for an earlier choice. Single hits and kills do not overlap.
+    fn is_busy(&self, order: &Order) -> bool {
+        let mut choices = self.waiting.iter().chain(self.hits.values().map(|hit| &hit.choice));
+        choices.any(|choice| choice.order == order.name && (order.standing.is_none() || choice.behaviour.kills()))
+    }
+
+    /// Returns the positions of the orders that select a write, and notes which behaviours they could apply to it.
+    fn interested(&mut self, write: &Write, request: &Request) -> Vec<usize> {
+        let kind = &mut self.kinds.all[request.kind];
+        let mut places = vec![];
+        for (place, order) in self.orders.iter().enumerate() {
+            if order.selects(write, request, &kind.name) {
+                places.push(place);
+                for behaviour in order.possible(write) {
+                    kind.tries.entry(behaviour).or_default();
+                }
+            }
+        }
+        places
+    }
+
+    fn claim(&mut self, place: usize, write: &Write, kind: usize, now: u64) -> Option<Claim> {
+        if !self.orders[place].period.contains(&now) || self.is_busy(&self.orders[place]) {
+            return None;
+        }
+        let (order, kind) = (&mut self.orders[place], &mut self.kinds.all[kind]);
+        let possible = order.possible(write);
+        let Some(standing) = &mut order.standing else {
+            let behaviour = *possible.first()?;
+            return Some(Claim { behaviour, number: None, lasts: order.behaviours[&behaviour].first().copied() });
+        };
+        let earlier = standing.tried.get(&(kind.roles.clone(), kind.name.clone()));
+        // A name that contains a random word occurs only once.
+        if kind.seen < 2 && earlier.is_none() {
+            return None;
+        }
+        let with_tries = |behaviour: Behaviour| {
+            let earlier = earlier.and_then(|tries| tries.get(&behaviour));
+            let can_happen = kind.is_answered || earlier.is_some() || !behaviour.needs_reply();
+            can_happen.then(|| (behaviour, kind.tries[&behaviour].saturating_add(*earlier.unwrap_or(&0))))
+        };
+        let pairs: Vec<_> = possible.into_iter().filter_map(with_tries).collect();
+        let behaviour = standing.chooser.choose(&pairs, write.group, now)?;
+        *kind.tries.entry(behaviour).or_default() += 1;
+        let (number, durations) = (standing.number, &order.behaviours[&behaviour]);
+        standing.number += 1;
+        let lasts = durations.get(standing.chooser.random.within((0, durations.len() as u64)) as usize).copied();
+        let is_applied = standing.only.is_empty() || standing.only.contains(&number);
+        is_applied.then_some(Claim { behaviour, number: Some(number), lasts })
+    }
+}
+
+impl World {
+    pub(super) fn offer(&mut self, write: &Write, request: &Request) {
+        self.forget_stale_choices();
+        let (flow, now) = (write.flow, self.clock.now());
+        let sent = self.find_stream(flow.client).map_or(0, |stream| stream.tcp.bytes_sent);
+        let sweep = &mut self.dependencies.sweep;
+        let interested = sweep.interested(write, request);
+        if self.dependencies.exchanges.holds(flow) || sweep.waiting.iter().any(|choice| choice.flow == flow) {
+            return;
+        }
+        let claim = |place| Some((place, sweep.claim(place, write, request.kind, now)?));
+        let Some((place, Claim { behaviour, number, lasts })) = interested.into_iter().find_map(claim) else { return };
+        let choice = Choice {
+            order: sweep.orders[place].name.clone(),
+            number,
+            behaviour,
+            kind: request.kind,
+            flow,
+            server: write.server,
+            thread: self.dependencies.calls.thread,
+            at: now,
+            offset: sent - write.bytes.len() as u64,
+            lasts,
+            abandoned: sweep.orders[place].abandoned,
+        };
+        self.carry_out(choice, write.bytes.len());
+    }
+}
