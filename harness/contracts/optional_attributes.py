@@ -54,6 +54,9 @@ class OfTarget(_View):
     recovery_s: float | None = None
     """The approximate time that the system needs to recover from a fault."""
 
+    max_delay_s: float | None = None
+    """The longest time for which a sweep may hold a message or stall a thread."""
+
     variants: Sequence[Mapping[str, Any]] = ()
     """Sets of target options under which the claims are the same. Campaigns test each."""
 

@@ -6,12 +6,14 @@
 from __future__ import annotations
 
 import sys
+from bisect import bisect_right
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import compress
 from typing import Any
 
+from splitbrain.harness.contracts._requests import SUMMARY
 from splitbrain.harness.contracts.faults import Effect, FaultSpan, Status, family_of
 from splitbrain.harness.contracts.observations import COMMAND
 from splitbrain.harness.contracts.operation import Type
@@ -35,6 +37,7 @@ class FamilyCoverage:
 
     If a fault restarts nodes, the window is extended to the next fault of the family, because lost data shows only
     after the restart. The same applies if no operation succeeded during faults of a node that no other can replace.
+    A fault on one request may last only a moment, so its window is extended too, and an operation may outlast it.
 
     A test command may last as long as the whole load, so it counts if it overlaps the window. If the requests of the
     commands were observed, `requests` has the numbers of those sent and served in the extended windows.
@@ -177,11 +180,15 @@ def _remaining(spans: Sequence[FaultSpan]) -> Sequence[str]:
 
 
 def _family(answers: Answers, spans: Sequence[FaultSpan], planned: Planned) -> FamilyCoverage:
-    found = _counted(answers, spans, [span.has(Effect.RESTARTS) for span in spans])
+    found = _counted(answers, spans, [_shows_afterwards(span) for span in spans])
     if found.ok_ops or not found.ops:
         return found
-    may_stop_service = [span.has(Effect.RESTARTS) or _hits_sole_node(answers, span, planned) for span in spans]
+    may_stop_service = [_shows_afterwards(span) or _hits_sole_node(answers, span, planned) for span in spans]
     return _counted(answers, spans, may_stop_service)
+
+
+def _shows_afterwards(span: FaultSpan) -> bool:
+    return span.has(Effect.RESTARTS) or SUMMARY in span.resolved
 
 
 def _hits_sole_node(answers: Answers, span: FaultSpan, planned: Planned) -> bool:
@@ -195,13 +202,15 @@ def _counted(answers: Answers, spans: Sequence[FaultSpan], extended: Sequence[bo
     """Counts the operations during faults. The windows of the `extended` faults last until the next fault."""
     seen = bytearray(len(answers))
     is_commands = answers.fs == [COMMAND]
+    starts_ns = [*sorted(span.start_ns for span in spans), sys.maxsize]
     for span, is_extended in zip(spans, extended, strict=True):
         if not span.applied:
             continue
-        end_ns = _next_start(span, spans) if is_extended else span.end_ns
+        end_ns = starts_ns[bisect_right(starts_ns, span.start_ns)] if is_extended else span.end_ns
+        may_outlast = is_commands or SUMMARY in span.resolved
         for row in (_overlapping if is_commands else Answers.between)(answers, span.start_ns, end_ns):
             if seen[row] < _ANSWERED:
-                inside = answers.outcome[row] == Type.OK and (is_commands or answers.completed_ns[row] <= end_ns)
+                inside = answers.outcome[row] == Type.OK and (may_outlast or answers.completed_ns[row] <= end_ns)
                 seen[row] = _ANSWERED if inside else _ASKED
     ok_ops = seen.count(_ANSWERED)
     statuses = [span.status for span in spans]
@@ -220,7 +229,3 @@ _ASKED, _ANSWERED = 1, 2
 
 def _overlapping(answers: Answers, start_ns: int, end_ns: int) -> Sequence[int]:
     return [row for row in answers.between(0, end_ns) if not 0 <= answers.completed_ns[row] <= start_ns]
-
-
-def _next_start(span: FaultSpan, spans: Sequence[FaultSpan]) -> int:
-    return min((other.start_ns for other in spans if other.start_ns > span.start_ns), default=sys.maxsize)

@@ -205,6 +205,13 @@ class RunFolder:
         except (OSError, ValueError, KeyError, TypeError) as problem:
             raise UsageError(f"{self.simulation} is not a valid simulator report: {problem}") from None
 
+    def request_kinds(self) -> list[dict[str, Any]]:
+        """Returns the kinds of request in the supervisor's report. Only a run with a sweep has any."""
+        try:
+            return list(json.loads(self.simulation.read_bytes()).get("request_kinds", ()))
+        except FileNotFoundError:
+            return []
+
     def simulated_cpu_s(self) -> float:
         """Returns the CPU time of the simulated programs, which the kernel charges to no parent process."""
         try:

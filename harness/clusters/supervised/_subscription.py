@@ -17,6 +17,8 @@ class Subscription:
 
     def __init__(self, address: tuple[str, int]) -> None:
         self.changes = Changes()
+        self.hit_notices = 0
+        """How often the supervisor has said that a fault on a request has begun or ended."""
         self._address = address
         self._socket: socket.socket | None = None
         self._unfinished_line = b""
@@ -58,5 +60,8 @@ class Subscription:
                 self.changes.state.fire()
             elif line == "sdk":
                 self.changes.sdk.fire()
+            elif line == "hits":
+                self.hit_notices += 1
+                self.changes.findings.fire()
             elif changed := self._commands.get(line.removeprefix(_ENDED)):
                 changed.set()

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from splitbrain.harness.clusters.supervised._aiming import Aiming
 from splitbrain.harness.clusters.supervised.control import Control
 from splitbrain.harness.clusters.supervised.dependencies import Dependencies
 from splitbrain.harness.contracts.cluster import Drops, Shape
@@ -28,7 +29,7 @@ class _Cut:
     did: str
 
 
-class Network(Dependencies):
+class Network(Dependencies, Aiming):
     """The capability to inject network faults between simulated programs. If a partition blocks data, the sender's TCP
     keeps retransmitting the data until the partition is healed."""
 

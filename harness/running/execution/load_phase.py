@@ -13,6 +13,7 @@ from splitbrain.harness.running.execution._arrivals import fixed_arrivals
 from splitbrain.harness.running.execution._observing.traffic import InferredLeaders
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.extension import extended, has_coverage
+from splitbrain.harness.running.execution.faults._sweeping import SweepInjector, sweeps
 from splitbrain.harness.running.execution.faults.injector import FaultInjector, healing
 from splitbrain.harness.running.execution.faults.pacing import paced
 from splitbrain.harness.running.execution.faults.schedule import schedule, when_of
@@ -29,7 +30,13 @@ def injectors_of(experiment: Experiment, cluster: Cluster, in_force: InForce) ->
     target, plan = experiment.target, experiment.plan
     largest_role = max(experiment.system.roles.values(), key=len, default=cluster.nodes)
     leaders = InferredLeaders(target, cluster, largest_role) if plan.infer_leader else None
-    return [FaultInjector(each, cluster, target, in_force, leaders, plan.await_recovery) for each in experiment.nemeses]
+
+    def injector_of(nemesis: Nemesis) -> FaultInjector:
+        if sweeps(nemesis, experiment):
+            return SweepInjector(nemesis, cluster, experiment, in_force)
+        return FaultInjector(nemesis, cluster, target, in_force, leaders, plan.await_recovery)
+
+    return [injector_of(nemesis) for nemesis in experiment.nemeses]
 
 
 def load_of(
@@ -68,6 +75,8 @@ def _faults(experiment: Experiment, injector: FaultInjector) -> Generator:
     Failovers and rotations always keep a fault active. Other nemeses would get no turn during the extension, and some
     systems would never recover, so an ordinary schedule takes over.
     """
+    if isinstance(injector, SweepInjector):
+        return injector.operations()
     plan, streams, nemesis = experiment.plan, experiment.streams, injector.nemesis
     timing = timing_of(when_of(nemesis, streams))
     groups = _exposed_roles(experiment, nemesis)

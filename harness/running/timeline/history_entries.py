@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from splitbrain.harness.contracts import faults, observations, operation
+from splitbrain.harness.contracts._requests import SUMMARY
 from splitbrain.harness.contracts.checker import Anomaly
 from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.witness import invocations_of
@@ -33,6 +34,8 @@ def fault_words(resolved: Mapping[str, Any], nodes: Mapping[str, Any], family: s
     whom = describe(resolved, affected(resolved, nodes))
     fields = {name: _plain(value) for name, value in resolved.items()} | {"nodes": whom}
     text = _FIELD.sub(lambda field: fields.get(field[1], field[0]), action) or f"Inject {family} into {whom}"
+    if SUMMARY in resolved:  # the other fields of a hit repeat what its action says
+        return text
     named = ("nodes", "drops", "roles", "seed", "remaining", *_FIELD.findall(action))
     details = ", ".join(f"{name} {value}" for name, value in fields.items() if name not in named).replace('"', "")
     return f"{text} ({details[:300]})" if details else text

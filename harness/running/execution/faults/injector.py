@@ -20,7 +20,7 @@ from splitbrain.harness.contracts.generators import any as any_of
 from splitbrain.harness.contracts.generators import concat, synchronize
 from splitbrain.harness.contracts.generators import nemesis as on_nemesis
 from splitbrain.harness.contracts.generators.context import Context
-from splitbrain.harness.contracts.generators.protocol import Answer, Generator, node
+from splitbrain.harness.contracts.generators.protocol import Answer, Generator, Liftable, node
 from splitbrain.harness.contracts.nemesis import ChoosesLate, Nemesis
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.renamed import renamed_arguments, renamed_attributes
@@ -50,8 +50,8 @@ class Healing(Generator):
     injectors: tuple[FaultInjector, ...]
 
     def op(self, ctx: Context) -> Answer:
-        network = [one for one in self.injectors if one.in_force and one.affects_network]
-        others = [one for one in self.injectors if one.in_force and not one.affects_network]
+        network = [one for one in self.injectors if one.needs_healing and one.affects_network]
+        others = [one for one in self.injectors if one.needs_healing and not one.affects_network]
         if not (network and others):
             return _stopping(self.injectors).op(ctx)
         healed = [on_nemesis(one.nemesis.family, synchronize(None)) for one in network]
@@ -113,7 +113,12 @@ class FaultInjector:
         """The faults that are or may be active, oldest first."""
         return tuple(self._faults.values())
 
-    def stops(self) -> list[Operation]:
+    @property
+    def needs_healing(self) -> bool:
+        """Whether `stops` has anything to do."""
+        return bool(self._faults)
+
+    def stops(self) -> Sequence[Liftable]:
         """Returns the operations that heal the active faults."""
         return [Operation(f"stop-{fault.family}", value={"fault": fault.id}) for fault in self.in_force]
 

@@ -89,6 +89,11 @@ class Masks:
     def __bool__(self) -> bool:
         return bool(self._values)
 
+    @property
+    def texts(self) -> tuple[str, ...]:
+        """Every text that is masked: the values, their parts and their encoded forms."""
+        return self._all
+
     def encode(self, value: Any) -> Any:
         """Masks the secrets in a JSON value. Text that already looks like a mask is escaped."""
         return map_texts(value, self._encoded)
