@@ -20,6 +20,7 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.execution._observing.log_text import severity
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._single_hits import grouped, with_single_hits
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Branch, Plan
 from splitbrain.harness.running.planning.variations import timed, variation, with_faults
@@ -81,10 +82,8 @@ class Experiments:
 
     def _faults(self) -> None:
         """Finds a small set of faults that causes the failure, and measures its rate with and without each."""
-        found, best = (
-            self.found,
-            Attempt(self._failure.checked_by(self._plan), Verdict.FAIL, failed=True, faults=self._spans),
-        )
+        found, recorded = self.found, with_single_hits(self._failure.checked_by(self._plan), self._spans)
+        best = Attempt(recorded, Verdict.FAIL, failed=True, faults=self._spans)
         found.injected = found.needed = best.injected
         if best.injected:
             self.stage = "without faults"
@@ -110,10 +109,10 @@ class Experiments:
             failing = next((one for one in self._results(tried, _SEARCH_SHARE) if one.failed), None)
             best = failing or best
             self.found.needed = best.injected
-            return best.injected if failing else None
+            return grouped(best.plan, best.injected) if failing else None
 
         for loads in _LOADS:
-            fewest_of(best.injected, partial(first, loads))
+            fewest_of(grouped(best.plan, best.injected), partial(first, loads))
         return best
 
     def _rate(self, plan: Plan) -> Share:

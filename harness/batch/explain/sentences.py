@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from splitbrain.harness.contracts._requests import SUMMARY, cause_of
 from splitbrain.harness.running.results.explanation import Explanation
 
 _NAMED_MAX = 6
@@ -36,10 +37,26 @@ def _faults(found: Explanation, spans: Spans) -> Iterator[str]:
         verb = "is" if len(names) == 1 else "are"
         yield f"Of the {len(found.injected)} faults, {_joined(names)} {verb} enough to cause the failure."
         names = ["only that fault" if len(names) == 1 else "only those faults"]
+    yield from _hits([spans[id] for id in found.needed if id in spans])
     if found.with_needed.runs:
         yield f"With {_joined(names)} and other seeds, {found.with_needed} failed."
     if measured := [f"without {id}, {share}" for id, share in found.without.items() if share.runs]:
         yield f"W{'; '.join(measured)[1:]} failed."
+
+
+def _hits(needed: Sequence[Mapping[str, Any]]) -> Iterator[str]:
+    """Says what the hits among the necessary faults did. Hits with the same summary share a sentence."""
+    groups: dict[str, list[Mapping[str, Any]]] = {}
+    for span in needed:
+        if summary := span.get("resolved", {}).get(SUMMARY):
+            groups.setdefault(summary, []).append(span)
+    if len(groups) > _NAMED_MAX:  # the search has not narrowed them down
+        return
+    for summary, hits in groups.items():
+        if len(hits) == 1:
+            yield f"In {hits[0]['id']}, {cause_of(hits[0])}."
+        else:
+            yield f"In {len(hits)} of these faults, {summary}."
 
 
 def _named(span: Mapping[str, Any]) -> str:

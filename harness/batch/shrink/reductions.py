@@ -11,6 +11,7 @@ from typing import Protocol
 
 from splitbrain.harness.batch.shrink.ddmin import fewest_of
 from splitbrain.harness.running.planning._script.trimming import within_load
+from splitbrain.harness.running.planning._single_hits import grouped
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.planning.variations import with_faults
 
@@ -175,7 +176,7 @@ class _Shrinking:
         if len(self._injected) < len(self._plan.faults):
             self._try(with_faults(self._plan, self._injected))
         if self._plan.families:
-            fewest_of(self._injected, self._first_subset)
+            fewest_of(grouped(self._plan, self._injected), self._first_subset)
 
     def _first_subset(self, subsets: Sequence[Sequence[str]]) -> Sequence[str] | None:
         return self._plan.faults if self._first([with_faults(self._plan, ids) for ids in subsets]) else None

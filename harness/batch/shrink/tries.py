@@ -9,11 +9,15 @@ from functools import partial
 from splitbrain.harness.batch.attempts import Attempts, attempts
 from splitbrain.harness.batch.known_failure import KnownFailure
 from splitbrain.harness.batch.shrink.reductions import Failing
+from splitbrain.harness.contracts.faults import Status, spans
+from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning import plan as plans
 from splitbrain.harness.running.planning import plan_file
+from splitbrain.harness.running.planning._single_hits import with_single_hits
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
+from splitbrain.harness.running.planning.variations import with_faults
 from splitbrain.harness.running.run_directory import RunFolder
 
 SHRUNK = "shrunk.yaml"
@@ -27,11 +31,21 @@ def aim(folder: RunFolder, claim: str | None) -> Plan:
     """
     plan = plan_file.to_repeat(folder)
     plan = KnownFailure.of(folder, claim, "shrink").checked_by(plan)
+    plan = _with_listed_hits(plan, folder)
     keys = getattr(resolve(plan).workload, "keys", None)
     if isinstance(keys, int):
         options = {**plan.workload.options, "keys": keys}
         plan = plan.model_copy(update={"workload": plan.workload.model_copy(update={"options": options})})
     return plan
+
+
+def _with_listed_hits(plan: Plan, folder: RunFolder) -> Plan:
+    """Replaces the sweeps of a plan by the hits of its run, and lists all faults, which skips the search by chance."""
+    recorded = [span.to_json() for span in spans(History.read(folder.history))] if plan.families else []
+    scripted = with_single_hits(plan, recorded)
+    if scripted is plan:
+        return plan
+    return with_faults(scripted, [span["id"] for span in recorded if span["status"] != Status.SKIPPED])
 
 
 def keep_shrunk(folder: RunFolder, plan: Plan) -> None:
