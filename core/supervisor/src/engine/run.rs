@@ -227,7 +227,9 @@ impl Engine {
             return false;
         }
         self.set_costs(tid);
-        self.world.enter_thread(tid, self.processes[process].program.starts_with(super::control::COMMAND));
+        let owner = &self.processes[process];
+        let is_client_program = self.is_outside(owner.node) && !owner.is_main;
+        self.world.enter_thread(tid, is_client_program || owner.program.starts_with(super::control::COMMAND));
         let outcome = match state {
             State::Held => {
                 self.mark_running(tid);

@@ -51,7 +51,7 @@ struct Statistics {
 pub struct Calls {
     /// The thread whose system call is being handled.
     pub thread: i32,
-    /// Whether that thread belongs to a command, not to one of a node's own programs.
+    /// Whether that thread belongs to a command or a client program, not to one of a node's own programs.
     pub(super) is_command: bool,
     /// For each thread, the socket of a call that it has begun and not yet waited for.
     unawaited: BTreeMap<i32, usize>,
