@@ -18,7 +18,7 @@ from splitbrain.targets.program.operations import completed, has_result
 LINE_BYTES_MAX = 64 << 20
 
 LINGERS_S = 0.5
-"""The number of seconds that a shared client program keeps running after its last client closes."""
+"""The number of seconds that a shared client program gets to close a client, before the run may end."""
 
 TYPES = ("ok", "fail", "info", "error")
 """The response types of a client program.
@@ -95,6 +95,8 @@ class ClientProgram:
         except Unsupported as problem:
             self._problem = problem
         finally:
+            if self._writer is not None:
+                self._writer.close()
             for waiting in self._waiting.values():
                 if not waiting.done():
                     waiting.set_exception(self._problem)
@@ -123,7 +125,6 @@ class Programs:
         self._shared = shared
         self._numbers = count(1)
         self._one: ClientProgram | None = None
-        self._served: set[int] = set()
         self._starting = asyncio.Lock()
 
     async def for_client(self, cluster: StartsClients, argv: Sequence[str]) -> tuple[int, ClientProgram]:
@@ -140,23 +141,19 @@ class Programs:
             if self._one is None or not self._one.running:
                 self._one = ClientProgram(cluster, f"all-{number}", argv)
                 await self._one.start()
-            self._served.add(number)
             return number, self._one
 
     async def leave(self, number: int, program: ClientProgram) -> None:
-        """Detaches the client `number` from `program`, and stops the program if no clients remain.
+        """Detaches the client `number` from `program`, and stops the program unless it is shared.
 
-        A shared program is stopped only after `LINGERS_S` seconds, because clients are replaced repeatedly while a node
-        is down.
+        A shared program ends with the cluster. While the nodes are down, all of its clients are replaced again and
+        again, and starting the program each time would cost more than the rest of the run.
         """
         if self._shared:
-            self._served.discard(number)
             program.tell({"client": number, "type": "close"})
             await asyncio.sleep(LINGERS_S)
-            if self._served or program is not self._one:
-                return
-            self._one = None
-        await program.end()
+        else:
+            await program.end()
 
 
 class LineClient:

@@ -180,6 +180,24 @@ def test_a_program_reads_operations_and_writes_results(here: Here, shared: bool)
     assert reads == [[3, "127.0.0.1", 8080, ["127.0.0.1", "8080"]], [4, "127.0.0.1", 8080, ["127.0.0.1", "8080"]]]
 
 
+def test_a_shared_program_is_not_started_again_after_all_its_clients_have_closed(here: Here) -> None:
+    answer = "{'client': op['client'], 'type': 'ok', 'value': __import__('os').getpid()}"
+    program = script(here, ECHO + f"if op['type'] == 'invoke': print(json.dumps({answer}), flush=True)")
+    target = Program("x", {"command": ["x"], "client": {"command": program, "shared": True, "workloads": ["register"]}})
+
+    async def pid_of_program() -> Any:
+        client = target.client("register", here, "n1")
+        await client.open()
+        pid = (await client.invoke(Operation("read", 1))).value
+        await client.close()
+        return pid
+
+    async def main() -> None:
+        assert await pid_of_program() == await pid_of_program()
+
+    asyncio.run(main())
+
+
 def test_a_program_says_what_failed_and_what_is_unknown(here: Here) -> None:
     program = script(here, ECHO + "print(json.dumps({'type': op['value'][0], 'error': {'current': 3}}), flush=True)")
     ops = [Operation("cas", 1, [kind, 1]) for kind in ("fail", "info")]
