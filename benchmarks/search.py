@@ -67,7 +67,7 @@ def measure_campaign(case: Case, version: Installation, first_seed: int, workpla
         runs = workplace.folder / "runs" / version.version / case.name / str(first_seed)
         campaign = campaigns.run_campaign(case, subject, version, first_seed, runs)
         rows.append(results, campaign)
-    print(f"{case.name:42} {first_seed:6} {version.version:8} {describe(case, Outcome(tuple(campaign)))}", flush=True)
+    print(f"{case.name:42} {first_seed:6} {version.version:16} {describe(case, Outcome(tuple(campaign)))}", flush=True)
 
 
 def measure_schedules(case: Case, version: Installation, first_seed: int, workplace: Workplace, results: Path) -> None:
@@ -80,7 +80,7 @@ def measure_schedules(case: Case, version: Installation, first_seed: int, workpl
     made = schedules.run_schedules(case, subject, version.version, first_seed, runs, stored)
     rows.append(results, made)
     hits = ", ".join(row.schedule for row in made if row.hit)
-    print(f"{case.name:42} {first_seed:6} {version.version:8} {len(made):3} runs; hits: {hits or 'none'}", flush=True)
+    print(f"{case.name:42} {first_seed:6} {version.version:16} {len(made):3} runs; hits: {hits or 'none'}", flush=True)
 
 
 def main() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 from dataclasses import dataclass
+from importlib import metadata
 from pathlib import Path
 
 from benchmarks.common import SPLITBRAIN
@@ -34,22 +35,17 @@ def executor_version() -> str:
 
 
 def _version_of(*paths: str) -> str:
-    """Returns the last commit that changed the paths, and a digest of their uncommitted changes."""
-    commit = _output("git", "log", "-1", "--format=%H", "--", *paths)[:8] or _release(*SPLITBRAIN)
-    changes = _output("git", "diff", "HEAD", "--", *paths)
-    return f"{commit}+{digest(changes)}" if changes else commit
+    """Returns the release number, and a digest of the files below the paths, including uncommitted changes."""
+    staged, unstaged = _output("git", "ls-files", "--stage", "--", *paths), _output("git", "diff", "--", *paths)
+    return f"{metadata.version('splitbrain')}+{digest(staged, unstaged)}"
 
 
 def other(program: Path) -> Installation:
     """Returns another installation, named by its release."""
     command = str(program.absolute())
-    return Installation(_release(command), (command,), "--cpu-budget" in _output(command, "campaign", "--help"))
-
-
-def _release(*command: str) -> str:
-    if not (words := _output(*command, "--version").split()):
-        raise SystemExit(f"{' '.join(command)} --version printed nothing, expected the version of splitbrain")
-    return words[-1]
+    if not (words := _output(command, "--version").split()):
+        raise SystemExit(f"{program} --version printed nothing, expected the version of splitbrain")
+    return Installation(words[-1], (command,), "--cpu-budget" in _output(command, "campaign", "--help"))
 
 
 def _output(*words: str) -> str:

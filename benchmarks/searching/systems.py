@@ -15,8 +15,11 @@ _SHOP_RUNS, _SHOP_BUDGET_S = 50, 3000
 
 _FIXED_BUDGET_S = 100
 
-_PATIENT = {"PATIENCE_S": "500"}
-"""How long the job queues' test waits for the last job. The fixed rq notices a vanished Redis only after 415 s."""
+_PATIENT = {"PATIENCE_S": "1000"}
+"""How long the test of the fixed rq waits for its jobs.
+
+That version notices a vanished Redis after 415 s, and looks for abandoned jobs every ten minutes, between two waits.
+"""
 
 
 def cases() -> list[Case]:

@@ -13,6 +13,7 @@ from pathlib import Path
 from benchmarks import task_clock
 from splitbrain.harness.batch.campaign import record
 from splitbrain.harness.batch.campaign.record import Run
+from splitbrain.harness.clusters.linux.client_programs import ending_with_this_process
 
 NAME = "search"
 """The name that the command must give its campaign."""
@@ -49,6 +50,7 @@ def watch(
     output = runs / "output.txt"
     reader = _Reader(runs / record.FOLDER / NAME / record.FILE)
     watched: list[Watched] = []
+    words = ending_with_this_process(words)
     with (
         ThreadPoolExecutor(1) as examiner,
         output.open("w") as log,
