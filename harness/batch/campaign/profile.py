@@ -26,8 +26,8 @@ class RoleDependency(_Stored):
     """The calls from the nodes of one role to those of another.
 
     `timeout_s` is None if no timeout was observed. `is_unbounded` is true if a caller was seen to wait without one.
-    `is_guess` is true if `timeout_s` is merely a timer of the caller's event loop. The search tries it, but it is not
-    reported as a timeout. `calls` counts the calls of the measuring runs, and is 0 if they were not counted.
+    `is_guess` is true if `timeout_s` is merely a timer of the caller's event loop, or so short that it may be a poll.
+    It is not reported as a timeout. `calls` counts the calls of the measuring runs, and is 0 if they were not counted.
     """
 
     caller: _Name
@@ -79,8 +79,9 @@ class Profile(_Stored):
 
     @property
     def expected_restart_s(self) -> float:
-        """The time of a restart. If none was measured, a part of the first start, which also waits for other nodes."""
-        return self.restart_s or min((self.start_s or 0) / 2, _GUESSED_RESTART_S_MAX)
+        """The time of a restart. If none was measured, one role's share of the first start."""
+        share_s = (self.start_s or 0) / max(len(self.services), 1)
+        return self.restart_s or min(share_s, _GUESSED_RESTART_S_MAX)
 
     def to_json(self) -> dict[str, Any]:
         """Returns the profile as it is stored, with the sentences that describe it in `lines` and `notes`."""

@@ -31,6 +31,9 @@ from splitbrain.harness.running.results.outcome import Outcome
 _TIMEOUT_S_MIN, _TIMEOUT_S_MAX = 0.05, 3600
 """The range of plausible timeouts. Shorter waits are polls."""
 
+_POLL_S_MAX = 0.25
+"""A shorter wait is probably one turn of a loop, unless a caller was seen to give up after it."""
+
 _OUTLASTED = 1.5
 """A wait was only a poll if a call lasted this many times as long."""
 
@@ -253,12 +256,13 @@ def _dependency(caller: str, callee: str, links: Sequence[Mapping[str, Any]]) ->
     usual = [seconds for seconds, _ in counted("timeouts_ms").most_common(1)]
     waits_s = [seconds for seconds in usual or counted("loop_timeouts_ms") if longest_s < _OUTLASTED * seconds]
     gave_up_s = [seconds for seconds, _ in counted("gave_up_ms").most_common(1)]
+    is_deliberate = bool(usual) and usual[0] > _POLL_S_MAX
     return RoleDependency(
         caller=caller,
         callee=callee,
         timeout_s=max(gave_up_s or waits_s, default=None),
         is_unbounded=any(link.get("unbounded") for link in links),
-        is_guess=bool(waits_s) and not (gave_up_s or usual),
+        is_guess=bool(waits_s) and not (gave_up_s or is_deliberate),
         calls=sum(link.get("calls", 0) for link in links),
     )
 

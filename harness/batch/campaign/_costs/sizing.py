@@ -25,7 +25,7 @@ _LOAD_FIRST, _LOAD_LATER = 6.0, 12.0
 _LOAD_MIN = 3.0
 """What a load may cost even if starting the target uses up `RUN_MAX`."""
 
-_WAITING_SHARE = 0.8
+_WAITING_SHARE = 0.7
 """The share of a run's limit that its wait may take. The rest is for the load around the wait."""
 
 _SHORTENED_S = (12.0, 5.0)

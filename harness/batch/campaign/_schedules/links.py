@@ -30,8 +30,10 @@ _DELAY_S_MIN = 4.0
 
 
 def timeout_s(link: RoleDependency) -> float | None:
-    """Returns the caller's timeout, if it is known and a step can outlast it."""
-    return link.timeout_s if link.timeout_s and link.timeout_s <= LONGEST_S else None
+    """Returns the caller's likely timeout, if a step can outlast it."""
+    if link.timeout_s is None or (link.is_guess and link.timeout_s <= _POLL_S_MAX):
+        return None
+    return link.timeout_s if link.timeout_s <= LONGEST_S else None
 
 
 def tolerated_s(link: RoleDependency) -> Sequence[float]:

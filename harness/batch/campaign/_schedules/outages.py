@@ -79,7 +79,8 @@ def _outages(subject: Subject) -> list[Schedule]:
     lasts_s = min(_SECONDS_S, subject.script_s(_RATE, _SCRIPT_S_MAX))
     after_s = _WORKING_S + subject.restart_s
     blocks = [[Step(_outage(subject, [role]), lasts_s, "outage of seconds", after_s)] for role in _callees(subject)]
-    runs = divided(blocks, duration_s(blocks), subject.script_s(_RATE, _SCRIPT_S_MAX, restarts=len(blocks)))
+    run_s = subject.script_s(_RATE, _SCRIPT_S_MAX, restarts=len(blocks)) - lasts_s  # the recovery takes as long
+    runs = divided(blocks, duration_s(blocks), run_s)
     return [_patient("outages", steps, _RATE, afterwards_s=lasts_s) for steps in runs]
 
 
@@ -109,14 +110,13 @@ def _long_outages(subject: Subject) -> list[Schedule]:
 
 def _repeated_restarts(subject: Subject) -> list[Schedule]:
     """Restarts one dependency again and again, with recovery in between: retry counts and pools that never reset."""
-    blocks = []
+    schedules = []
     for role in _callees(subject):
         nodes = subject.system.roles[role]
         restart = fault("kill", targets=nodes if subject.has_roles else [subject.random.choice(nodes)])
         step = Step(restart, 1, "repeated restarts", after_s=_WORKING_S + subject.restart_s)
-        blocks.append([step] * _RESTARTS)
-    run_s = subject.script_s(_RATE, _SCRIPT_S_MAX, restarts=_RESTARTS)
-    return [_patient("repeated-restarts", steps, _RATE) for steps in divided(blocks, duration_s(blocks), run_s)]
+        schedules.append(_patient("repeated-restarts", [step] * _RESTARTS, _RATE))
+    return schedules
 
 
 def _quiet_time(subject: Subject) -> Schedule:
@@ -125,8 +125,8 @@ def _quiet_time(subject: Subject) -> Schedule:
     quiet_s = Allowance.of_waiting(subject.profile, subject.depth).idle_s(wanted_s)
     variant = f"followed by quiet {_scale(quiet_s)}"
     after_s = _WORKING_S + subject.restart_s
-    steps = [
-        Step(fault("partition", targets="one"), 2 * subject.recovery_s, variant, after_s),
-        Step(within(subject.stores, "kill", targets=["one", "primaries"]), 1, variant, after_s),
-    ]
+    crash = Step(within(subject.stores, "kill", targets=["one", "primaries"]), 1, variant, after_s)
+    # A pass needs a request that succeeds during a partition, which is unlikely in one that cuts off the leader.
+    partition = Step(fault("partition", targets="one"), 2 * subject.recovery_s, variant)
+    steps = [crash, partition, partition]
     return _patient("quiet-time", steps, 2 * _RATE, quiet_s=quiet_s)

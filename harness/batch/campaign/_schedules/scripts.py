@@ -41,7 +41,10 @@ def duration_s(blocks: Iterable[Block]) -> float:
 
 def divided(blocks: Sequence[Block], total_s: float, run_s: float) -> list[list[Step]]:
     """Divides blocks that last about `total_s` among as few runs of `run_s` as possible, and keeps their order."""
-    runs = min(ceil(total_s / run_s), len(blocks))
+    if not blocks:
+        return []
+    blocks_per_run = max(int(len(blocks) * run_s / total_s), 1)
+    runs = ceil(len(blocks) / blocks_per_run)
     shares = (blocks[len(blocks) * run // runs : len(blocks) * (run + 1) // runs] for run in range(runs))
     return [[step for block in share for step in block] for share in shares]
 

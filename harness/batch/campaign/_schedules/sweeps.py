@@ -6,7 +6,6 @@ from typing import Any
 
 from splitbrain.harness.batch.campaign._schedules.subject import Subject
 from splitbrain.harness.batch.campaign._search.schedule import Conditions, Load, RandomSchedule, Schedule, fault
-from splitbrain.harness.contracts import plugins
 from splitbrain.harness.contracts.dependencies import CLIENTS
 from splitbrain.harness.contracts.workload import LOST_WRITES
 
@@ -24,7 +23,7 @@ _KILL_INTERVAL_S = 3.0
 
 
 def schedules(subject: Subject) -> list[Schedule]:
-    if (subject.groups and not subject.has_roles) or "sweep" not in plugins.names("nemeses"):
+    if subject.groups and not subject.has_roles:
         return []
     # A server without dependencies gets requests only from its clients.
     callers = {"callers": CLIENTS} if len(subject.system.nodes) == 1 else {}

@@ -7,7 +7,7 @@ from math import ceil
 from random import Random
 from typing import Any
 
-from splitbrain.harness.batch.campaign._costs.sizing import fitted
+from splitbrain.harness.batch.campaign._costs.sizing import Allowance, fitted
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import (
     PACES,
@@ -153,6 +153,9 @@ def _time_and_rate(
     operations = schedule.load.operations or _operations(space, draft, depth, random)
     if isinstance(schedule, ScriptedSchedule):
         time_s = _script_s(draft.workload, schedule, profile, scale_s)
+    elif draft.workload == COMMANDS:
+        affordable_s = round(Allowance.of(profile, depth).loaded_s(0, TIME_S), 1)
+        time_s = schedule.time_s or max(affordable_s, TIME_S_MIN, 6 * scale_s)
     else:
         time_s = schedule.time_s or max(min(max(operations / rate, TIME_S_MIN), TIME_S), 6 * scale_s)
         # A race that needs a high rate does not occur at a lower one.
