@@ -65,7 +65,7 @@ def entry_of(span: Span, plan: Plan) -> Entry:
     given = {name: value for name, value in single.items() if value}
     if entry and _is_single(options):
         return Entry.of(family, given, at_s=entry.at, lasts_s=entry.lasts)
-    return Entry.of(family, given, at_s=math.floor(span["draw"]["at_s"] * 1000) / 1000, lasts_s=_lasts_s(span))
+    return Entry.of(family, given, at_s=_at_s(span), lasts_s=_lasts_s(span))
 
 
 def grouped(plan: Plan, ids: Sequence[str]) -> list[str]:
@@ -96,6 +96,11 @@ def _end(node: str, role: str, given: Any) -> Any:
     if node == CLIENTS or (role != NODES and (not names or role in names)):
         return role
     return [name for name in names if name != CLIENTS]
+
+
+def _at_s(span: Span) -> float:
+    """Returns a time just before the request. Several requests of one kind are often sent within a millisecond."""
+    return float(math.floor(span["draw"]["at_s"] * 1e6) / 1e6)
 
 
 def _lasts_s(span: Span) -> float:
