@@ -13,6 +13,7 @@ from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import RandomSchedule, TrialSchedule
 from splitbrain.harness.batch.campaign.profile import Profile
 from splitbrain.harness.batch.campaign.search_space import SearchSpace
+from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
 
 Kind = Literal["group", "application", "server", "python_store"]
 
@@ -95,6 +96,9 @@ With this value, a claim about time gets about the third run of a schedule.
 _BLIND_WORKLOAD = 0.4
 """The factor for a workload that does not detect the schedule's symptom well, if another one does."""
 
+_OWN_LOAD = 0.25
+"""The factor for test commands without faults. They set their own load, so the run nearly repeats a measuring run."""
+
 _STAND_IN = 0.5
 """The factor for a run in which another family stands in for a fault."""
 
@@ -129,6 +133,8 @@ def likelihood(space: SearchSpace, kind: Kind, draft: Draft) -> float:
     detecting = [workload for workload, symptoms in space.detects.items() if schedule.load.symptom in symptoms]
     if detecting and draft.workload not in detecting:
         value *= _BLIND_WORKLOAD
+    if draft.workload == COMMANDS and not draft.faults:
+        value *= _OWN_LOAD
     if draft.has_stand_in:
         value *= _STAND_IN
     is_combination = isinstance(schedule, RandomSchedule) and schedule.about is None

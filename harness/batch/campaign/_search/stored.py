@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
+from functools import lru_cache
 from itertools import accumulate
 from typing import Annotated, Any, Self
 
@@ -73,6 +74,12 @@ class FaultCount(_Disturbing):
     is_aimed: bool = False
 
 
+@lru_cache(maxsize=1 << 16)
+def _shared(count: FaultCount) -> FaultCount:
+    """Returns one object for all equal counts. Each sweep of a long campaign repeats hundreds of them."""
+    return count
+
+
 class Attempt(_Stored):
     """What a run was meant to try, and which faults took effect. `claims` are the IDs of the claims to check.
 
@@ -81,7 +88,7 @@ class Attempt(_Stored):
 
     part: _Count = 0
     claims: tuple[_Text, ...] = Field(default=(), max_length=CLAIMS_MAX)
-    faults: tuple[FaultCount, ...] = ()
+    faults: tuple[Annotated[FaultCount, AfterValidator(_shared)], ...] = ()
 
     @classmethod
     def of(cls, part: int, claims: Sequence[str], faults: Sequence[FaultCount]) -> Attempt:

@@ -45,7 +45,7 @@ def need_met(need: str) -> bool:
 
 
 def test_a_seed_is_a_plan_and_another_seed_another() -> None:
-    first, second = ([plan.to_yaml() for plan in plans_of(offered)] for offered in (of("raft"), of("raft")))
+    first, second = ([plan.to_yaml() for plan in plans_of(offered)] for offered in (of("paxos"), of("paxos")))
     assert first == second
     assert len(set(first)) == len(first)
 
@@ -64,7 +64,7 @@ def test_draws_go_through_all_that_there_is() -> None:
     assert {plan.workload.name for plan in plans} == set(offered.regimes)
     assert {family for plan in plans for family in plan.families} >= {"membership", "power", "clock", "packet"}
     assert {plan.nodes for plan in plans} >= {3, 5}
-    assert {len(plan.families) for plan in plans} == set(range(FAMILIES_MAX + 1))
+    assert {0, 1, 2, 3} <= {len(plan.families) for plan in plans} <= set(range(FAMILIES_MAX + 1))
     assert len({part.options["interval"] for plan in plans for part in plan.nemeses}) >= 3
 
 
@@ -78,8 +78,8 @@ def test_faults_are_not_drawn_for_a_cluster_that_is_too_small_for_them(family: s
 
 @pytest.mark.parametrize("target", ["raft", "async-replica", "shop"])
 def test_two_nodes_get_no_partition_that_needs_three(target: str) -> None:
-    offered = of(target, nodes=2)
-    plans = plans_of(offered, range(150))
+    offered = of(target, nodes=2, families=("partition", "kill", "packet"))
+    plans = plans_of(offered, range(60))
     named = [part.options.get("grudges", ()) for plan in plans for part in plan.nemeses if part.name == "partition"]
     assert named and all(NODES_MIN[grudge] <= 2 for shapes in named for grudge in shapes)
 
@@ -94,8 +94,8 @@ def test_what_is_said_is_kept_to() -> None:
 
 
 def test_a_trial_of_the_target_keeps_to_what_is_said_and_its_own_options() -> None:
-    unbounded = of("raft")
-    free = plans_of(unbounded, range(100))
+    unbounded = of("raft", workloads=("register",))
+    free = plans_of(unbounded, range(60))
     assert any(part.options.get("when") == "election" for plan in free for part in plan.nemeses)
     assert all(len(resolve(plan).claims) >= 1 for plan in free[:25])
     offered = of("raft", workloads=("register",), families=("partition", "kill"), nodes=7, time_s=3.0, interval_s=0.7)

@@ -73,7 +73,7 @@ def plain(value: Any) -> Any:
     return [plain(inner) for inner in value] if isinstance(value, tuple | list) else value
 
 
-@pytest.mark.parametrize("target", ["raft", "outbox", "etcd"])
+@pytest.mark.parametrize("target", ["paxos", "outbox", "etcd"])
 def test_what_is_varied_can_be_run_and_is_judged_on_nothing_new(target: str) -> None:
     offered = of(target)
     guided = Guided([offered], 1, (), {})
@@ -94,7 +94,7 @@ def test_what_is_varied_can_be_run_and_is_judged_on_nothing_new(target: str) -> 
 
 
 def test_a_blind_search_draws_every_plan_by_its_seed() -> None:
-    menus = [of("raft"), of("crdt")]
+    menus = [of("outbox"), of("paxos", workloads=("register",))]
     blind = Blind(menus)
     drawn = [(draw(menus[seed % 2], seed), None) for seed in range(9)]
     assert [blind.plan(seed) for seed in range(9)] == drawn
