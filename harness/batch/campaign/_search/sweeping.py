@@ -6,9 +6,8 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
+from splitbrain.harness.contracts._requests import FAMILY_OF
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
-
-FAMILY_OF = {"stall-thread": "sweep-pause", "kill-caller": "sweep-kill", "kill-callee": "sweep-kill"}
 
 _NO_ROLE = "nodes"
 """What a sweep calls the role of nodes that have none."""
@@ -22,7 +21,7 @@ def hits(request_kinds: Iterable[Mapping[str, Any]], roles: Collection[str]) -> 
         caller, callee = ("" if end == _NO_ROLE and end not in roles else end for end in ends)
         place = Place(PlaceKind.REQUEST, caller, callee, kind["request"])
         for behaviour, times in kind["hits"].items():
-            counts[Disturbance(FAMILY_OF.get(behaviour, "sweep"), behaviour, place)] = times
+            counts[Disturbance(FAMILY_OF[behaviour], behaviour, place)] = times
     return counts
 
 
