@@ -7,7 +7,7 @@ arrows need no labels, and a system of any size can be read without following th
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from splitbrain.reports._campaign.layers import Slot, columns_of, ordered, route
 from splitbrain.reports._campaign.system import Part, System
@@ -33,7 +33,7 @@ _LOOSE_COLUMNS = 4
 
 @dataclass(slots=True)
 class Row:
-    """A dependency. `y` is relative to the card. `path` is its arrow, or empty if the service calls itself."""
+    """A dependency. `y` is relative to the card. `path` is its arrow, which a call to its own role lacks."""
 
     part: Part
     callee: str
@@ -43,11 +43,10 @@ class Row:
     @property
     def label(self) -> tuple[str, str]:
         """The callee and the timeout. The word "timeout" gives way to a long name."""
-        callee = self.callee if self.path else "its peers"
         timeout = self.part.note.replace("unknown", "?")
-        if len(callee) + len(timeout) > _ROW_CHARS:
+        if len(self.callee) + len(timeout) > _ROW_CHARS:
             timeout = timeout.removeprefix("timeout ")
-        return _shortened(callee, _ROW_CHARS - len(timeout)), timeout
+        return _shortened(self.callee, _ROW_CHARS - len(timeout)), timeout
 
 
 @dataclass(slots=True)
@@ -72,6 +71,14 @@ class Diagram:
     cards: Sequence[Card]
     width: int
     height: int
+
+    def stacked(self) -> Diagram:
+        """Returns the cards in one column and without arrows, for narrow screens."""
+        cards, y = [], _MARGIN
+        for card in self.cards:
+            cards.append(replace(card, x=_MARGIN, y=y, rows=[replace(row, path="") for row in card.rows]))
+            y += card.height + _CARD_GAP
+        return Diagram(cards, WIDTH + 2 * _MARGIN, y - _CARD_GAP + _MARGIN)
 
 
 def diagram(system: System) -> Diagram:

@@ -67,6 +67,7 @@ def test_a_planted_bug_is_told_once_kept_and_repeated(splitbrain: Any, folder: P
     assert failure["new"] is False
     assert failure["times"] >= 2
     assert (folder / "runs" / failure["run"] / "report.html").exists()
+    assert f'href="../../{failure["run"]}/report.html"' in (folder / found["page"]).read_text()
     kept = {str(path.parent.relative_to(folder / "runs")) for path in folder.glob("runs/crdt/*/verdict.json")}
     assert failure["first_run"] in kept
 

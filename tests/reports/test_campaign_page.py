@@ -46,7 +46,7 @@ def shown(root: Path, found: dict[str, Any]) -> Element:
 
 def drawn(page: Element) -> dict[str, str]:
     """Returns the mark of each part of the picture, by its description."""
-    parts = [part for part in page.one("svg", class_="system") if {"service", "dependency"} & {*part.classes}]
+    parts = [part for part in page.one("svg", class_="columns") if {"service", "dependency"} & {*part.classes}]
     return {part.one("title").text: "".join(use.classes[0] for use in part.all("use")) for part in parts}
 
 
@@ -91,7 +91,10 @@ def test_links_lead_only_to_reports_that_exist_in_the_runs_folder(tmp_path: Path
 def test_each_target_has_its_own_picture(tmp_path: Path) -> None:
     found = answer([run_with([STEPS])], scope([STEPS]), scope([STEPS], "paxos"), raft={"groups": [[""]]})
     page = shown(tmp_path, found)
-    assert [picture.one("title").text for picture in page.all("svg", class_="system")] == ["nodes: replicated", "nodes"]
+    assert [picture.one("title").text for picture in page.all("svg", class_="columns")] == [
+        "nodes: replicated",
+        "nodes",
+    ]
     ids = [element.attributes["id"] for element in page if "id" in element.attributes]
     assert len(ids) == len(set(ids))
 

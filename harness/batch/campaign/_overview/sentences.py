@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from splitbrain.harness.batch.campaign._overview.gaps import GapKind
+from splitbrain.harness.batch.campaign._overview.gaps import NO_FAULTS, GapKind
 from splitbrain.harness.batch.campaign._search.account import Outcome
 
 _GAPS = {
@@ -27,14 +27,25 @@ _ADVICE = {
 
 
 def describe(gap: Mapping[str, Any], names_max: int) -> str:
-    """Returns what a gap leaves untried. Each list is cut after `names_max` names, except that of whole faults."""
-    limit = len(gap["faults"]) if gap["kind"] == GapKind.FAULT else names_max
-    lists = {name: _listed(gap[name], limit) for name in ("claims", "faults", "places")}
-    return _GAPS[gap["kind"]].format(**lists, requests=_requests(gap["places"]))
+    """Returns what a gap leaves untried. Longer lists than `names_max` are cut, but every fault family is named."""
+    return _GAPS[gap["kind"]].format(
+        claims=_listed(gap["claims"], names_max),
+        faults=_faults(gap["faults"], names_max),
+        places=_listed(gap["places"], names_max),
+        requests=_requests(gap["places"]),
+    )
+
+
+def _faults(names: Sequence[str], names_max: int) -> str:
+    families = dict.fromkeys(name.partition(" (")[0] for name in names)
+    if len(names) > max(names_max, len(families)):
+        return f"{len(names):,} variants of {', '.join(families)}"
+    return ", ".join("a load without faults" if name == NO_FAULTS else name for name in names)
 
 
 def _requests(names: Sequence[str]) -> str:
-    return names[0] if len(names) == 1 else f"{len(names):,} kinds of request, such as {' and '.join(names[:2])}"
+    examples = " and ".join(names[:2])
+    return f"{len(names):,} kinds of request, such as {examples}" if names[2:] else examples
 
 
 def advice(account: Mapping[str, Any]) -> list[str]:
@@ -44,13 +55,19 @@ def advice(account: Mapping[str, Any]) -> list[str]:
 
 
 def impossible(document: Mapping[str, Any]) -> dict[str, list[str]]:
-    """Returns, by target, a sentence for each reason why a campaign cannot use some faults."""
+    """Returns, by target, a sentence for each reason why a campaign cannot use some faults.
+
+    A fault that other schedules can use is followed by the schedules that lack it.
+    """
     faults = [fault for fault in document["untried"] if not fault.get("is_possible")]
     for target, account in document.get("experiments", {}).items():
-        faults += [fault | {"target": target} for fault in account["impossible"]]
+        used = {experiment["family"] for experiment in account["each"]}
+        for fault in account["impossible"]:
+            schedules = fault["schedules"] if fault["family"] in used else []
+            faults.append(fault | {"target": target, "schedules": schedules})
     names: dict[tuple[str, str], dict[str, None]] = {}
     for fault in faults:
-        where = f" in {', '.join(fault['schedules'])}" if fault.get("schedules") else ""
+        where = f" (in {', '.join(fault['schedules'])})" if fault.get("schedules") else ""
         names.setdefault((fault["target"], fault["why"]), {})[fault["family"] + where] = None
     sentences: dict[str, list[str]] = {}
     for (target, why), families in names.items():

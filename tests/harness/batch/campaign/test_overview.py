@@ -46,6 +46,12 @@ def test_the_advice_depends_on_why_an_experiment_is_untried(capsys: pytest.Captu
     assert "not reached" not in text
 
 
+def test_many_untried_variants_are_counted_by_their_faults(capsys: pytest.CaptureFixture[str]) -> None:
+    variants = [fault._replace(variant=str(number)) for fault in (STEPS, kill("db")) for number in range(5)]
+    text = printed(answer([run_with([STEPS, kill("db")])], scope(variants)), capsys)
+    assert "not tried    10 variants of clock, kill, with any claim\n" in text
+
+
 def test_a_complete_account_has_no_gap(capsys: pytest.CaptureFixture[str]) -> None:
     assert "not tried" not in printed(answer([run_with([STEPS])], scope([STEPS])), capsys)
 
