@@ -17,6 +17,7 @@ NEW_SERVER = "splitbrain new target kv"
 FAILED_RUN = pages.read(DOCS / "runs.md").commands[0].script
 
 PREPARATIONS = {
+    "campaign.md": "",
     "checkers.md": "",
     "explain.md": "",
     "faults.md": "",
