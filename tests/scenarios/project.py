@@ -14,6 +14,7 @@ from typing import Any
 
 import junitparser
 
+from tests import images
 from tests.cli.conftest import TIMEOUT_S
 
 _FILES = Path(__file__).parents[1] / "verdicts" / "files"
@@ -70,6 +71,13 @@ class Project:
             "db": server | {"environment": {"SYSTEM": database}},
         }
         self.write("kv.yaml", json.dumps({"roles": roles, "clients": ["web"]}, indent=1))
+
+    def compose_redis(self, options: str) -> None:
+        """Writes a compose file with one service, `db`, whose image holds this machine's Redis."""
+        image = images.oci_archive(self.folder / "redis.tar", images.programs("sh", "redis-server", "redis-cli"))
+        command = f"redis-server --protected-mode no --dir /tmp {options}"
+        service = {"image": image, "command": command, "healthcheck": {"test": "redis-cli ping", "interval": "200ms"}}
+        self.write("compose.yaml", json.dumps({"services": {"db": service}, "x-splitbrain": {"test": []}}))
 
     def write(self, name: str, text: str) -> None:
         (self.folder / name).write_text(dedent(text))

@@ -14,6 +14,7 @@ from tests.cli.conftest import TIMEOUT_S, wait_until
 from tests.process_tree import descendants
 from tests.scenarios.project import Project, verdict_of
 from tests.supervised import needs_namespaces
+from tests.tiers import needs
 
 pytestmark = needs_namespaces
 
@@ -57,12 +58,36 @@ def test_a_failure_has_evidence_and_replays(project: Project) -> None:
     assert "the history is identical" in project.splitbrain("replay", str(run)).stdout
 
 
+COUNTS_ACROSS_A_CRASH = """
+    @pytest.mark.splitbrain("compose.yaml")
+    def test_crash(system, count):
+        count()
+        system["db"].kill()
+        system["db"].start()
+        assert count() == 2
+"""
+
+COUNTER = """
+    import pytest
+
+    @pytest.fixture
+    def count(system):
+        return lambda: int(system["db"].run("redis-cli", "incr", "x").output)
+"""
+
+
+def fail_on_a_compose_file(project: Project) -> None:
+    project.compose_redis("--appendonly no")
+    project.write("conftest.py", COUNTER)
+    project.write_tests(COUNTS_ACROSS_A_CRASH)
+    assert project.pytest().outcomes == {"test_crash": "failure"}
+
+
 @pytest.mark.slow
+@needs("redis-server", "redis-cli")
 def test_an_export_replays_without_the_project(project: Project, tmp_path: Path) -> None:
-    project.describe("forgets")
-    project.write_tests(SURVIVES_A_CRASH)
-    project.pytest()
-    archive = tmp_path / "elsewhere" / "run.tar.gz"
+    fail_on_a_compose_file(project)
+    archive = tmp_path / "elsewhere" / "run.zip"
     archive.parent.mkdir()
     assert project.splitbrain("export", str(project.only_run()), "-o", str(archive)).returncode == 0
     shutil.rmtree(project.folder)
@@ -71,16 +96,15 @@ def test_an_export_replays_without_the_project(project: Project, tmp_path: Path)
 
 
 @pytest.mark.slow
+@needs("redis-server", "redis-cli")
 def test_verify_tells_a_fix_from_none(project: Project) -> None:
-    project.describe("forgets")
-    project.write_tests(SURVIVES_A_CRASH)
-    project.pytest()
+    fail_on_a_compose_file(project)
     run = str(project.only_run())
     assert json.loads(project.splitbrain("verify", run, "--json").stdout)["conclusion"] == "still failing"
-    project.describe("healthy")
+    project.compose_redis("--appendonly yes")
     done = project.splitbrain("verify", run, "test_kv.py::test_crash", "--add-to", "kv.claims.yaml")
     assert done.returncode == 0, done.stdout + done.stderr
-    project.describe("forgets")
+    project.compose_redis("--appendonly no")
     assert project.splitbrain("gate", "kv.claims.yaml").returncode == 1
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import count
 from time import monotonic, sleep
 from typing import Any, Literal, Protocol, TypeVar
@@ -11,6 +11,7 @@ from typing import Any, Literal, Protocol, TypeVar
 from splitbrain.harness.contracts.errors import NodeError, SplitbrainError, UsageError
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import Finished
+from splitbrain.harness.running.execution._scenario.protocol import FaultNotApplied
 
 T = TypeVar("T")
 
@@ -71,6 +72,18 @@ class Service:
         return f"<Service {self.name}>"
 
 
+class Interception:
+    """The value of `with system.intercept(...)`."""
+
+    def __init__(self, id: str, call: Call) -> None:
+        self._id = id
+        self._call = call
+
+    def matched(self) -> bool:
+        """Returns whether the fault has met its request, as in `system.wait_until(interception.matched)`."""
+        return bool(self._call("has_matched", id=self._id))
+
+
 class System:
     """The running system of a scenario. Indexing it with a name, or iterating over it, gives its nodes."""
 
@@ -120,6 +133,25 @@ class System:
             sleep(pause)
             if monotonic() >= end_s:
                 return
+
+    @contextmanager
+    def intercept(
+        self, caller: str, callee: str, *, containing: str = "", action: Action = "lose-reply"
+    ) -> Iterator[Interception]:
+        """Loses or holds the next request from `caller` to `callee` that contains a text, or the reply to it.
+
+        Both are nodes or roles, and the caller `clients` is the test itself. A loss resets the connection. What is held
+        arrives after the `with` block. Raises `FaultNotApplied` if no request matched within the block.
+        """
+        __tracebackhide__ = True
+        id = self._call("aim", caller=caller, callee=callee, containing=containing, action=action)
+        try:
+            yield Interception(id, self._call)
+        except BaseException:
+            with suppress(FaultNotApplied):  # the test's own error says more
+                self._call("withdraw", id=id)
+            raise
+        self._call("withdraw", id=id)
 
     def stop_faults(self) -> None:
         """Ends and heals the faults that a plan or a campaign has added, and waits for the nodes to be ready.

@@ -236,7 +236,11 @@ def _prepared(target: Target) -> list[Nemesis]:
         parts = [PluginSpec.of(entry) for entry in (scenario.prepare if scenario else ())]
     except ValueError as problem:
         raise UsageError(f"prepare: {problem}") from None
-    return [make("nemeses", part) for part in parts]
+    nemeses = [make("nemeses", part) for part in parts]
+    for nemesis in nemeses:
+        if isinstance(nemesis, MeetsTarget):
+            nemesis.meet(target)
+    return nemeses
 
 
 def _layout(plan: Plan, system: System, cluster: type[Cluster]) -> Layout:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import json
 import random
@@ -86,6 +87,8 @@ class Session:
     def pytest_runtest_makereport(
         self, item: pytest.Item, call: pytest.CallInfo[None]
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        if call.excinfo is not None and isinstance(call.excinfo.value, SplitbrainError):  # such as from a `with` block
+            call.excinfo.traceback = call.excinfo.traceback.filter(lambda entry: str(entry.path) != contextlib.__file__)
         report = yield
         if call.excinfo is not None:
             self._end_by(call.excinfo, call.when, item.path)
@@ -106,7 +109,8 @@ class Session:
         if isinstance(excinfo.value, pytest.FixtureLookupError):
             self._end(ending, f"the fixture {excinfo.value.argname!r} was not found")
             return
-        message = self._portable(excinfo.exconly(tryshort=True))
+        is_ours = isinstance(excinfo.value, SplitbrainError)
+        message = self._portable(str(excinfo.value) if is_ours else excinfo.exconly(tryshort=True))
         lines = [line[:_CHARS_MAX] for line in message.splitlines()[:_LINES_MAX] if not line.startswith("  File ")]
         own = [entry for entry in excinfo.traceback if entry.path == file]
         failed = [f"FAILED {own[-1].name}: {str(own[-1].statement).split(chr(10))[0].strip()}"] if own else []

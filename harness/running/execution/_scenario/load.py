@@ -22,6 +22,7 @@ from splitbrain.harness.contracts.units import format_duration
 from splitbrain.harness.running.execution._scenario import requests
 from splitbrain.harness.running.execution._scenario.channel import Channel
 from splitbrain.harness.running.execution._scenario.faults import OwnFaults
+from splitbrain.harness.running.execution._scenario.interceptions import Interceptions
 from splitbrain.harness.running.execution._scenario.planned_faults import FAULTS_STOPPED, PlannedFaults
 from splitbrain.harness.running.execution._scenario.protocol import PROGRAM, RESULT_FILE, STACK_FILE, Ending
 from splitbrain.harness.running.execution._scenario.services import Services
@@ -65,6 +66,7 @@ class ScenarioLoad:
         self._is_simulated = issubclass(experiment.cluster_class, SupervisedCluster)
         self._planned = PlannedFaults(cluster, injectors, experiment.plan.time)
         self._faults = OwnFaults(experiment, cluster, in_force, journal, injectors)
+        self._interceptions = Interceptions(experiment, cluster, self._faults, spawn)
         self._services = Services(experiment, cluster)
         self._is_set_up = asyncio.Event()
         self._is_loading = asyncio.Event()
@@ -101,6 +103,7 @@ class ScenarioLoad:
         self._planned.stop()
         stored = self._experiment.confidential.masks.encode_record(result)
         self._folder.write(self._folder.path / RESULT_FILE, json.dumps(stored, indent=1) + "\n")
+        await self._interceptions.withdraw_all()
         await self._faults.heal_all()
         self._journal.complete(invocation, *_completion(result))
         if result["ending"] == Ending.BROKEN:
@@ -135,7 +138,7 @@ class ScenarioLoad:
         nodes = self._experiment.system.nodes
         return {
             "scenario": self._scenario.model_dump(),
-            "seed": self._experiment.plan.seed,
+            "seed": self._experiment.load_streams.seed,
             "hosts": {node.name: cluster.address(node.name) for node in nodes},
             "names": {name: cluster.address(node.name) for node in reversed(nodes) for name in node.names},
             "is_simulated": self._is_simulated,
@@ -176,6 +179,9 @@ class ScenarioLoad:
             "finish": self._finish,
             "inject": self._faults.inject,
             "heal": self._heal,
+            "aim": self._interceptions.aim,
+            "has_matched": self._interceptions.has_matched,
+            "withdraw": self._interceptions.withdraw,
             "stop_faults": self._stop_faults,
             "load_left_s": self._load_left_s,
             "run": self._services.run,
