@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 from splitbrain.checkers._api import anomalies, bug_report, evidence
 from splitbrain.checkers._api.evidence import Extent
@@ -12,15 +12,29 @@ from splitbrain.checkers._api.registers import Undecided
 from splitbrain.checkers._api.violations import Violation, Violations
 from splitbrain.checkers.requests import Request
 from splitbrain.harness.contracts.checker import Budget, Result
-from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import spans
-from splitbrain.harness.contracts.options import choices
+from splitbrain.harness.contracts.option_signatures import Kind, Takes, declared
 from splitbrain.harness.contracts.verdict import Verdict
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
 _REASONS_SHOWN = 3
+
+
+def _are_anomalies(value: Any) -> bool:
+    names = value if isinstance(value, list | tuple) else [value]
+    return bool(names) and all(name in anomalies.ALL for name in names)
+
+
+_ANOMALIES = Kind(f"one or more of {', '.join(anomalies.ALL)}", _are_anomalies)
+_ACCEPTED = Kind(
+    "a map from anomalies to lists of resources",
+    lambda value: isinstance(value, Mapping) and all(isinstance(names, list | tuple) for names in value.values()),
+)
+_EXTENT = Kind(
+    "left to the workload", lambda value: isinstance(value, Mapping) and value.keys() == vars(Extent()).keys()
+)
 
 
 class Api:
@@ -36,21 +50,17 @@ class Api:
         extent: what was learned of the API; the workload sets it.
     """
 
+    @declared("api")
     def __init__(
         self,
         *,
-        check: str | Sequence[str] = anomalies.LASTING,
-        accepted: Mapping[str, Sequence[str]] | None = None,
-        extent: Mapping[str, Any] | None = None,
+        check: Annotated[str | Sequence[str], Takes(_ANOMALIES)] = anomalies.LASTING,
+        accepted: Annotated[Mapping[str, Sequence[str]] | None, Takes(_ACCEPTED)] = None,
+        extent: Annotated[Mapping[str, Any] | None, Takes(_EXTENT)] = None,
     ) -> None:
-        self._anomalies = choices("api", "check", check, anomalies.ALL)
-        if not isinstance(accepted or {}, Mapping):
-            raise UsageError(f"api: accepted must map anomalies to lists of resources, not {accepted!r}")
+        self._anomalies = (check,) if isinstance(check, str) else tuple(dict.fromkeys(check))
         self._accepted = accepted or {}
-        try:
-            self._extent = Extent(**(extent or {}))
-        except TypeError:
-            raise UsageError("api: extent is set by the workload; leave it out") from None
+        self._extent = Extent(**(extent or {}))
 
     def check(self, history: History, *, budget: Budget) -> Result:
         """Checks each resource. `stats` has `items`, `resources`, and the violating items of each anomaly."""

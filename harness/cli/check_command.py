@@ -83,7 +83,7 @@ def command(history: Path, model: str | None, as_json: bool, **given: Any) -> in
       stale_reads catches_up loss-window fresh-reads
       no_oversell no_lost_order no_lost_message causal_order no_lost_post
       own_posts_seen posts_in_order exactly_once counter-final
-      cart siblings echo watches fencing
+      cart siblings echo watches fencing api
 
     \b
     Options of models, as --option NAME=VALUE:

@@ -95,7 +95,7 @@ class Api(BaseWorkload):
         if self._learns:
             return Script(lambda: [_learning()], self._dice)
         if not self.resources:
-            raise UsageError("the API has not been learned yet: run the target once with `splitbrain run`")
+            raise UsageError("the workload api needs a target with the setting `api`, and its learned file")
         self._begin()
         return Script(self._tasks, self._dice)
 
