@@ -6,11 +6,8 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
-from splitbrain.harness.contracts._requests import FAMILY_OF
+from splitbrain.harness.contracts._requests import FAMILY_OF, NODES
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
-
-_NO_ROLE = "nodes"
-"""What a sweep calls the role of nodes that have none."""
 
 
 def hits(request_kinds: Iterable[Mapping[str, Any]], roles: Collection[str]) -> dict[Disturbance, int]:
@@ -18,7 +15,7 @@ def hits(request_kinds: Iterable[Mapping[str, Any]], roles: Collection[str]) -> 
     counts = {}
     for kind in request_kinds:
         ends = (kind["caller"], kind["callee"])
-        caller, callee = ("" if end == _NO_ROLE and end not in roles else end for end in ends)
+        caller, callee = ("" if end == NODES and end not in roles else end for end in ends)
         place = Place(PlaceKind.REQUEST, caller, callee, kind["request"])
         for behaviour, times in kind["hits"].items():
             counts[Disturbance(FAMILY_OF[behaviour], behaviour, place)] = times
@@ -40,5 +37,5 @@ def with_earlier_hits(plan: Plan, earlier: Mapping[Disturbance, int]) -> Plan:
 
 
 def _row(place: Place, counts: Mapping[str, int]) -> dict[str, Any]:
-    ends = {"caller": place.role or _NO_ROLE, "callee": place.callee or _NO_ROLE}
+    ends = {"caller": place.role or NODES, "callee": place.callee or NODES}
     return ends | {"request": place.name, "hits": dict(sorted(counts.items()))}
