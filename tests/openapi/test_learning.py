@@ -129,6 +129,22 @@ def test_a_flag_is_a_field_unless_it_changes_behaviour():
     assert {place: field.reads for place, field in fields.items()} == {"private": True}
 
 
+def test_numbers_and_choices_are_fields():
+    properties = {
+        "name": TEXT,
+        "version": {"type": "integer"},
+        "price": {"type": "number"},
+        "stars": {"type": "integer", "maximum": 5},
+        "color": {"enum": ["red", "blue"]},
+    }
+    fields = learned_notes(properties=properties, required=tuple(properties)).fields
+    assert {place: field.reads for place, field in fields.items()} == {
+        "price": "<integer>",
+        "stars": 5,
+        "color": "blue",
+    }
+
+
 def test_a_delete_that_leaves_the_item_is_not_used():
     notes = learned_notes(soft_delete=True)
     assert notes.delete is None

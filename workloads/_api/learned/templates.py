@@ -73,6 +73,8 @@ def is_unique(template: Any) -> bool:
 
 def number_in(template: Any, value: Any) -> int | None:
     """Returns the unique number for which `template` gives `value`, or None if there is no such number."""
+    if isinstance(value, float) and value.is_integer():
+        value = int(value)
     if not isinstance(template, str) or not isinstance(value, str | int):
         return None
     pattern, position, alphabet = "", 0, None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from dataclasses import dataclass
+from functools import lru_cache
 
 from splitbrain.workloads._api.description.operations import PARAMETER, Description, Operation
 from splitbrain.workloads._api.description.words import words
@@ -34,6 +35,7 @@ class Candidate:
         return words(nouns[-1]) if nouns else ["item"]
 
 
+@lru_cache(maxsize=1 << 16)
 def shape(path: str) -> str:
     """Returns a path without the names of its parameters, and without a final slash."""
     return PARAMETER.sub("{}", path).rstrip("/")

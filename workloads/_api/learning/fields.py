@@ -37,7 +37,7 @@ def texts(schema: Schema) -> dict[str, str]:
     for place, part in fields(schema):
         name = leaf(place)
         is_identifier = words(name)[-1:] in (["id"], ["uid"], ["uuid"]) or part.text("format").startswith("uuid")
-        if part.type == "string" and not part.choices and not is_identifier:
+        if part.type in ("string", "") and not part.choices and not is_identifier:
             found[place] = text(part, name)
     return {place: template for place, template in found.items() if templates.is_unique(template)}
 

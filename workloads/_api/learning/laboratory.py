@@ -93,10 +93,12 @@ class Laboratory:
         """Returns the places in a body whose values contain a unique number, with the templates of these values."""
         found = {}
         for place, value in places.scalars(body).items():
-            if isinstance(value, str | int):
+            if value == number:
+                found[place] = "<integer>"
+            elif isinstance(value, str):
                 template = templates.generalized(str(value).replace(self.scope.server, "<server>"), number)
                 if templates.number_in(template, value) == number:
-                    found[place] = "<integer>" if value == number else template
+                    found[place] = template
         return found
 
 

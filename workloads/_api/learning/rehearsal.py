@@ -13,6 +13,7 @@ from splitbrain.workloads._api.learned.model import Listing, Resource
 from splitbrain.workloads._api.learning.deleting import check_delete
 from splitbrain.workloads._api.learning.laboratory import Laboratory, LeftOut, noted
 from splitbrain.workloads._api.learning.listing import await_rows
+from splitbrain.workloads._api.learning.updating import overwritten
 
 _ADVICE = "it relies on something that another experiment created; create that in a setup step, and use `examples`"
 
@@ -50,9 +51,7 @@ async def _check_fields(
         if is_new and (await laboratory.call(field.update, item, number)).ok:
             numbers[place] = number
             after = await laboratory.look(resource, item)
-            lost = [
-                other for other, n in numbers.items() if not shows(resource.fields[other], places.at(after, other), n)
-            ]
+            lost = overwritten(resource.fields, numbers, after)
             numbers = {other: n for other, n in numbers.items() if other not in lost}
     kept = {place: field for place, field in resource.fields.items() if place in numbers}
     if dropped := [place for place in resource.fields if place not in kept]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from itertools import islice
 from typing import Any
@@ -10,22 +10,16 @@ from typing import Any
 from splitbrain.workloads._api.description.operations import Operation
 from splitbrain.workloads._api.description.schemas import Schema
 from splitbrain.workloads._api.description.values import Values
-from splitbrain.workloads._api.description.words import words
 from splitbrain.workloads._api.learned import places, templates
 from splitbrain.workloads._api.learned.items import Item, shows
 from splitbrain.workloads._api.learned.model import Resource, Update
 from splitbrain.workloads._api.learning import fields
+from splitbrain.workloads._api.learning.changes import Change, changes
 from splitbrain.workloads._api.learning.family import Located
 from splitbrain.workloads._api.learning.laboratory import Laboratory, noted
 
 _FIELDS_MAX = 3
 _PROBES_MAX = 8
-_PROSE = {"description", "body", "note", "comment", "content", "summary", "text", "message", "value"}
-_STATES = {
-    *("active", "enable", "enabled", "disable", "disabled", "paused", "suspended", "locked", "prohibit", "login"),
-    *("archive", "archived", "closed", "deleted", "hidden", "visible", "draft", "published", "default", "admin"),
-}
-"""Words of flags that change how an item behaves, or that change other items."""
 
 
 @dataclass
@@ -38,7 +32,7 @@ class Updater:
 
     async def find(self, resource: Resource) -> Resource:
         """Returns the resource with its fields, and with a note if it has fewer than two."""
-        note = "the description has no update of a text or a flag, apart from those that identify the item"
+        note = "the description has no update of a simple field that does not identify the item"
         for operation, path in self._operations():
             found, problem = await self._fields(resource, operation, path)
             note = problem or note
@@ -61,36 +55,37 @@ class Updater:
         numbers: dict[str, int] = {}
         problem = ""
         before = await self.laboratory.look(resource, self.item)
-        bases = self._bases(resource, operation.body)
-        for place, value in islice(self._choices(resource, operation.body, before), _PROBES_MAX):
+        bodies = self._bases(resource, operation.body)
+        for change in islice(changes(operation.body, before, _identifying(resource)), _PROBES_MAX):
             number = self.laboratory.number()
-            for base in bases:
-                body = places.merged(base, places.nested(place, value))
+            for base in bodies:
+                body = places.merged(base, places.nested(change.place, change.value))
                 request = self.laboratory.template(operation, path, body)
                 response = await self.laboratory.call(request, self.item, number)
                 if response.ok:
-                    bases = [base]
+                    bodies = [base]
                     break
             else:
-                problem = problem or f"an update of {place} is refused: {response.summary()}"
+                problem = problem or f"an update of {change.place} is refused: {response.summary()}"
                 continue
             after = await self.laboratory.look(resource, self.item)
             if after is None:
-                self.item, numbers = await self.laboratory.create(resource.create), {}
+                await self._replace_item(resource, found, numbers)
                 continue
-            if lost := [
-                other for other, old in numbers.items() if not shows(found[other], places.at(after, other), old)
-            ]:
-                return (
-                    found,
-                    f"an update of {place} also changes {lost[0]}, so concurrent updates are not checked for it",
-                )
-            if shown := self._shown(place, value, number, after):
-                found[shown[0]], numbers[shown[0]] = Update(update=request, reads=shown[1]), number
+            if lost := overwritten(found, numbers, after):
+                return found, f"an update of {change.place} also changes {lost[0]}, so it is not used"
+            if shown := self._shown(change, number, after):
+                place, reads = shown
+                found[place], numbers[place] = Update(update=request, reads=reads), number
             problem = "only one field can be updated and read back" if found else "no update can be read back"
             if len(found) == _FIELDS_MAX:
                 break
         return found, problem
+
+    async def _replace_item(self, resource: Resource, found: dict[str, Update], numbers: dict[str, int]) -> None:
+        self.item = await self.laboratory.create(resource.create)
+        for place, field in found.items():
+            await self.laboratory.call(field.update, self.item, numbers[place])
 
     def _bases(self, resource: Resource, schema: Schema) -> list[Any]:
         """Returns what to send along with a field: the required fields, or else those of the create too."""
@@ -98,10 +93,9 @@ class Updater:
         required = self._as_created(required if isinstance(required, dict) else {}, "")
         created = resource.create.body if isinstance(resource.create.body, dict) else {}
         repeated = {name: value for name, value in created.items() if name in schema.properties}
-        identifiers = {
-            name: f"<got.{name}>" for name in schema.properties if name == "id" and "got.id" in self.item.values
-        }
-        whole = places.merged(required | identifiers, self._as_created(repeated, ""))
+        if "id" in schema.properties and "got.id" in self.item.values:
+            repeated["id"] = "<got.id>"
+        whole = places.merged(required, self._as_created(repeated, ""))
         return [required] if whole == required else [required, whole]
 
     def _as_created(self, template: Any, place: str) -> Any:
@@ -115,25 +109,22 @@ class Updater:
                 return f"<{source}>"
         return template
 
-    def _choices(self, resource: Resource, schema: Schema, before: Any) -> Iterator[tuple[str, Any]]:
-        """Yields fields and new values. Flags come after the texts that a read shows, and before the other texts."""
-        visible = {fields.leaf(place): value for place, value in places.scalars(before).items() if place.count(".") < 2}
-        in_address = {fields.leaf(found["name"]) for found in resource.read.placeholders() if not found["parent"]}
-        identifying = {fields.leaf(resource.mark.place), *in_address}
-        texts = {place: text for place, text in fields.texts(schema).items() if fields.leaf(place) not in identifying}
-        ordered = sorted(texts.items(), key=lambda entry: not _PROSE & set(words(fields.leaf(entry[0]))[-1:]))
-        yield from ((place, text) for place, text in ordered if fields.leaf(place) in visible)
-        flags = [place for place, part in fields.fields(schema) if part.type == "boolean"]
-        flags = [place for place in flags if not _STATES & set(words(place))]
-        for place in sorted(flags, key=lambda place: len(words(place)))[:_FIELDS_MAX]:
-            if isinstance(places.at(before, place), bool):
-                yield place, not places.at(before, place)
-        yield from ((place, text) for place, text in ordered if fields.leaf(place) not in visible)
-
-    def _shown(self, place: str, value: Any, number: int, after: Any) -> tuple[str, Any] | None:
+    def _shown(self, change: Change, number: int, after: Any) -> tuple[str, Any] | None:
         """Returns where and how a read shows the value that an update wrote."""
-        if isinstance(value, bool):
-            return (place, value) if places.at(after, place) is value else None
+        if not templates.is_unique(change.value):
+            is_shown = change.shown_at and places.at(after, change.shown_at) == change.value
+            return (str(change.shown_at), change.value) if is_shown else None
         showing = self.laboratory.places_of(number, after)
-        best = min(showing, key=lambda other: (fields.leaf(other) != fields.leaf(place), len(other)), default=None)
+        name = fields.leaf(change.place)
+        best = min(showing, key=lambda place: (fields.leaf(place) != name, len(place)), default=None)
         return None if best is None else (best, showing[best])
+
+
+def overwritten(updates: Mapping[str, Update], numbers: Mapping[str, int], read: Any) -> list[str]:
+    """Returns the fields that do not show their last update. `numbers` holds the number of that update."""
+    return [place for place, number in numbers.items() if not shows(updates[place], places.at(read, place), number)]
+
+
+def _identifying(resource: Resource) -> set[str]:
+    in_address = [found["name"] for found in resource.read.placeholders() if not found["parent"]]
+    return {fields.leaf(place) for place in (resource.mark.place, *in_address)}
