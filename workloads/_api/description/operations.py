@@ -138,7 +138,7 @@ def _check(document: Any, source: str) -> None:
     fields = mapping(document)
     version = fields.get("openapi", fields.get("swagger", fields.get("swaggerVersion")))
     if version is None:
-        read = f"the fields {', '.join(list(fields)[:5])}" if fields else repr(document)
+        read = f"the fields {', '.join(list(fields)[:5])}" if fields else repr(document or "")
         message = f"is not an OpenAPI description: expected the field `openapi` or `swagger`, read {read:.100}"
         raise PlanError(message, file=source)
     if not re.match(r"[23](\.|$)", str(version)):
