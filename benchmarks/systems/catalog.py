@@ -53,13 +53,16 @@ _INVARIANTS = {
     "no_timeout": "the backlog drains",
 }
 
+_RQ_HOLDS_A_JOB = "in (dequeue_job_and_maintain_ttl|prepare_job_execution)"
+"""The frames of a traceback in which rq may have taken a job from the queue, but has not registered it."""
+
 BUGS = (
     *(
         Bug(name, SHOP, SHOP, "^exit-codes", logged=(f"FAILED {invariant}",), environment={"BUG": name})
         for name, invariant in _INVARIANTS.items()
     ),
     Bug("psycopg-pool", QUEUES, "psycopg-pool", "no-service.*504"),
-    Bug("rq-dequeue", QUEUES, "rq", "^exit-codes", logged=("LOST: ", "in (prepare_job_execution|dequeue_any)")),
+    Bug("rq-dequeue", QUEUES, "rq", "^exit-codes", logged=("LOST: ", _RQ_HOLDS_A_JOB)),
     Bug("rq-half-open", QUEUES, "rq", "^exit-codes", logged=("STUCK: ",), injected='vanish|"family": "power"'),
     Bug("bullmq", QUEUES, "bullmq", "^exit-codes", logged=("STUCK: ", "worker: connect ECONNREFUSED")),
     Bug("redis-py", QUEUES, "redis-py", "above-bounds"),
