@@ -123,6 +123,7 @@ def test_the_digest_follows_the_api_but_not_its_spelling():
     assert digest(["a", "b"]) != digest(["a"])
 
 
+DEEP_ALIASES = "a0: &a0 []\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}]\n" for n in range(300))
 ALIAS_BOMB = "a0: &a0 []\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}, *a{n}]\n" for n in range(40))
 
 
@@ -142,6 +143,7 @@ ALIAS_BOMB = "a0: &a0 []\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}, *a{n}
         (openapi({"$ref": "missing.json"}), "/docs/missing.json: expected"),
         (openapi(ref("A"), A=ref("B"), B=ref("A")), "leads only to further references"),
         pytest.param(ALIAS_BOMB, "after expanding its aliases", id="alias bomb"),
+        pytest.param(DEEP_ALIASES, "levels deep", id="deep aliases"),
         ("a: &a [*a]", "use $ref for a cycle"),
         pytest.param("[" * 100_000, "levels deep", id="very deep JSON"),
         pytest.param("[" * 500 + "]" * 500, "levels deep", id="deep JSON"),

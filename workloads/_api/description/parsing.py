@@ -67,13 +67,17 @@ def _json(text: str, source: str) -> Any:
         value = json.loads(text, strict=False, parse_int=_integer)
     except RecursionError:
         raise _too_deep(source) from None
-    level = [value]
+    _check_depth(value, source)
+    return value
+
+
+def _check_depth(value: Any, source: str) -> None:
+    level = [value] if isinstance(value, dict | list) else []
     for _ in range(DEPTH_MAX):
         parts = (part for whole in level for part in (whole.values() if isinstance(whole, dict) else whole))
         level = [part for part in parts if isinstance(part, dict | list)]
     if level:
         raise _too_deep(source)
-    return value
 
 
 def _integer(text: str) -> int | str:
@@ -164,6 +168,8 @@ def _yaml(text: str, source: str) -> Any:
             builder.take(event)
     except (yaml.YAMLError, ValueError) as problem:
         raise not_yaml(problem, text, source) from None
+    if builder.anchors:  # Aliases can nest values more deeply than the text does.
+        _check_depth(builder.documents, source)
     return builder.documents[0] if builder.documents else None
 
 

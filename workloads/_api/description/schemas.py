@@ -32,6 +32,14 @@ class Resolver:
 
     def __init__(self, document: Any) -> None:
         self._document = document
+        self._schemas: dict[tuple[int, ...], Schema] = {}
+
+    def schema(self, *sources: Any) -> Schema:
+        """Returns the same object for the same parts of the description, so that each is merged only once."""
+        key = tuple(map(id, sources))
+        if key not in self._schemas:
+            self._schemas[key] = Schema(self, *sources)
+        return self._schemas[key]
 
     def target(self, reference: Any) -> Any:
         try:
@@ -122,7 +130,7 @@ class Schema:
         for properties in self._all("properties"):
             for name, source in mapping(properties).items():
                 sources.setdefault(name, []).append(source)
-        schemas = {name: Schema(self._resolver, *parts) for name, parts in sources.items()}
+        schemas = {name: self._resolver.schema(*parts) for name, parts in sources.items()}
         return {name: schema for name, schema in schemas.items() if schema.get("readOnly") is not True}
 
     @cached_property
@@ -133,7 +141,7 @@ class Schema:
         return sorted(name for name in names if name in self.properties or name not in declared)
 
     def property_named(self, name: str) -> Schema:
-        return self.properties.get(name) or Schema(self._resolver, *self._all("additionalProperties"))
+        return self.properties.get(name) or self._resolver.schema(*self._all("additionalProperties"))
 
     @property
     def is_open(self) -> bool:
@@ -145,7 +153,7 @@ class Schema:
 
     @cached_property
     def items(self) -> Schema:
-        return Schema(self._resolver, *self._all("items"))
+        return self._resolver.schema(*self._all("items"))
 
     @property
     def choices(self) -> list[Any]:
