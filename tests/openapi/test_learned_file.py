@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from splitbrain.harness.contracts.errors import PlanError
 from splitbrain.workloads._api.learned import file
+from splitbrain.workloads._api.learned.model import Listing, Paging, Resource, Template
 from tests.openapi.services import Collection, Service
 
 TEXT = """\
@@ -62,3 +65,11 @@ def test_a_wrong_correction(right, wrong, line, message):
         file.loads(TEXT.replace(right, wrong), "api.yaml")
     assert caught.value.line == line
     assert message in str(caught.value)
+
+
+def test_the_example_and_the_fields_in_the_manual():
+    page = (Path(__file__).parents[2] / "docs" / "api-learning.md").read_text()
+    example = page.partition("```yaml\n")[2].partition("```")[0]
+    assert file.loads(example, "api-learning.md").ancestors("/orgs/{org}/teams") == ["/orgs"]
+    for model in (Resource, Listing, Paging, Template):
+        assert [name for name in model.model_fields if f"`{name}`" not in page] == []
