@@ -25,6 +25,7 @@ _PAGING_PARAMETERS = {
     "page-from-zero": ["page", "size"],
     "offset": ["offset", "limit"],
     "cursor": ["pageToken", "pageSize"],
+    "after-id": ["starting_after", "limit"],
     "link": ["limit"],
     "next-url": ["limit"],
     "fixed-pages": ["page"],
@@ -140,6 +141,7 @@ class Service:
         rows = [item for place, item in (visible[-1] if visible else {}).items() if place.startswith(f"{path}/")]
         if collection.paging in (None, "ignored"):
             return answer(200, rows)
+        rows = [row for row in rows if row["id"] > int(query.get("starting_after", 0))]
         asked = next((query[name] for name in ("per_page", "size", "limit", "pageSize") if name in query), 4)
         size = min(int(asked), PAGE_ROWS_MAX)
         start = int(query.get("offset") or query.get("pageToken") or query.get("position") or 0)

@@ -81,6 +81,7 @@ def test_a_body_may_refer_to_a_resource_that_comes_later():
         ("strict-pages", "page"),
         ("offset", "offset"),
         ("cursor", "cursor"),
+        ("after-id", "cursor"),
         ("link", "link"),
         ("next-url", "link"),
     ],

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+LAST = "last"
+"""The step to the last element of an array."""
+
 _DEPTH_MAX = 6
 """Identifiers and fields are near the top of a response. The limit also bounds the recursion."""
 
@@ -13,6 +16,8 @@ def at(value: Any, place: str) -> Any:
     for step in place.split(".") if place else ():
         if isinstance(value, dict):
             value = value.get(step)
+        elif isinstance(value, list) and value and step == LAST:
+            value = value[-1]
         elif isinstance(value, list) and step.isdecimal() and int(step) < len(value):
             value = value[int(step)]
         else:

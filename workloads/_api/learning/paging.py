@@ -32,18 +32,19 @@ def guesses(operation: Operation, first_page: Response, rows: str) -> Iterator[P
     pointers += [({"header": name}, value) for name, value in first_page.headers.items() if _points_on(name)]
     if "next" in first_page.headers.get("link", ""):
         yield Paging(kind="link", header="Link")
+    cursors = [name for name in operation.query if _CURSOR_WORDS & set(words(name))]
     for where, value in pointers:
         if "?" in value:
             yield Paging.model_validate({"kind": "link", **where})
-            continue
-        for name in operation.query:
-            if _CURSOR_WORDS & set(words(name)):
-                yield Paging.model_validate({"kind": "cursor", "parameter": name, **where})
+        else:
+            yield from (Paging.model_validate({"kind": "cursor", "parameter": name, **where}) for name in cursors)
     if offset := _parameter(operation, _OFFSETS):
         yield Paging(kind="offset", parameter=offset)
     if page := _parameter(operation, _PAGES):
         yield Paging(kind="page", parameter=page)
         yield Paging(kind="page", parameter=page, first=0)
+    for name in cursors:
+        yield Paging(kind="cursor", parameter=name, place=places.joined(rows, places.LAST, "id"))
 
 
 def _is_in(place: str, rows: str) -> bool:
