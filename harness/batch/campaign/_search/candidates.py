@@ -50,7 +50,7 @@ class Candidate:
     Attributes:
         depth: The number of earlier runs of its schedule.
         promise: The likelihood of finding something per unit of cost, if all of its experiments are untried.
-        claimed_families: The families of the schedule's own faults, without those that are injected only on request.
+        own_families: The families of its faults, without those that were added at random.
     """
 
     part: Part
@@ -58,7 +58,7 @@ class Candidate:
     draft: Draft
     aims: Aims
     promise: float
-    claimed_families: frozenset[str]
+    own_families: frozenset[str]
 
     @property
     def claims(self) -> list[str]:
@@ -77,7 +77,6 @@ class Candidates:
         self.profile = profile
         self._streams = Streams(profile.first_seed)
         self._kind = priors.kind_of(space, profile)
-        self._claimed = frozenset(claimed_families(space))
         self._schedules_at = lru_cache(maxsize=_CATALOGUES_KEPT)(self._schedules)
         self.schedules = self._schedules_at(0)
         self.first = {part: self._candidates(part, schedule, 0) for part, schedule in self.schedules.items()}
@@ -117,8 +116,8 @@ class Candidates:
         for draft in drafted:
             likelihood = priors.likelihood(self.space, self._kind, draft) * random.uniform(1 - _JITTER, 1 + _JITTER)
             aims = aims_of(self.space, self.profile, draft)
-            claimed = self._claimed.intersection(draft.families).difference(draft.added)
-            candidates.append(Candidate(part, depth, draft, aims, likelihood / cost, claimed))
+            own_families = frozenset(draft.families).difference(draft.added)
+            candidates.append(Candidate(part, depth, draft, aims, likelihood / cost, own_families))
         return candidates
 
     def _cost(self, drafted: Sequence[Draft], depth: int, random: Random) -> float:

@@ -30,7 +30,7 @@ from splitbrain.harness.running.planning.plan import Plan
 _LAG_MIN, _LAG_MAX = 8, 256
 
 _NEW_FAMILY = 2.0
-"""The factor for a run with a claimed fault family that no run has had. It reaches code that none has reached."""
+"""The factor for a run with a fault family that no run has had. It reaches code that none has reached."""
 
 _KNOWN_FAILURE = 0.1
 """The share of its value that a run keeps if it is expected to repeat a failure. It may still hold another one."""
@@ -73,7 +73,7 @@ class _Target:
     def _value_if_untried(self, candidate: Candidate) -> float:
         # Each run of a schedule is evidence against its prior, whichever experiments the run made.
         value = candidate.promise / sqrt(1 + self.ledger.runs_of_schedule[candidate.part[0]])
-        if not candidate.claimed_families <= self.ledger.families:
+        if not candidate.own_families <= self.ledger.families:
             value *= _NEW_FAMILY
         return value
 
