@@ -34,7 +34,7 @@ def test_an_interception_loses_or_holds_the_one_request_with_its_text(project: P
                 with pytest.raises(TimeoutError):
                     db.write("late", 1)
             system.wait_until(lambda: db.read("late"))
-            with pytest.raises(FaultNotApplied, match="web sent db no request that contains 'DELETE'"):
+            with pytest.raises(FaultNotApplied, match="no request `DELETE` was sent"):
                 with system.intercept("web", "db", containing="DELETE"):
                     web(system).read("other")
         """
@@ -100,6 +100,7 @@ def test_every_nemesis_is_available(project: Project) -> None:
     assert session.outcomes == {"test_faults": "passed"}, session.output
     faults = verdict_of(project.only_run())["faults"]
     assert [(fault["family"], fault["status"]) for fault in faults] == [(name, "applied") for name in FAULTS]
+    assert all(fault["description"]["action"] for fault in faults)
 
 
 @pytest.mark.slow
@@ -123,6 +124,7 @@ def test_a_bundled_database_is_a_target(project: Project) -> None:
             first.start()
             second.start()
             assert "elected leader" in third.logs()
+            time.sleep(10)  # etcd refuses to change its members just after a start
             with system.fault("membership"):
                 time.sleep(1)
         """

@@ -35,7 +35,7 @@ def test_a_scenario_and_the_cluster_fixture_start_the_services_on_docker(project
             assert ask("db", b"incr x") == b":2\\r\\n"
             assert system["db"].logs().count("Ready to accept connections") == 2
             assert system["db"].run("redis-cli", "get", "x").output == "2\\n"
-            with pytest.raises(Exception, match="cluster docker cannot intercept"), system.intercept("clients", "db"):
+            with pytest.raises(Exception, match="docker does not support"), system.intercept("clients", "db"):
                 pass
 
         @pytest.mark.splitbrain("compose.yaml")

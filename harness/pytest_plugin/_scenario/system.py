@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager
 from itertools import count
 from time import monotonic, sleep
-from typing import Any, Literal, Protocol, TypeVar
+from typing import Any, Literal, Protocol, Self, TypeVar
 
 from splitbrain.harness.contracts.errors import NodeError, SplitbrainError, UsageError
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import Finished
-from splitbrain.harness.running.execution._scenario.protocol import FaultNotApplied
 
 T = TypeVar("T")
 
@@ -49,7 +48,7 @@ class Service:
         if self._kill is None:
             raise UsageError(f"start() undoes kill(), but the test has not killed {self.name}")
         kill, self._kill = self._kill, None
-        self._call("heal", id=kill, awaits_nodes=True)
+        self._call("heal", id=kill, has_failed=False)
 
     def run(self, *argv: str, timeout: float | None = None) -> Finished:
         """Runs a program on the node, without a shell. Returns its `status` and the end of its `output`.
@@ -72,15 +71,26 @@ class Service:
         return f"<Service {self.name}>"
 
 
-class Interception:
-    """The value of `with system.intercept(...)`."""
+class Fault:
+    """A fault that lasts as long as a `with` block."""
 
-    def __init__(self, id: str, call: Call) -> None:
-        self._id = id
+    def __init__(self, family: str, options: Mapping[str, Any], call: Call) -> None:
+        self._family = family
+        self._options = options
         self._call = call
+        self._id = ""
+
+    def __enter__(self) -> Self:
+        __tracebackhide__ = True
+        self._id = self._call("inject", family=self._family, options=self._options)
+        return self
+
+    def __exit__(self, error_type: type[BaseException] | None, *_details: object) -> None:
+        __tracebackhide__ = True
+        self._call("heal", id=self._id, has_failed=error_type is not None)
 
     def matched(self) -> bool:
-        """Returns whether the fault has met its request, as in `system.wait_until(interception.matched)`."""
+        """Returns false while the fault waits for its request, as in `system.wait_until(fault.matched)`."""
         return bool(self._call("has_matched", id=self._id))
 
 
@@ -104,21 +114,23 @@ class System:
     def __repr__(self) -> str:
         return f"<System {', '.join(self._services)}>"
 
-    @contextmanager
-    def fault(self, name: str, /, **options: Any) -> Iterator[None]:
-        """Injects one fault of a nemesis for the `with` block. `options` are those of the nemesis in a plan.
+    def fault(self, name: str, /, **options: Any) -> AbstractContextManager[Fault]:
+        """Injects one fault of a nemesis for a `with` block. `options` are those of the nemesis in a plan.
 
         Nodes that the fault has stopped are ready again after the block. Raises `FaultNotApplied` if the nemesis skips
         the fault, and `UsageError` for an invalid option or a fault that the cluster cannot inject.
         """
-        __tracebackhide__ = True
-        id = self._call("inject", family=name, options=options)
-        try:
-            yield
-        except BaseException:
-            self._call("heal", id=id, awaits_nodes=False)
-            raise
-        self._call("heal", id=id, awaits_nodes=True)
+        return Fault(name, options, self._call)
+
+    def intercept(
+        self, caller: str, callee: str, *, containing: str | None = None, action: Action = "lose-reply"
+    ) -> AbstractContextManager[Fault]:
+        """Loses or holds the next request from `caller` to `callee` that contains a text, or the reply to it.
+
+        Both are nodes or roles, and the caller `clients` is the test itself. A loss resets the connection. What is held
+        arrives after the `with` block. Raises `FaultNotApplied` if no request matched within the block.
+        """
+        return self.fault("sweep", callers=caller, callees=callee, containing=containing, behaviours=action)
 
     def rounds(self, pause: float = 0.2) -> Iterator[int]:
         """Yields 0, 1, 2 and so on, with `pause` seconds in between, until the plan's `time` is up.
@@ -133,25 +145,6 @@ class System:
             sleep(pause)
             if monotonic() >= end_s:
                 return
-
-    @contextmanager
-    def intercept(
-        self, caller: str, callee: str, *, containing: str = "", action: Action = "lose-reply"
-    ) -> Iterator[Interception]:
-        """Loses or holds the next request from `caller` to `callee` that contains a text, or the reply to it.
-
-        Both are nodes or roles, and the caller `clients` is the test itself. A loss resets the connection. What is held
-        arrives after the `with` block. Raises `FaultNotApplied` if no request matched within the block.
-        """
-        __tracebackhide__ = True
-        id = self._call("aim", caller=caller, callee=callee, containing=containing, action=action)
-        try:
-            yield Interception(id, self._call)
-        except BaseException:
-            with suppress(FaultNotApplied):  # the test's own error says more
-                self._call("withdraw", id=id)
-            raise
-        self._call("withdraw", id=id)
 
     def stop_faults(self) -> None:
         """Ends and heals the faults that a plan or a campaign has added, and waits for the nodes to be ready.

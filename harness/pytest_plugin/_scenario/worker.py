@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import logging
 import shutil
 from collections.abc import Mapping
 from contextlib import suppress
@@ -39,6 +40,7 @@ def execute(fields: Mapping[str, Any], runs_root: Path, keeps_all: bool) -> Exec
     from splitbrain.harness.running.planning.plan import Plan
     from splitbrain.harness.running.run_directory import RunFolder
 
+    logging.disable(logging.NOTSET)  # a pool silences its workers, but pytest shows their output only with a failure
     experiment = resolve(Plan.build(fields))
     admit(experiment)
     experiment.cluster_class.sweep()
@@ -57,6 +59,8 @@ def execute(fields: Mapping[str, Any], runs_root: Path, keeps_all: bool) -> Exec
             for claim in outcome.claims
             if claim.verdict is not Verdict.PASS and not (outcome.problem and claim.verdict is Verdict.INCONCLUSIVE)
         ]
+        if result.get("ending") == Ending.UNDECIDED and outcome.verdict is Verdict.INCONCLUSIVE:
+            lines = [f"inconclusive: {result['text']}"]
         lines += [f"error: {outcome.problem}"] if outcome.problem else []
         lines += [f"note: {note}" for note in outcome.notes]
         lines += filter(None, [result.get("details"), _last_stack(folder.logs)])

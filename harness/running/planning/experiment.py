@@ -9,7 +9,7 @@ checks the current machine. Any later failure is caused by the harness or the ta
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any, cast
@@ -124,23 +124,24 @@ class Experiment:
         """Judges every claim of the experiment from the stored history and node logs, with their secrets restored."""
         masks = self.confidential.masks
         reads_logs = any(_may_read_logs(claim.expect.name) for claim in self.claims)
+        own = self._own_families(history)
         with unmasked.logs(logs if reads_logs else None, masks) as original_logs:
             verdicts = judge.judge(
                 unmasked.history(history, masks),
                 self.claims,
                 workload=self.workload,
-                families=self._families_in(history),
+                families=[*self.plan.families, *own],
                 checkers=checker_factory,
                 budget=self.budget,
                 logs=original_logs or logs,
-                planned=self.planned,
+                planned=replace(self.planned, listed={*self.planned.listed, *own}),
             )
         return [unmasked.masked_again(verdict, masks) for verdict in verdicts]
 
-    def _families_in(self, history: Any) -> list[str]:
-        """Returns the fault families that must have taken effect: the plan's, and those that a scenario injected."""
-        own = [span.family for span in spans(history)] if self.scenario else []
-        return list(dict.fromkeys([*self.plan.families, *own]))
+    def _own_families(self, history: Any) -> list[str]:
+        """Returns the fault families that only a scenario injected. They must have taken effect, like the plan's."""
+        injected = dict.fromkeys(span.family for span in spans(history)) if self.scenario else ()
+        return [family for family in injected if family not in self.plan.families]
 
 
 def _may_read_logs(checker: str) -> bool:

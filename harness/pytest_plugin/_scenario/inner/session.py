@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import gc
 import json
 import random
@@ -87,8 +86,6 @@ class Session:
     def pytest_runtest_makereport(
         self, item: pytest.Item, call: pytest.CallInfo[None]
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-        if call.excinfo is not None and isinstance(call.excinfo.value, SplitbrainError):  # such as from a `with` block
-            call.excinfo.traceback = call.excinfo.traceback.filter(lambda entry: str(entry.path) != contextlib.__file__)
         report = yield
         if call.excinfo is not None:
             self._end_by(call.excinfo, call.when, item.path)

@@ -60,4 +60,6 @@ class Channel:
         except SplitbrainError as problem:
             known = (name for name, error in ERRORS.items() if isinstance(problem, error))
             answer = {"error": next(known, HarnessError.__name__), "text": str(problem)}
+        except Exception as problem:  # a defect of a nemesis, which the history has recorded
+            answer = {"error": HarnessError.__name__, "text": f"{type(problem).__name__}: {problem}"}
         self.send({"id": request["id"], **answer})

@@ -5,30 +5,42 @@ from __future__ import annotations
 import asyncio
 import json
 from collections import Counter
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
+from dataclasses import dataclass
 from itertools import count
 from typing import Any, Protocol, runtime_checkable
 
+from splitbrain.harness.contracts._draws import FAILOVER, HANDOVER, IN_ORDER, ROLLING, ROTATION
 from splitbrain.harness.contracts._own_faults import IN_TEST
 from splitbrain.harness.contracts.cluster import Cluster
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
-from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.faults import FaultDescription, Status
+from splitbrain.harness.contracts.faults.description import description_of
 from splitbrain.harness.contracts.nemesis import Nemesis
 from splitbrain.harness.contracts.operation import Operation
-from splitbrain.harness.running.execution._scenario.protocol import FaultNotApplied
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.faults.injector import FaultInjector
 from splitbrain.harness.running.execution.journal import Journal
 from splitbrain.harness.running.planning._scenario.nemeses import nemesis_for_test
 from splitbrain.harness.running.planning.experiment import Experiment
 
-Perform = Callable[[Operation], Awaitable[Mapping[str, Any]]]
+_SERIES = (FAILOVER, HANDOVER, ROLLING, ROTATION)
 
 _FIRST_PROCESS = -100
 """The highest process number of the test's faults. Those of a plan's nemeses and of the harness are above it."""
 
 _NUMBERS_OF_PLAN = 100_000
 """The fault numbers that are left to the plan if it injects the same family as the test."""
+
+
+@dataclass(frozen=True, slots=True)
+class Drawn:
+    """A fault whose parameters are chosen, and that has yet to start."""
+
+    id: str
+    injector: FaultInjector
+    draw: Mapping[str, Any]
+    description: FaultDescription
 
 
 @runtime_checkable
@@ -57,38 +69,39 @@ class OwnFaults:
         self._all_injectors = injectors
         self._injectors: dict[str, FaultInjector] = {}
         self._counts = Counter[str]()
-        self._active: dict[str, Perform] = {}
+        self._active: dict[str, FaultInjector] = {}
         self._busy_processes: set[int] = set()
         self._capabilities: Mapping[str, str | None] | None = None
 
-    async def inject(self, family: str, options: Mapping[str, Any]) -> str:
-        """Injects a fault, and returns its ID. Raises `UsageError` or `FaultNotApplied`."""
+    async def draw(self, family: str, options: Mapping[str, Any]) -> Drawn:
+        """Returns the next fault of a nemesis. Raises `UsageError`."""
         injector = await self._injector(family, options)
-        id = self.next_id(family)
-        random = self._experiment.streams.stream(f"scenario/{family}/{self._counts[family]}")
-        started = await self.start(id, injector.nemesis.draw(random), injector.perform)
-        evidence = started["nodes"]
-        if all(found["status"] == Status.SKIPPED for found in evidence.values()):
-            await self.heal(id)
-            reasons = dict.fromkeys(found["why"] for found in evidence.values() if found.get("why"))
-            raise FaultNotApplied(f"{id} was not applied: {'; '.join(reasons) or 'it selects no node'}")
-        return id
-
-    def next_id(self, family: str) -> str:
         self._counts[family] += 1
+        number = self._counts[family]
+        draw = injector.nemesis.draw(self._experiment.streams.stream(f"scenario/{family}/{number}"))
+        if draw.get("when") in _SERIES:
+            raise UsageError(f"{family}: `when: {draw['when']}` selects a series of faults: inject each in a loop")
+        if draw.get("when") == IN_ORDER:
+            draw = {**draw, "number": number}
         reserved = _NUMBERS_OF_PLAN if family in self._experiment.plan.families else 0
-        return f"{family}-{reserved + self._counts[family]}"
+        return Drawn(f"{family}-{reserved + number}", injector, draw, description_of(injector.nemesis, draw))
 
-    async def start(self, id: str, draw: Mapping[str, Any], perform: Perform) -> Mapping[str, Any]:
-        """Records the start of a fault, which `perform` executes. It is called again to heal the fault."""
-        self._active[id] = perform
-        return await self._record("start", id, perform, draw={**draw, IN_TEST: True})
+    async def start(self, fault: Drawn) -> str:
+        """Injects a fault. If the nemesis skips it on every node, returns the reason."""
+        self._active[fault.id] = fault.injector
+        fields = {"draw": {**fault.draw, IN_TEST: True}, "description": fault.description.to_json()}
+        evidence = (await self._record("start", fault.id, fault.injector, **fields))["nodes"].values()
+        if any(found["status"] != Status.SKIPPED for found in evidence):
+            return ""
+        await self.heal(fault.id)
+        reasons = dict.fromkeys(found["why"] for found in evidence if found.get("why"))
+        return f"{fault.id} was not applied: {'; '.join(reasons) or 'it selects no node'}"
 
     async def heal(self, id: str) -> list[str]:
         """Heals a fault unless that has been done, and returns the nodes on which it was undone."""
-        if (perform := self._active.pop(id, None)) is None:
+        if (injector := self._active.pop(id, None)) is None:
             return []
-        evidence = (await self._record("stop", id, perform))["nodes"]
+        evidence = (await self._record("stop", id, injector))["nodes"]
         return [node for node, found in evidence.items() if found["status"] == Status.APPLIED]
 
     async def heal_all(self) -> None:
@@ -97,12 +110,12 @@ class OwnFaults:
         for id in [*(fault.id for injector in on_network for fault in injector.in_force), *reversed(self._active)]:
             await self.heal(id)
 
-    async def _record(self, step: str, id: str, perform: Perform, **fields: Any) -> Mapping[str, Any]:
+    async def _record(self, step: str, id: str, injector: FaultInjector, **fields: Any) -> Mapping[str, Any]:
         op = Operation(f"{step}-{id.rpartition('-')[0]}", value={"fault": id, **fields})
         process = next(number for number in count(_FIRST_PROCESS, -1) if number not in self._busy_processes)
         self._busy_processes.add(process)
         try:
-            return await self._journal.perform(process, op, perform)
+            return await self._journal.perform(process, op, injector.perform)
         finally:
             self._busy_processes.remove(process)
 

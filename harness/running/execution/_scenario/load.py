@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from splitbrain.harness.contracts._requests import AT_REQUEST
 from splitbrain.harness.contracts.cluster import Cluster, StartsClients, SupervisedCluster
 from splitbrain.harness.contracts.errors import HarnessError, NodeError, UsageError
 from splitbrain.harness.contracts.generators import Generator, concat, sleep
@@ -24,7 +25,13 @@ from splitbrain.harness.running.execution._scenario.channel import Channel
 from splitbrain.harness.running.execution._scenario.faults import OwnFaults
 from splitbrain.harness.running.execution._scenario.interceptions import Interceptions
 from splitbrain.harness.running.execution._scenario.planned_faults import FAULTS_STOPPED, PlannedFaults
-from splitbrain.harness.running.execution._scenario.protocol import PROGRAM, RESULT_FILE, STACK_FILE, Ending
+from splitbrain.harness.running.execution._scenario.protocol import (
+    PROGRAM,
+    RESULT_FILE,
+    STACK_FILE,
+    Ending,
+    FaultNotApplied,
+)
 from splitbrain.harness.running.execution._scenario.services import Services
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.background import Spawn
@@ -103,7 +110,7 @@ class ScenarioLoad:
         self._planned.stop()
         stored = self._experiment.confidential.masks.encode_record(result)
         self._folder.write(self._folder.path / RESULT_FILE, json.dumps(stored, indent=1) + "\n")
-        await self._interceptions.withdraw_all()
+        await self._interceptions.disarm_all()
         await self._faults.heal_all()
         self._journal.complete(invocation, *_completion(result))
         if result["ending"] == Ending.BROKEN:
@@ -177,11 +184,9 @@ class ScenarioLoad:
             "begin": self._begin_load,
             "end": self._end_load,
             "finish": self._finish,
-            "inject": self._faults.inject,
+            "inject": self._inject,
             "heal": self._heal,
-            "aim": self._interceptions.aim,
             "has_matched": self._interceptions.has_matched,
-            "withdraw": self._interceptions.withdraw,
             "stop_faults": self._stop_faults,
             "load_left_s": self._load_left_s,
             "run": self._services.run,
@@ -211,12 +216,23 @@ class ScenarioLoad:
             await self._services.are_ready(node for node in alive if not self._in_force.held(node))
             self._has_awaited_recovery = True
 
-    async def _heal(self, id: str, *, awaits_nodes: bool) -> None:
-        """Heals a fault of the test. With `awaits_nodes`, waits until the nodes that it had stopped are ready."""
+    async def _inject(self, family: str, options: Mapping[str, Any]) -> str:
+        """Injects a fault of the test, or aims it at a request. Returns its ID."""
+        fault = await self._faults.draw(family, options)
+        if fault.draw.get("when") == AT_REQUEST:
+            await self._interceptions.aim(fault)
+        elif refusal := await self._faults.start(fault):
+            raise FaultNotApplied(refusal)
+        return fault.id
+
+    async def _heal(self, id: str, *, has_failed: bool) -> None:
+        """Heals a fault of the test. Unless the test has failed, waits until the nodes that it stopped are ready."""
+        if (refusal := await self._interceptions.disarm(id)) and not has_failed:
+            raise FaultNotApplied(refusal)
         held = [node for node in self._cluster.nodes if self._in_force.held(node)]
         healed = await self._faults.heal(id)
         started = [node for node in healed if node in held and not self._in_force.held(node)]
-        while awaits_nodes:
+        while not has_failed:
             may_be_disturbed = not self._planned.healed.is_set() and self._is_loading.is_set()
             if await self._services.are_ready(started):
                 return
