@@ -7,6 +7,7 @@ from pathlib import Path
 from splitbrain.harness.contracts._layout import DelaysLinks
 from splitbrain.harness.contracts.cluster import StartsClients
 from splitbrain.harness.contracts.command_suite import HasCommandSuite
+from splitbrain.harness.contracts.dependencies import EXCHANGES
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults.description import STOPPING, Effect, description_of
 from splitbrain.harness.contracts.nemesis import AlwaysSkipped, ChecksNodes, Nemesis
@@ -14,6 +15,8 @@ from splitbrain.harness.contracts.service import CommandService
 from splitbrain.harness.running.planning._blame import about
 from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.planning.plan import Plan
+
+_UNSEEN = "only the simulator sees single requests: use --cluster sim"
 
 
 def check_nodes(experiment: Experiment) -> None:
@@ -82,5 +85,5 @@ def admit(experiment: Experiment) -> None:
         raise Unsupported(f"cluster {cluster} cannot delay the links between regions here: {reason}")
     for nemesis in (*experiment.nemeses, *experiment.prepared):
         for need in sorted(nemesis.needs):
-            if reason := capabilities.get(need, "it does not support this fault"):
+            if reason := capabilities.get(need, _UNSEEN if need == EXCHANGES else "it does not support this fault"):
                 raise Unsupported(f"cluster {cluster} does not support {nemesis.family}: {reason}")
