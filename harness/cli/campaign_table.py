@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 EARLIER_MAX = 20
 _UNCHECKED_MAX = 6
-_LOG_NOTES_MAX = 8
+_LOG_NOTES_MAX = 3
 _UNPROVEN_MAX = 3
 _MEASUREMENTS_MAX = 12
 _EVIDENCE_MAX = 8
@@ -147,7 +147,7 @@ def _log_notes(out: Console, notes: list[dict[str, Any]]) -> None:
         where = f"{one['target']}: {_runs(one['runs'])}{failed}{under}, first seed {one['first_seed']}"
         out.print(f"note  {show.plain(where)}\n  {show.plain(one['line'])}")
     if len(notes) > _LOG_NOTES_MAX:
-        out.print(f"note  {len(notes) - _LOG_NOTES_MAX} more, which --json lists")
+        out.print(f"note  {len(notes) - _LOG_NOTES_MAX} more, which the page and --json list")
 
 
 def _unchecked(out: Console, claims: list[dict[str, str]]) -> None:
