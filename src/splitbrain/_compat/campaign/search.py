@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from functools import lru_cache
 from typing import Any
 
-from splitbrain._compat.campaign import drafts, schedules
+from splitbrain._compat.campaign import drafts
 from splitbrain._compat.campaign.drafts import Draft
 from splitbrain.harness.batch.campaign._search.candidates import Candidate
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
@@ -53,9 +52,7 @@ class _Sequence:
     """The candidates of one target, in the order in which they are chosen."""
 
     def __init__(self, menu: SearchSpace, profile: Profile) -> None:
-        given: Sequence[Any] = menu.schedules
-        own = [schedules.as_current(each) if isinstance(each, schedules.Schedule) else each for each in given]
-        self.space = replace(menu, schedules=own)
+        self.space = menu
         self.profile = profile
         self._chooser = Chooser([self.space], {menu.target.name: profile})
         self._chosen: list[Candidate] = []
