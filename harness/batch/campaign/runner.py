@@ -239,7 +239,7 @@ class Runner:
         takes_s = 0 if plan.cluster.name == "sim" else plan.time + plan.settle
         if self._is_over or time.monotonic() + takes_s >= self._deadline:
             return False
-        recovery_s = self._recovery_s(plan) if settings.recovery_s is None else settings.recovery_s
+        recovery_s = self._recovery_s(plan) if settings.recovery_s is None else _after_quiet(plan, settings.recovery_s)
         fields = {"value_size": settings.value_size or plan.value_size, "recovery": recovery_s}
         plan = plan.with_quotas(settings.quotas).model_copy(update=fields)
         observer = partial(EffectsObserver, observe)
@@ -278,6 +278,12 @@ class Runner:
         self._errors = self._errors + 1 if run.verdict is Verdict.ERROR and not is_nodes_doing else 0
         if self._errors >= ERRORS_MAX:
             raise HarnessError(f"the harness failed in {self._errors} runs in a row; last error: {run.problem}")
+
+
+def _after_quiet(plan: Plan, recovery_s: float) -> float:
+    """Returns the user's `recovery`, plus a schedule's quiet time if that outlasts it. No request is made meanwhile."""
+    is_outlasted = plan.recovery and 0 < recovery_s <= plan.settle
+    return recovery_s + plan.settle if is_outlasted else recovery_s
 
 
 def _effects(done: Done) -> Effects:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from splitbrain.harness.batch.campaign._search.schedule import Schedule
+from splitbrain.harness.batch.campaign._given_schedules import UsualSchedules
 from splitbrain.harness.batch.campaign.loads import detected, loads, revealing
 from splitbrain.harness.contracts.claims import TIMED as TIMED
 from splitbrain.harness.contracts.claims import Claim
@@ -69,7 +69,7 @@ class SearchSpace:
     the reason why each unusable family was left out. `loads` maps each workload to candidate options, and
     `revealing` to the options that it recommends. `recovery_s` is the target's declared recovery time, if any.
     `variants` are other options of the target, under which the same claims hold. `cluster` is the class of the
-    cluster, and `schedules` are used besides the usual ones. `system` has the nodes and their roles, if the number of
+    cluster, and `schedules` are those for replicated groups. `system` has the nodes and their roles, if the number of
     nodes is fixed. `detects` maps each workload to the symptoms that it detects well. `claims` are the claims that
     must hold, and `timed` has the fault families of those that depend on timing. `can_inject` tells whether a fault
     is possible with a number of nodes, and `refusal` gives the reason if it is not.
@@ -87,7 +87,7 @@ class SearchSpace:
     timed: Mapping[str, Sequence[frozenset[str]]] = field(default_factory=dict)
     variants: Sequence[Mapping[str, Any]] = ()
     cluster: type | None = None
-    schedules: Sequence[Schedule] = ()
+    schedules: Sequence[Any] = field(default_factory=UsualSchedules)
     system: System | None = None
     detects: Mapping[str, Collection[str]] = field(default_factory=dict)
     claims: Sequence[Claim] = ()

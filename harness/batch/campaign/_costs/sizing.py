@@ -81,10 +81,10 @@ def cost_s(plan: Plan, profile: Profile) -> float:
     return costs.fixed + costs.idle * plan.settle + _load_cost(plan, costs)
 
 
-def fitted(plan: Plan, profile: Profile, depth: int) -> Plan:
+def fitted(plan: Plan, profile: Profile, depth: int, *, keeps_script: bool = False) -> Plan:
     """Returns a plan whose crashes leave time for restarts, and whose cost is within the limits.
 
-    The plan of a target that has not been measured is not changed.
+    The plan of a target that has not been measured is not changed. With `keeps_script`, only the rate is lowered.
     """
     plan = _paced_by_restarts(plan, profile)
     if profile.costs is None:
@@ -92,7 +92,8 @@ def fitted(plan: Plan, profile: Profile, depth: int) -> Plan:
     costs = _costs(plan, profile)
     limit = max(RUN_MAX - costs.fixed - costs.idle * plan.settle, _LOAD_MIN)
     if plan.script:
-        plan = _with_shorter_script(_slowed(plan, costs, limit), costs, limit)
+        plan = _slowed(plan, costs, limit)
+        plan = plan if keeps_script else _with_shorter_script(plan, costs, limit)
     else:
         # A schedule that asks for a high rate needs it, so the usual allowance is a limit only if exceeded by far.
         limit = min(limit, 2 * Allowance.of(profile, depth).load)

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 from splitbrain.harness.batch.campaign._schedules.scripts import Step, in_turn, within
 from splitbrain.harness.batch.campaign._schedules.subject import Subject
 from splitbrain.harness.batch.campaign._search.schedule import Conditions, Load, Schedule, ScriptedSchedule, fault
+from splitbrain.harness.contracts.units import duration_s
 
 _BACKWARD, _FORWARD = ("1h", "5m", "2d"), ("1h", "5m")
 """The sizes of the usual steps. Days forward would rightly delete data that has a retention period."""
 
 _WEEKS = "35d"
 """The size of a step of weeks. It always changes the month, by which many systems divide their files."""
+
+_SKEW_S_MAX = 3600
+"""The largest step of a single clock. To the other nodes, the writes of a node that is days behind are days old."""
 
 _STEP_S = 2.0
 """The time for which a step counts as active. Its effect lasts."""
@@ -40,12 +45,14 @@ def _steps(subject: Subject, name: str, direction: str, offset: str, variant: st
     time. An application has other nodes that keep running.
     """
     victims: dict[str, Any] = subject.first_or_any([{"together": True}, {"targets": ["one", "primaries"]}])
+    if duration_s(offset) > _SKEW_S_MAX:
+        victims = {"together": True}
     step, restarted = _step(subject, direction, offset, variant, **victims), f"restart after a clock {variant}"
     if subject.has_roles and subject.space.exposed("kill") != 1:
         steps = [step, Step(within(subject.stores, "kill", targets="one"), 1, restarted, after_s=3)]
     else:
         crash = Step(fault("kill", targets="one"), 0.5, restarted)
-        steps = [crash, step, crash, step]
+        steps = [replace(crash, prepares=True), step, crash, step]
     load = Load(rates=(20,))
     return ScriptedSchedule(name, in_turn(steps), about="clock", load=load, conditions=Conditions(is_harsh=False))
 
@@ -60,5 +67,6 @@ def _weeks_ahead(subject: Subject) -> Schedule:
     ahead = _step(subject, "forward", _WEEKS, variant, together=True)
     correction = _step(subject, "backward", _WEEKS, variant, together=True)
     crash = Step(within(subject.stores, "kill", targets="one"), 0.5, f"restart with clocks {variant}", after_s=2)
-    steps = [Step(ahead.fault, _STEP_S, variant, after_s=0), crash, correction, crash]
-    return ScriptedSchedule("clock-weeks", in_turn(steps), about="clock", load=Load(rates=(20,), crowds=0))
+    steps = [replace(ahead, after_s=0, prepares=True), replace(crash, prepares=True), correction, crash]
+    load = Load(rates=(20,), crowds=0)
+    return ScriptedSchedule("clock-weeks", in_turn(steps), about="clock", load=load, is_indivisible=True)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from splitbrain.harness.batch.campaign._given_schedules import given
 from splitbrain.harness.batch.campaign._schedules.subject import Subject
 from splitbrain.harness.batch.campaign._search.schedule import (
     Alternatives,
@@ -29,9 +30,14 @@ _MOSTLY_LEADERS = ["primaries", "primaries", "one"]
 
 
 def schedules(subject: Subject) -> list[Schedule]:
-    return [
-        replace(schedule, roles=[role for role in group if role]) for group in subject.groups for schedule in OF_A_GROUP
-    ]
+    own = given(subject.space.schedules)
+    return [_within(group, schedule) for group in subject.groups for schedule in (OF_A_GROUP if own is None else own)]
+
+
+def _within(group: Sequence[str], schedule: Schedule) -> Schedule:
+    """Limits random faults to the roles of a group."""
+    roles = [role for role in group if role]
+    return replace(schedule, roles=roles) if isinstance(schedule, RandomSchedule) else schedule
 
 
 def _crashes(*targets: Sequence[str]) -> Alternatives:

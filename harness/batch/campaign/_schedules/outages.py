@@ -7,6 +7,7 @@ leave it as long to recover as the outage lasted.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from splitbrain.harness.batch.campaign._costs.sizing import Allowance
 from splitbrain.harness.batch.campaign._schedules.scripts import Step, divided, duration_s, in_turn, within
@@ -32,6 +33,9 @@ _RESTARTS = 6
 
 _WORKING_S = 3.0
 """The time for which the system serves before an outage, and between two."""
+
+_BEFORE_LONG_OUTAGE_S = 3 * _WORKING_S
+"""The time for which the system serves before a long outage, whose load is slower."""
 
 _RATE = 10
 """The request rate around outages of seconds. Most of these requests fail, and prove little."""
@@ -96,6 +100,8 @@ def _long_outages(subject: Subject) -> list[Schedule]:
     wanted_s = subject.waiting_s(subject.first_or_any(_MINUTES_S))
     allowance = Allowance.of_waiting(subject.profile, subject.depth)
     full_s = subject.profile.load_s or wanted_s + _BACKOFF_S_MAX
+    if time_s := subject.space.bounds.time_s:  # the outage and the recovery from it share that time
+        full_s = min(full_s, max(time_s - _BEFORE_LONG_OUTAGE_S, 2 * _SECONDS_S))
     rate = _SLOW_RATES[0] if allowance.loaded_s(_SLOW_RATES[0], full_s) == full_s else _SLOW_RATES[1]
     load_s = allowance.loaded_s(rate, full_s)
     lasts_s = round(min(max(load_s / 2, load_s - _BACKOFF_S_MAX), wanted_s), 1)
@@ -103,7 +109,9 @@ def _long_outages(subject: Subject) -> list[Schedule]:
     families = ["kill", "partition"] if len(subject.system.nodes) > 1 else ["kill"]
     schedules = []
     for family in families if roles else ():
-        step = Step(_outage(subject, roles, family), lasts_s, f"long outage of {_scale(lasts_s)}", 3 * _WORKING_S)
+        step = Step(
+            _outage(subject, roles, family), lasts_s, f"long outage of {_scale(lasts_s)}", _BEFORE_LONG_OUTAGE_S
+        )
         schedules.append(_patient("long-outage", [step], rate, afterwards_s=afterwards_s))
     return schedules
 
@@ -115,7 +123,8 @@ def _repeated_restarts(subject: Subject) -> list[Schedule]:
         nodes = subject.system.roles[role]
         restart = fault("kill", targets=nodes if subject.has_roles else [subject.random.choice(nodes)])
         step = Step(restart, 1, "repeated restarts", after_s=_WORKING_S + subject.restart_s)
-        schedules.append(_patient("repeated-restarts", [step] * _RESTARTS, _RATE))
+        steps = [replace(step, prepares=True)] * (_RESTARTS - 1) + [step]
+        schedules.append(_patient("repeated-restarts", steps, _RATE))
     return schedules
 
 

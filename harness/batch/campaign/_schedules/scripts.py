@@ -20,6 +20,7 @@ class Step:
     lasts_s: float
     variant: str = ""
     after_s: float = 1.0
+    prepares: bool = False
 
 
 Block = Sequence[Step]
@@ -31,7 +32,8 @@ def in_turn(steps: Iterable[Step]) -> list[Episode]:
     script: list[Episode] = []
     for step in steps:
         previous_end_s = script[-1].end_s if script else 0
-        script.append(Episode(step.fault, round(previous_end_s + step.after_s, 3), step.lasts_s, step.variant))
+        at_s = round(previous_end_s + step.after_s, 3)
+        script.append(Episode(step.fault, at_s, step.lasts_s, step.variant, step.prepares))
     return script
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cache
 from typing import Any
@@ -27,18 +27,21 @@ class Aims:
     """The disturbances at which a run aims.
 
     `variants` names the run's faults: those of a script by their IDs, such as `kill-2`, and others by their families.
-    Any other fault has the variant `default`.
+    Any other fault has the variant `default`. `preparations` are the IDs of the faults that are no experiments.
     """
 
     disturbances: tuple[Disturbance, ...] = ()
     variants: Mapping[str, str] = field(default_factory=dict)
     default: str = AT_RANDOM
+    preparations: Collection[str] = ()
 
     def counted(self, effects: Effects) -> list[FaultCount]:
         """Returns how often each aim was hit, followed by the other disturbances that the run made or revealed."""
         aimed = dict.fromkeys(self.disturbances, 0)
         others: Counter[Disturbance] = Counter()
         for fault in effects.applied:
+            if fault.id in self.preparations:
+                continue
             variant = self.variants.get(fault.id) or self.variants.get(fault.family) or self.default
             hit = [aim for aim in aimed if (aim.family, aim.variant) == (fault.family, variant) and _hits(fault, aim)]
             for aim in hit:
@@ -53,6 +56,8 @@ class Aims:
 
 
 def _hits(fault: AppliedFault, aim: Disturbance) -> bool:
+    if aim.place.kind is PlaceKind.ROLE and any(place.is_link for place in fault.places):  # see `_dependencies`
+        return any(place.callee == aim.place.role for place in fault.places)
     return any(map(aim.place.contains, fault.places))
 
 
@@ -66,22 +71,26 @@ def aims_of(space: SearchSpace, profile: Profile, draft: Draft) -> Aims:
     if not draft.faults:
         return Aims((Disturbance("", _own_variant(draft), Place()),))
     system = space.system_with(draft.nodes)
-    disturbances, variants = [], {}
+    disturbances, variants, preparations = [], {}, []
     for key, fault, variant in _named_faults(draft):
+        if variant is None:
+            preparations.append(key)
+            continue
         variants[key] = variant
         disturbances += [Disturbance(fault.name, variant, place) for place in _places(fault, space, system, profile)]
-    return Aims(tuple(dict.fromkeys(disturbances)), variants)
+    return Aims(tuple(dict.fromkeys(disturbances)), variants, preparations=tuple(preparations))
 
 
-def _named_faults(draft: Draft) -> Iterator[tuple[str, PluginSpec, str]]:
-    """Yields each fault with its key in `Aims.variants`, and its variant."""
+def _named_faults(draft: Draft) -> Iterator[tuple[str, PluginSpec, str | None]]:
+    """Yields each fault with its key in `Aims.variants`, and its variant, or None if it only prepares another."""
     schedule = draft.schedule
     if isinstance(schedule, ScriptedSchedule):
         numbers: Counter[str] = Counter()
         for episode in schedule.script:
             family = episode.fault.name
             numbers[family] += 1
-            yield f"{family}-{numbers[family]}", episode.fault, episode.variant or schedule.name
+            variant = None if episode.prepares else episode.variant or schedule.name
+            yield f"{family}-{numbers[family]}", episode.fault, variant
     else:
         for fault in draft.faults:
             yield fault.name, fault, AT_RANDOM if fault.name in draft.added else _own_variant(draft)
@@ -112,8 +121,13 @@ def _places(fault: PluginSpec, space: SearchSpace, system: System, profile: Prof
 
 
 def _dependencies(fault: PluginSpec, system: System, profile: Profile) -> list[Place]:
-    """Returns the one dependency that a fault names, or else the measured dependencies that it can affect."""
+    """Returns the one dependency that a fault names, or else the measured dependencies that it can affect.
+
+    The evidence is counted by callee, so the place of a fault that names several callers is the callee.
+    """
     callers, callees = (_roles(fault.options.get(end), system) for end in ("callers", "callees"))
+    if len(callers) > 1 and callees:
+        return [Place(PlaceKind.ROLE, callee) for callee in callees]
     if len(callers) == len(callees) == 1:
         return [Place(PlaceKind.DEPENDENCY, callers[0], callees[0])]
     return [

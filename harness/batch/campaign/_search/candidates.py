@@ -101,7 +101,7 @@ class Candidates:
         numbers: Counter[str] = Counter()
         schedules = {}
         derived = catalogue(self.space, self.profile, depth, random)
-        for schedule in (*self.space.schedules, *derived, *_for_any_target(self.space, random)):
+        for schedule in (*derived, *_for_any_target(self.space, random)):
             schedules[schedule.name, numbers[schedule.name]] = schedule
             numbers[schedule.name] += 1
         return schedules

@@ -77,6 +77,8 @@ def drafts(space: SearchSpace, schedule: Schedule, random: Random) -> list[Draft
         return list(_of_trial(space, schedule))
     nodes = space.bounds.nodes or random.choice(schedule.conditions.nodes)
     if isinstance(schedule, ScriptedSchedule) and not scripts.fits(schedule, space.bounds):
+        if schedule.is_indivisible:
+            return []
         schedule = scripts.at_random(schedule)
     distinct: dict[object, Draft] = {}
     for claim in _claims_to_serve(space, schedule, nodes):

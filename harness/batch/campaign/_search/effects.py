@@ -9,10 +9,15 @@ from typing import Any, NamedTuple
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Place, PlaceKind
 from splitbrain.harness.batch.gate.judged_run import Observe
-from splitbrain.harness.contracts.faults import Status
+from splitbrain.harness.contracts.faults import Evidence, FaultDescription, Status
+from splitbrain.harness.contracts.faults.effect_check import why_no_effect
 from splitbrain.harness.contracts.system import System
 from splitbrain.harness.running.planning.experiment import Experiment
+from splitbrain.harness.running.planning.plan import FaultTime
 from splitbrain.harness.running.run import Outcome
+
+_LONG_S = 10.0
+"""A scripted fault that is to last longer than this is about its duration."""
 
 
 class AppliedFault(NamedTuple):
@@ -48,7 +53,9 @@ class EffectsObserver:
 
     def seen(self, outcome: Outcome) -> Effects:
         system = self.experiment.system
-        spans = [span for span in outcome.faults if span["status"] == Status.APPLIED]
+        times = self.experiment.plan.timed_faults
+        applied = [span for span in outcome.faults if span["status"] == Status.APPLIED]
+        spans = [span for span in applied if not _was_cut_short(span, times.get(span["id"]))]
         return Effects(
             applied=tuple(AppliedFault(span["id"], span["family"], places_of(span, system)) for span in spans),
             request_hits=sweeping.hits(outcome.stats.get("request_kinds", ()), system.roles),
@@ -57,23 +64,51 @@ class EffectsObserver:
         )
 
 
+def _was_cut_short(span: Mapping[str, Any], time: FaultTime | None) -> bool:
+    """Returns whether a long fault had less than half of its time. Test commands may end the load early."""
+    return time is not None and time.lasts > _LONG_S and (span["end_ns"] - span["start_ns"]) / 1e9 < time.lasts / 2
+
+
 def places_of(span: Mapping[str, Any], system: System) -> tuple[Place, ...]:
     """Returns the narrowest places that the record of a fault (`FaultSpan.to_json`) has evidence for."""
     return tuple(dict.fromkeys(_places(span, {node.name: node.role for node in system.nodes}))) or (Place(),)
 
 
 def _places(span: Mapping[str, Any], roles: Mapping[str, str]) -> Iterator[Place]:
-    resolved = span["resolved"]
+    resolved, unaffected = span["resolved"], _unaffected(span)
     if command := resolved.get("command"):
         yield Place(PlaceKind.COMMAND, name=str(command))
     elif links := _links(span):
-        yield from (Place(PlaceKind.DEPENDENCY, roles.get(a, a), roles.get(b, b)) for a, b in links)
+        affected = (link for link in links if unaffected.isdisjoint(link))
+        yield from (Place(PlaceKind.DEPENDENCY, roles.get(a, a), roles.get(b, b)) for a, b in affected)
     else:
         for node, evidence in span["nodes"].items():
-            if node in roles and evidence["status"] == Status.APPLIED:
+            if node in roles and node not in unaffected:
                 event = evidence["measured"].get("event")
                 kind = PlaceKind.DISK_EVENT if event else PlaceKind.ROLE
                 yield Place(kind, roles[node], name=str(event or ""))
+
+
+def _unaffected(span: Mapping[str, Any]) -> set[str]:
+    """Returns the nodes at which a fault was not applied, or at which its counters stayed at 0.
+
+    A partition counts packets where they were to arrive, but it also affects their senders.
+    """
+    description = FaultDescription.recorded(span["family"], span["draw"], span["description"])
+    unaffected, senders = set(), set()
+    for node, evidence in span["nodes"].items():
+        measured = _at_the_heal(evidence["measured"])
+        is_applied = evidence["status"] == Status.APPLIED
+        if not is_applied or why_no_effect(description, span["resolved"], {node: Evidence(Status.APPLIED, measured)}):
+            unaffected.add(node)
+        by_source = measured.get("dropped_by_source") or measured.get("rejected_by_source") or {}
+        senders |= {sender for sender, packets in by_source.items() if packets}
+    return unaffected - senders
+
+
+def _at_the_heal(measured: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the last value of each measurement. It has a prefix if it differs from the first."""
+    return {name: measured.get(f"healed_{name}", value) for name, value in measured.items()}
 
 
 def _links(span: Mapping[str, Any]) -> list[tuple[str, str]]:

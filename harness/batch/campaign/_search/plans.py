@@ -98,8 +98,19 @@ _Generated = RandomSchedule | ScriptedSchedule
 def plan_of(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth: int) -> Plan:
     """Returns the plan of a draft. `depth` is the number of earlier runs of its schedule."""
     plan = _unfitted_plan(space, profile, draft, seed, depth)
-    is_users_choice = space.bounds.time_s or space.bounds.interval_s
-    return plan if is_users_choice else fitted(plan, profile, depth)
+    if space.bounds.time_s or space.bounds.interval_s:
+        return plan
+    keeps_script = isinstance(draft.schedule, ScriptedSchedule) and draft.schedule.is_indivisible
+    return _without_further_claims(space, draft, fitted(plan, profile, depth, keeps_script=keeps_script))
+
+
+def _without_further_claims(space: SearchSpace, draft: Draft, plan: Plan) -> Plan:
+    """Skips the claims that cover a plan only because its script was shortened. Its conditions do not suit them."""
+    if set(plan.families) == set(draft.families):
+        return plan
+    checked = {claim.id for claim in draft.checked}
+    covering = [claim.id for claim in space.claims if claim.speaks_for(draft.workload, plan.families)]
+    return plan.model_copy(update={"skip": [id for id in covering if id not in checked]})
 
 
 def _unfitted_plan(space: SearchSpace, profile: Profile, draft: Draft, seed: int, depth: int) -> Plan:

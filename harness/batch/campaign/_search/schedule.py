@@ -125,13 +125,15 @@ class Episode:
     """One fault of a script. `at_s` counts from the start of the load, and episodes may overlap.
 
     `variant` is what the account calls the fault, such as `outage of minutes`. It must not depend on random values.
-    The default is the schedule's name.
+    The default is the schedule's name. An episode that only `prepares` a later one is no experiment, such as the first
+    of many restarts: a run may not reach the last.
     """
 
     fault: PluginSpec
     at_s: float
     lasts_s: float
     variant: str = ""
+    prepares: bool = False
 
     @property
     def end_s(self) -> float:
@@ -142,7 +144,8 @@ class Episode:
 class ScriptedSchedule:
     """Faults at fixed times. A run has those that are possible and claimed. `name` and `about` are as above.
 
-    The load goes on for at least `afterwards_s` after the last fault.
+    The load goes on for at least `afterwards_s` after the last fault. A script `is_indivisible` if a correct system may
+    fail under a part of it, or under its faults in another order. It is then never shortened or made random.
     """
 
     name: str
@@ -151,6 +154,7 @@ class ScriptedSchedule:
     load: Load = Load()
     conditions: Conditions = Conditions(is_harsh=True)
     afterwards_s: float = 0
+    is_indivisible: bool = False
 
 
 @dataclass(frozen=True, slots=True)

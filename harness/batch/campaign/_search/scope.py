@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from splitbrain.harness.batch.campaign._search import scripts
 from splitbrain.harness.batch.campaign._search.candidates import Candidate, Candidates, claimed_families
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance
 from splitbrain.harness.batch.campaign._search.schedule import RandomSchedule, Schedule, ScriptedSchedule, TrialSchedule
@@ -47,7 +48,10 @@ def _impossible(candidates: Candidates) -> Iterator[Impossible]:
     for part, schedule in candidates.schedules.items():
         used = {family for candidate in candidates.first[part] for family in candidate.draft.families}
         for fault in _faults(schedule):
-            if fault.name not in used and fault.name not in space.missing and (why := _why(space, schedule, fault)):
+            if fault.name in space.missing:
+                continue
+            why = "" if fault.name in used else _why(space, schedule, fault)
+            if why := why or _why_no_script(space, schedule):
                 schedules.setdefault((fault.name, why), {})[schedule.name] = None
     for (family, why), names in sorted(schedules.items()):
         yield Impossible(family=family, why=why, schedules=tuple(names))
@@ -59,6 +63,13 @@ def _faults(schedule: Schedule) -> list[PluginSpec]:
     if isinstance(schedule, ScriptedSchedule):
         return [episode.fault for episode in schedule.script]
     return []
+
+
+def _why_no_script(space: SearchSpace, schedule: Schedule) -> str:
+    """Returns the reason why no run has the script of a schedule, and thus its variants, or "" if runs have it."""
+    if not isinstance(schedule, ScriptedSchedule) or scripts.fits(schedule, space.bounds):
+        return ""
+    return "--interval disables scripts" if space.bounds.interval_s else "--time is too short for the script"
 
 
 def _why(space: SearchSpace, schedule: Schedule, fault: PluginSpec) -> str:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -11,14 +13,18 @@ import pytest
 from splitbrain.harness.batch.campaign._search import sweeping
 from splitbrain.harness.batch.campaign._search.account import State, accounts
 from splitbrain.harness.batch.campaign._search.aims import Aims
-from splitbrain.harness.batch.campaign._search.effects import AppliedFault, Effects, places_of
+from splitbrain.harness.batch.campaign._search.candidates import Candidates
+from splitbrain.harness.batch.campaign._search.effects import AppliedFault, Effects, EffectsObserver, places_of
 from splitbrain.harness.batch.campaign._search.experiments import Disturbance, Experiment, Place, PlaceKind
 from splitbrain.harness.batch.campaign._search.ledger import Ledger
 from splitbrain.harness.batch.campaign._search.stored import Attempt, FaultCount, Planned, Scope
+from splitbrain.harness.batch.campaign.profile import Profile
 from splitbrain.harness.batch.campaign.record import Record, Recorder, Run, lines
 from splitbrain.harness.contracts.system import System, SystemNode
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from tests.harness.batch.campaign.runs import FAIL, PASS, UNSURE, ran
+from tests.harness.batch.campaign.searching import space_claiming
 
 DB, API = Place(PlaceKind.ROLE, "db"), Place(PlaceKind.ROLE, "api")
 LINK = Place(PlaceKind.DEPENDENCY, "api", "db")
@@ -70,7 +76,48 @@ def test_what_a_run_counts_for(run: Run, state: State, why: str) -> None:
     ],
 )
 def test_places_follow_from_the_evidence(resolved: dict, nodes: dict, places: list[Place]) -> None:
-    assert list(places_of({"resolved": resolved, "nodes": nodes}, SYSTEM)) == places
+    assert list(places_of(span("kill", resolved, nodes), SYSTEM)) == places
+
+
+def span(family: str, resolved: dict, nodes: dict, **description: Any) -> dict[str, Any]:
+    return {"family": family, "draw": {}, "description": description or None, "resolved": resolved, "nodes": nodes}
+
+
+def counting(**measured: Any) -> dict[str, Any]:
+    return {"status": "applied", "measured": measured}
+
+
+def test_a_partition_is_not_at_a_role_of_which_it_stopped_no_packet() -> None:
+    system = System((*SYSTEM.nodes, SystemNode("mail1", role="mail")))
+    nodes = {
+        "db1": counting(dropped_packets=0, healed_dropped_packets=4, dropped_by_source={"api1": 4, "mail1": 0}),
+        "api1": counting(dropped_packets=0, dropped_by_source={"db1": 0}),
+        "mail1": counting(dropped_packets=0, dropped_by_source={"db1": 0}),
+    }
+    assert places_of(span("partition", {}, nodes), system) == (DB, API)
+
+
+def test_a_fault_on_several_dependencies_is_only_at_those_whose_counter_moved() -> None:
+    nodes = {"db1": counting(delayed_packets=3), "api2": counting(delayed_packets=0)}
+    resolved = {"callers": "api1", "callees": "api2, db1"}
+    delay = span("dependency", resolved, nodes, effects=["degrades"], counter="delayed_packets")
+    assert places_of(delay, SYSTEM) == (LINK,)
+
+
+@pytest.mark.parametrize(("lasted_s", "counts"), [(330, True), (51, False)])
+def test_an_outage_that_ended_early_with_the_load_does_not_count(lasted_s: int, counts: bool) -> None:
+    script = [{"at": 9, "lasts": 330, "kill": {"targets": "one"}}]
+    observer = EffectsObserver(None, resolve(Plan.build({"target": "raft", "time": 460, "script": script})))
+    times = {"id": "kill-1", "status": "applied", "start_ns": 0, "end_ns": lasted_s * 10**9}
+    outcome: Any = SimpleNamespace(faults=[span("kill", {}, {"n1": APPLIED}) | times], stats={})
+    assert bool(observer.seen(outcome).applied) == counts
+
+
+def test_repeated_restarts_count_only_with_the_last_restart() -> None:
+    [candidate] = Candidates(space_claiming(linearizable="kill pause"), Profile()).first["repeated-restarts", 0]
+    restarts = [AppliedFault(f"kill-{number}", "kill", (Place(PlaceKind.ROLE),)) for number in range(1, 7)]
+    assert [count.times for count in candidate.aims.counted(Effects(tuple(restarts[:2])))] == [0]
+    assert [count.times for count in candidate.aims.counted(Effects(tuple(restarts)))] == [1]
 
 
 def test_each_fault_of_a_script_counts_only_for_its_own_variant_and_place() -> None:
@@ -80,6 +127,12 @@ def test_each_fault_of_a_script_counts_only_for_its_own_variant_and_place() -> N
     counts = aims.counted(Effects((AppliedFault("kill-2", "kill", (at_sync,)),)))
     times = {count.disturbance: count.times for count in counts}
     assert times == {short: 0, OUTAGE: 1, elsewhere: 0, Disturbance("kill", "outage", at_sync): 1}
+
+
+def test_a_callee_has_not_vanished_because_it_was_among_the_callers_of_another() -> None:
+    aims = Aims((Disturbance("dependency", "vanishing", DB), Disturbance("dependency", "vanishing", API)))
+    effects = Effects((AppliedFault("dependency-1", "dependency", (LINK, LINK._replace(role="web"))),))
+    assert [count.times for count in replace(aims, default="vanishing").counted(effects)] == [1, 0]
 
 
 def test_a_sweep_reveals_untried_pairs_and_the_next_one_gets_the_hits() -> None:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from importlib import import_module
 from random import Random
 
+from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign.profile import Profile
 from splitbrain.harness.running.planning.experiment import resolve
 from tests.harness.batch.campaign.searching import space_claiming
@@ -41,3 +42,12 @@ def test_a_released_search_depends_only_on_the_seed_and_uses_the_given_schedules
     assert [backwards.plan(seed)[0] for seed in range(30, 0, -1)] == plans[::-1]
     assert resolve(plans[0]).claims
     assert "mine" in {forwards.draft(seed).schedule.name for seed in range(1, 31)}
+
+
+def test_a_program_can_read_the_schedules_of_a_search_space_and_keep_some() -> None:
+    space = space_claiming(linearizable="partition")
+    assert list(space.schedules) == list(schedules.SCHEDULES)
+    kept = [each for each in space.schedules if each.name == "failover" and each.fits(["partition"])]
+    [scope] = Chooser([replace(space, schedules=kept)]).scopes()
+    variants = {planned.variant for planned in scope.planned}
+    assert "failover" in variants and "handover" not in variants

@@ -9,6 +9,8 @@ from pathlib import Path
 from random import Random
 from typing import Any, Self
 
+import pytest
+
 from splitbrain.harness.batch.campaign._cpu_budget import CpuBudget
 from splitbrain.harness.batch.campaign._search.account import accounts
 from splitbrain.harness.batch.campaign._search.effects import AppliedFault, Effects
@@ -91,6 +93,16 @@ def test_a_run_that_would_overshoot_the_cpu_budget_is_abandoned(tmp_path: Path) 
     assert (len(pool.plans), next(record.seeds(0))) == (3, 1)
     assert 25 < pool.cpu_s < 27.5
     assert {plan.recovery for plan in pool.plans} == {60}
+
+
+@pytest.mark.parametrize(("given_s", "expected"), [(30, [30, 660]), (0, [0, 0])])
+def test_the_given_recovery_time_follows_a_quiet_time(tmp_path: Path, given_s: float, expected: list[float]) -> None:
+    pool = Scripted()
+    plans = [Plan.build({"target": "raft", "settle": settle_s, "recovery": settle_s + 60}) for settle_s in (3, 630)]
+    settings = Settings(tmp_path, 1, pool=lambda _: pool, recovery_s=given_s)
+    with Recorder(tmp_path, "x") as recorder, running([], recorder, settings, lambda *_: None) as runner:
+        runner.measure(plans, lambda _: None)  # type: ignore[arg-type, return-value]
+    assert [plan.recovery for plan in pool.plans] == expected
 
 
 def test_parallel_runs_of_any_cost_stay_within_a_tenth_of_the_cpu_budget() -> None:

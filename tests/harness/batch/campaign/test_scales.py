@@ -11,6 +11,7 @@ import pytest
 
 from splitbrain.harness.batch.campaign._costs.model import Costs
 from splitbrain.harness.batch.campaign._schedules import catalogue
+from splitbrain.harness.batch.campaign._search.chooser import Chooser
 from splitbrain.harness.batch.campaign.profile import Profile, RoleDependency
 from splitbrain.harness.batch.campaign.search_space import Bounds, SearchSpace, menu
 from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
@@ -19,6 +20,7 @@ from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.experiment import admit, resolve
 from splitbrain.harness.running.planning.plan import PluginSpec
 from tests.harness.batch.campaign.planning import described, first_plans, plans_named
+from tests.harness.batch.campaign.searching import space_claiming
 from tests.supervised import needs_supervisor
 
 RAFT = menu(PluginSpec(name="raft"), Bounds(workloads=("set",)))
@@ -91,8 +93,38 @@ def test_no_write_becomes_more_than_hours_old_by_a_clock_step(depth: int) -> Non
         for entry in (entry for entry in plan.script if entry.options.get("kinds") == "step"):
             offset_s = duration_s(entry.options["offset"])
             assert entry.options["direction"] == "backward" or offset_s <= 3600 or entry.at == 0
+            assert offset_s <= 3600 or entry.options.get("together"), "to the others, one node's writes would be old"
             steps_s.append(offset_s if entry.options["direction"] == "forward" else -offset_s)
     assert min(steps_s) < -28 * 86_400 and max(steps_s) > 28 * 86_400
+
+
+@pytest.mark.parametrize(("bounds", "why"), [(Bounds(interval_s=1), "--interval"), (Bounds(time_s=5), "--time")])
+def test_without_scripts_no_clock_steps_forward_by_weeks_and_the_account_says_so(bounds: Bounds, why: str) -> None:
+    space = space_claiming(bounds, linearizable="clock kill")
+    steps = [part.options for plan in plans_named("clock-weeks", space, Profile()) for part in plan.nemeses]
+    assert {options.get("direction") for options in steps} == {"backward", None}
+    [scope] = Chooser([space]).scopes()
+    lacking = {name for entry in scope.impossible if entry.why.startswith(why) for name in entry.schedules}
+    assert {"clock-weeks", "long-outage", "repeated-restarts"} <= lacking
+
+
+def test_clocks_that_are_weeks_ahead_are_corrected_whatever_a_run_costs() -> None:
+    dear = Profile(costs=Costs(nodes=3, fixed=28, idle=1, restart=5))
+    ahead = plans_named("clock-weeks", RAFT, dear)[-1]
+    assert [entry.options["direction"] for entry in ahead.script if entry.family == "clock"] == ["forward", "backward"]
+
+
+def test_a_shortened_script_gains_no_claim_about_time() -> None:
+    space = space_claiming(linearizable="kill partition", recovers="kill")
+    [plan] = plans_named("quiet-time", space, Profile(costs=Costs(nodes=3, fixed=28, idle=1)))
+    assert plan.families == ["kill"]
+    assert [claim.id for claim in resolve(plan).claims] == ["linearizable"]
+
+
+def test_a_long_outage_and_the_recovery_from_it_fit_into_the_given_time() -> None:
+    [plan] = plans_named("long-outage", space_claiming(Bounds(time_s=200), linearizable="kill"), Profile(costs=CHEAP))
+    [outage] = plan.script
+    assert 60 < outage.lasts <= plan.time - outage.at - outage.lasts
 
 
 def test_contention_has_no_faults_and_many_clients_on_fresh_keys() -> None:
