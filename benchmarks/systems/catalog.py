@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -15,8 +16,9 @@ from splitbrain.harness.batch.campaign.record import Run
 class Bug:
     """A bug, and the circumstantial evidence for it.
 
-    Four regular expressions describe the evidence. `symptom` matches a failure's claim, anomaly and message, `fault`
-    the family of an applied fault, `injected` the run's file of faults, and each of `logged` a log of the run.
+    Regular expressions describe the evidence. `symptom` matches a failure's claim, anomaly and message, `fault` the
+    family of an applied fault, and each of `logged` a log of the run. `is_half_open` tells whether the run must have
+    had a fault that leaves connections half open, or must have had none, if that matters.
     """
 
     name: str
@@ -25,7 +27,7 @@ class Bug:
     symptom: str
     fault: str = ""
     logged: tuple[str, ...] = ()
-    injected: str = ""
+    is_half_open: bool | None = None
     environment: Mapping[str, str] = field(default_factory=dict)
 
     def is_shown(self, runs: Path, run: Run) -> bool:
@@ -34,10 +36,15 @@ class Bug:
             return False
         if self.fault and not any(re.fullmatch(self.fault, family) for family in run.applied):
             return False
-        faults = runs / run.folder / "faults.jsonl"
-        if self.injected and not (faults.exists() and re.search(self.injected, faults.read_text())):
+        if self.is_half_open not in (None, _leaves_half_open(runs / run.folder / "faults.jsonl")):
             return False
         return all(is_logged(pattern, runs, run) for pattern in self.logged)
+
+
+def _leaves_half_open(file: Path) -> bool:
+    faults = map(json.loads, file.read_text().splitlines() if file.exists() else [])
+    applied = (fault for fault in faults if fault["status"] == "applied")
+    return any(fault["family"] == "power" or fault["draw"].get("kind") == "vanish" for fault in applied)
 
 
 _INVARIANTS = {
@@ -61,9 +68,10 @@ BUGS = (
         Bug(name, SHOP, SHOP, "^exit-codes", logged=(f"FAILED {invariant}",), environment={"BUG": name})
         for name, invariant in _INVARIANTS.items()
     ),
-    Bug("psycopg-pool", QUEUES, "psycopg-pool", "no-service.*504"),
+    # Half-open connections exhaust the fixed pool too, because psycopg waits for a cancelled query without a limit.
+    Bug("psycopg-pool", QUEUES, "psycopg-pool", "no-service.*504", is_half_open=False),
     Bug("rq-dequeue", QUEUES, "rq", "^exit-codes", logged=("LOST: ", _RQ_HOLDS_A_JOB)),
-    Bug("rq-half-open", QUEUES, "rq", "^exit-codes", logged=("STUCK: ",), injected='vanish|"family": "power"'),
+    Bug("rq-half-open", QUEUES, "rq", "^exit-codes", logged=("STUCK: ",), is_half_open=True),
     Bug("bullmq", QUEUES, "bullmq", "^exit-codes", logged=("STUCK: ", "worker: connect ECONNREFUSED")),
     Bug("redis-py", QUEUES, "redis-py", "above-bounds"),
     Bug("nsq-1", LEDGER, "nsq", "^total-queue lost", "kill", (r"000000\.dat - |readPos > writePos",)),
