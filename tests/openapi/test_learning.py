@@ -213,6 +213,59 @@ def test_skipped_paths_get_no_request():
     assert not any("mirrors" in request.path for request in service.requests)
 
 
+def test_a_skipped_path_below_an_item_is_not_read():
+    service = Service(Collection("/notes"), Collection("/notes/{note}/mirrors"))
+    service.learned(skip=("/mirrors",))
+    assert not any("mirrors" in request.path for request in service.requests)
+
+
+def test_a_mistyped_skip_is_an_error_before_any_request():
+    service = Service(Collection("/notes"), Collection("/mirrors"))
+    with pytest.raises(UsageError, match="`skip` has '/mirror': did you mean"):
+        service.learned(skip=("/mirror",))
+    assert service.requests == []
+
+
+@pytest.mark.parametrize("burst", [0, 7, 20])
+def test_a_rate_limit_is_not_learned_as_a_property(burst):
+    class Limited(Service):
+        minute, left = -1, 0
+
+        async def send(self, request):
+            if self.now_s // 60 != self.minute:
+                self.minute, self.left = self.now_s // 60, burst
+            self.left -= 1
+            return await super().send(request) if self.left >= 0 else answer(429)
+
+    learned = Limited(Collection("/notes")).learned()
+    if burst:
+        assert learned.resources["/notes"] == learned_notes()
+    else:
+        assert learned.unusable["/notes"].reason == "the service limits the rate of requests"
+
+
+def test_names_are_not_unique_if_a_repeated_create_adds_a_row():
+    class Versioned(Service):
+        def _list(self, collection, path, query):
+            created = [request.body["name"] for request in self.requests if request.method == "POST"]
+            return answer(200, [{"name": name} for name in created if f"{path}/{name}" in collection.items])
+
+    service = Versioned(Collection("/notes", key="name"))
+    del service.paths["/notes/{name}"]["delete"]
+    assert not service.learned().resources["/notes"].unique_names
+    assert learned_notes(key="name").unique_names
+
+
+def test_pages_that_overlap_are_noted():
+    class Overlapping(Service):
+        def _list(self, collection, path, query):
+            start = max(int(query.get("offset", 0)) - 1, 0)
+            return answer(200, list(collection.items.values())[start:][: int(query["limit"])])
+
+    notes = Overlapping(Collection("/notes", paging="offset")).learned().resources["/notes"]
+    assert notes.notes == ("no paging shows each item once, so only the first page is checked",)
+
+
 def test_no_request_has_an_outside_address():
     properties = {
         "name": TEXT,

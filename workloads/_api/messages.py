@@ -15,6 +15,7 @@ _SUMMARY_CHARS = 300
 JSON = "application/json"
 NO_ANSWER = 0
 """The status of a request that got no response. The content of such a `Response` says why."""
+THROTTLED = 429
 
 
 @dataclass(frozen=True)

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from splitbrain.workloads._api.learned.items import Item
+from splitbrain.workloads._api.learned.items import Item, marked
 from splitbrain.workloads._api.learned.model import Resource
+from splitbrain.workloads._api.learned.pages import read_list
 from splitbrain.workloads._api.learning.family import Located
-from splitbrain.workloads._api.learning.laboratory import Laboratory, noted
+from splitbrain.workloads._api.learning.laboratory import DELAYS_S, Laboratory, noted
 from splitbrain.workloads._api.learning.listing import await_rows
 
 _ABSENT = (403, 404, 410)
@@ -57,4 +58,8 @@ async def find_uniqueness(laboratory: Laboratory, resource: Resource, item: Item
         is_unique = laboratory.last[1].status >= 400
     else:
         is_unique = laboratory.scope.request(resource.read, twin) == laboratory.scope.request(resource.read, item)
+        if is_unique and resource.list:  # Two items may share an address, as the versions of a document do.
+            await laboratory.sleep(sum(DELAYS_S) if resource.list.eventual else 0)
+            rows = (await read_list(resource.list, laboratory.scope, laboratory.send)).rows
+            is_unique = [marked(resource.list.mark, row) for row in rows].count(item.number) == 1
     return resource.model_copy(update={"unique_names": is_unique})

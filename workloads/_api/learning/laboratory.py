@@ -11,12 +11,15 @@ from splitbrain.workloads._api.description.values import Values
 from splitbrain.workloads._api.learned import places, templates
 from splitbrain.workloads._api.learned.items import Item, Scope, marked
 from splitbrain.workloads._api.learned.model import Resource, Template, Unusable
-from splitbrain.workloads._api.messages import JSON, NO_ANSWER, Request, Response, Send
+from splitbrain.workloads._api.messages import JSON, NO_ANSWER, THROTTLED, Request, Response, Send
 
 Sleep = Callable[[float], Awaitable[object]]
 
 DELAYS_S = (0, 2, 6)
 """The waits before each look at a list. Search indexes and caches commonly lag by one to five seconds."""
+
+_THROTTLED_PAUSES_S = (1, 2, 4, 8, 16, 32)
+"""The waits before a throttled request is repeated. Together, they outlast a limit per minute."""
 
 _SILENCES_MAX = 5
 _SAFE_IN_PATH = "/%:@$'()=,;"
@@ -49,12 +52,23 @@ class Laboratory:
         return next(self._numbers)
 
     async def send(self, request: Request) -> Response:
+        """Waits out a rate limit, whose refusals would otherwise be learned as properties. Raises `LeftOut`."""
         if self._silences >= _SILENCES_MAX:
             raise LeftOut("the service stopped answering", "see the service's log for the reason", self.last)
+        response = await self._send_once(request)
+        for pause_s in _THROTTLED_PAUSES_S:
+            if response.status == THROTTLED:
+                await self.sleep(pause_s)
+                response = await self._send_once(request)
+        self._silences = self._silences + 1 if response.status in (NO_ANSWER, THROTTLED) else 0
+        if response.status == THROTTLED:
+            raise LeftOut("the service limits the rate of requests", "raise that limit for the test", self.last)
+        return response
+
+    async def _send_once(self, request: Request) -> Response:
         response = await self._send(request)
         self.requests += 1
         self.last = (request, response)
-        self._silences = self._silences + 1 if response.status == NO_ANSWER else 0
         return response
 
     async def call(self, template: Template, item: Item | None = None, number: int | None = None) -> Response:

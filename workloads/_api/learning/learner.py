@@ -58,6 +58,7 @@ class _Learner:
         self._family = Family(laboratory)
         everything = candidates(laboratory.description)
         _check_examples(options, [candidate.name for candidate in everything])
+        _check_skip(options, list(laboratory.description.paths))
         self._skipped = [candidate.name for candidate in everything if options.skips(candidate.name)]
         self._candidates = [candidate for candidate in everything if not options.skips(candidate.name)]
         self._resources: dict[str, Resource] = {}
@@ -153,6 +154,7 @@ class _Learner:
             laboratory.template(operations["GET"], item_path.fill_start(path))
             for path, operations in laboratory.description.paths.items()
             if "GET" in operations and above(path) == shape(item_path.described) and not ends_in_parameter(path)
+            if not self._options.skips(path)
         ]
         return tuple([view for view in views[:_VIEWS_MAX] if (await laboratory.call(view, item)).ok])
 
@@ -191,6 +193,14 @@ def _check_examples(options: Options, resources: list[str]) -> None:
             raise UsageError(
                 f"`examples` has {path!r}: {hint}expected the path, or its end, at which items are created"
             )
+
+
+def _check_skip(options: Options, paths: list[str]) -> None:
+    """A mistyped path would let the experiments create and delete what the user wants left alone."""
+    for skipped in options.skip:
+        if not any(map(Options(skip=(skipped,)).skips, paths)):
+            hint = did_you_mean(skipped, paths)
+            raise UsageError(f"`skip` has {skipped!r}: {hint}expected a path of the description, or a part of one")
 
 
 def _unusable(problem: Exception) -> Unusable:

@@ -60,6 +60,8 @@ class Lister:
                 break
         if listing is None:
             return noted(resource, "no list shows each item once")
+        if not listing.paging and paging.is_described(_operation_of(listing, lists)):
+            return noted(resource, "no paging shows each item once, so only the first page is checked", list=listing)
         return resource.model_copy(update={"list": listing})
 
     def _lists(self, create: Template) -> Iterator[tuple[Operation, Template]]:
@@ -164,6 +166,11 @@ async def await_rows(
         if listed.ok and len(rows) == count:
             return listing.model_copy(update={"eventual": listing.eventual or delay_s > 0}), rows
     return None
+
+
+def _operation_of(listing: Listing, lists: list[tuple[Operation, Template]]) -> Operation:
+    path = listing.request.path.partition("?")[0]
+    return next(operation for operation, plain in lists if plain.path.partition("?")[0] == path)
 
 
 def _is_collection(path: str, collection: str) -> bool:

@@ -20,6 +20,11 @@ def size_parameter(operation: Operation) -> str | None:
     return _parameter(operation, _SIZES)
 
 
+def is_described(operation: Operation) -> bool:
+    """Returns whether a list has a parameter that selects a page."""
+    return any(guesses(operation, Response(200), ""))
+
+
 def _parameter(operation: Operation, spellings: tuple[str, ...]) -> str | None:
     by_spelling = {"".join(words(name)): name for name in operation.query}
     return next((by_spelling[spelling] for spelling in spellings if spelling in by_spelling), None)
