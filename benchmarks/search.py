@@ -5,8 +5,8 @@ A NAME is a bug, a control or a group: `shop`, `queues`, `ledger`, `clocks`, `mu
 or when it has used its budget. A bug is found if most of its campaigns find it. A control has no known bug, and its
 campaign goes on after a failure.
 
-Each run becomes a row of `--results`. A campaign or run is not repeated if the file has its rows, so an interrupted
-benchmark resumes. The figures at the end come from all rows in the file.
+Each run becomes a row of `--results`. A campaign is not repeated if the file has its rows for this version of the
+source, so an interrupted benchmark resumes. The figures at the end come from all rows in the file, by version.
 
 `--schedules` runs every schedule once for each first seed instead, and never stops at a hit. These rows give offline
 estimates for the order of the search's priors, and for an order that is fitted without the bug that it is scored on.
@@ -14,9 +14,11 @@ estimates for the order of the search's priors, and for an order that is fitted 
 
 from __future__ import annotations
 
+import argparse
 import tempfile
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import product
 from pathlib import Path
 
 from benchmarks.common import Parser, one_of, positive
@@ -24,6 +26,7 @@ from benchmarks.searching import campaigns, defects, installation, mutants, rows
 from benchmarks.searching.case import Case, Workplace
 from benchmarks.searching.installation import Installation
 from benchmarks.searching.outcomes import Outcome
+from benchmarks.searching.rows import CAMPAIGN
 from benchmarks.searching.summary import describe, summary
 from splitbrain.harness.batch.selftest import APART
 
@@ -46,6 +49,7 @@ def parser() -> Parser:
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--against", type=Path, metavar="PROGRAM", help="a `splitbrain` program to run in turn")
     mode.add_argument("--schedules", action="store_true", help="run single schedules instead of campaigns")
+    mode.add_argument("--missing", action="store_true", help="skip campaigns that any stored version has run")
     mode.add_argument("--install", action="store_true", help="only install and build the systems")
     mode.add_argument("--report", action="store_true", help="only print the figures of the stored rows")
     parser.add_argument("--results", type=Path, default=RESULTS, metavar="FILE", help="the CSV file of rows")
@@ -83,11 +87,20 @@ def measure_schedules(case: Case, version: Installation, first_seed: int, workpl
     print(f"{case.name:42} {first_seed:6} {version.version:16} {len(made):3} runs; hits: {hits or 'none'}", flush=True)
 
 
+def measure(cases: Sequence[Case], options: argparse.Namespace, workplace: Workplace, results: Path) -> None:
+    """Gives every case its first seed before any case gets a second one."""
+    versions = [installation.this(), *([installation.other(options.against)] if options.against else [])]
+    measure_case = measure_schedules if options.schedules else measure_campaign
+    stored = {(row.bug, row.first_seed) for row in rows.read(results) if row.kind == CAMPAIGN}
+    first_seeds = range(options.seed, options.seed + APART * options.repeat, APART)
+    for first_seed, case, version in product(first_seeds, cases, versions):
+        if not options.missing or (case.name, first_seed) not in stored:
+            measure_case(case, version, first_seed, workplace, results)
+
+
 def main() -> None:
     options = parser().parse()
     cases = chosen(options.names or ([SMOKE_BUG] if options.smoke else []), options.budget, options.runs)
-    versions = [installation.this(), *([installation.other(options.against)] if options.against else [])]
-    first_seeds = range(options.seed, options.seed + APART * options.repeat, APART)
     with tempfile.TemporaryDirectory(prefix="splitbrain-search-") as temporary:
         workplace = Workplace((options.work or Path(temporary)).resolve(), options.base)
         results = options.results or Path(temporary) / RESULTS.name
@@ -95,11 +108,8 @@ def main() -> None:
             for case in cases:
                 print(f"{case.name:42} {case.install(workplace).target}", flush=True)
             return
-        measure = measure_schedules if options.schedules else measure_campaign
-        for first_seed in () if options.report else first_seeds:
-            for case in cases:
-                for version in versions:
-                    measure(case, version, first_seed, workplace, results)
+        if not options.report:
+            measure(cases, options, workplace, results)
         print("\n".join(summary(cases, rows.read(results))))
 
 

@@ -10,8 +10,8 @@ from benchmarks.searching.case import CONTROLS, SHOP, Case, Subject, Workplace, 
 from benchmarks.systems import catalog, installing
 from benchmarks.systems.installing import AFFECTED, FIXED, LIBRARIES
 
-_SHOP_RUNS, _SHOP_BUDGET_S = 50, 3000
-"""The correct shop gets a number of runs, and a budget that does not cut them short."""
+_SHOP_RUNS, _SHOP_BUDGET_S = 17, 1000
+"""Three campaigns of the correct shop have over fifty runs. The budget should not cut them short."""
 
 _FIXED_BUDGET_S = 100
 

@@ -66,6 +66,15 @@ def test_a_stored_campaign_is_not_run_again(tmp_path: Path, capsys: pytest.Captu
     assert "found 2 runs 20 s" in " ".join(capsys.readouterr().out.split())
 
 
+def test_missing_runs_only_the_campaigns_that_no_version_has(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    measured = []
+    monkeypatch.setattr(search, "measure_campaign", lambda case, _, seed, *__: measured.append((case.name, seed)))
+    rows.append(tmp_path / "rows.csv", campaign("nsq-1", 1, 20, True, "old"))
+    options = search.parser().parse(["--missing", "--seed", "1", "--repeat", "2"])
+    search.measure([CASES["nsq-1"], CASES["nsq-3"]], options, Workplace(tmp_path, ""), tmp_path / "rows.csv")
+    assert measured == [("nsq-3", 1), ("nsq-1", 1001), ("nsq-3", 1001)]
+
+
 def test_another_version_seed_budget_or_definition_is_measured_again() -> None:
     case, version = CASES["nsq-1"], Installation("new", ())
     keys = {
