@@ -44,7 +44,7 @@ _HOLDS_S = (0.4, 2, 7)
 _DURATIONS_S: Mapping[str, Sequence[float]] = {
     "lose-request": (RESET_S,),
     "lose-reply": (RESET_S,),
-    "hold-request": (4, 4, 11),  # the caller's time to give up; a long wait also reaches timeouts of 10 s
+    "hold-request": (1.2, 4, 11),  # the caller's time to give up: beyond the usual timeouts of 1, 3 and 10 s
     "hold-reply": _HOLDS_S,
     "stall-thread": _HOLDS_S,
     "kill-caller": (0.1,),

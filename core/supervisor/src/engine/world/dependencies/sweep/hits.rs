@@ -148,6 +148,10 @@ impl World {
         let Some(hit) = sweep.hits.get_mut(&key).filter(|hit| hit.ended.is_none()) else { return };
         hit.ended = Some(self.clock.now());
         hit.is_abandoned = hit.choice.behaviour == Behaviour::HoldRequest && !is_open;
+        if hit.choice.behaviour == Behaviour::HoldRequest && is_open {
+            let endured = sweep.endured.entry(sweep.kinds.all[hit.choice.kind].roles.clone()).or_default();
+            *endured = (self.clock.now() - hit.began).max(*endured);
+        }
         if hit.choice.behaviour == Behaviour::StallThread {
             sweep.resumed.push(hit.choice.thread);
         }

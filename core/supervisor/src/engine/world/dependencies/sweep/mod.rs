@@ -110,6 +110,8 @@ pub(super) struct Sweep {
     kinds: Kinds,
     /// The dependencies that keep their connections.
     pooled: BTreeSet<Link>,
+    /// For each dependency, the longest time for which a caller has waited for a held request without giving up.
+    endured: BTreeMap<kinds::Roles, u64>,
     orders: Vec<Order>,
     /// The choices that wait for a reply, or for their thread's next wait.
     waiting: Vec<Choice>,

@@ -11,6 +11,16 @@ struct Claim {
     lasts: Option<u64>,
 }
 
+/// Returns the durations that exceed what a caller is known to endure, or else the shortest. Long holds of callers that
+/// never give up would only starve the load.
+fn worth_trying(durations: &[u64], endured: u64) -> Vec<u64> {
+    let longer: Vec<u64> = durations.iter().copied().filter(|duration| *duration > endured).collect();
+    if longer.is_empty() {
+        return durations.iter().copied().min().into_iter().collect();
+    }
+    longer
+}
+
 impl Order {
     fn selects(&self, write: &Write, request: &Request, kind_name: &str) -> bool {
         let is_named = self.request.as_ref().is_none_or(|name| *name == request.full_name || name == kind_name);
@@ -75,7 +85,9 @@ impl Sweep {
         let pairs: Vec<_> = possible.into_iter().filter_map(with_tries).collect();
         let behaviour = standing.chooser.choose(&pairs, write.group, now)?;
         *kind.tries.entry(behaviour).or_default() += 1;
-        let (number, durations) = (standing.number, &order.behaviours[&behaviour]);
+        let endured = self.endured.get(&kind.roles).filter(|_| behaviour == Behaviour::HoldRequest);
+        let durations = worth_trying(&order.behaviours[&behaviour], *endured.unwrap_or(&0));
+        let number = standing.number;
         standing.number += 1;
         let lasts = durations.get(standing.chooser.random.within((0, durations.len() as u64)) as usize).copied();
         let is_applied = standing.only.is_empty() || standing.only.contains(&number);

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 const BYTES_MAX: usize = 1024;
 const WORDS_MAX: usize = 16;
 const WORD_LENGTHS: std::ops::RangeInclusive<usize> = 3..=40;
+/// The length of 15 bytes in Base64. Nonces and keys are longer.
+const BASE64_LENGTH_MIN: usize = 20;
 /// The number of prepared statements that a connection remembers. Drivers usually keep 100 to 256.
 const STATEMENTS_MAX: usize = 512;
 /// A secret is recognized by this many of its first bytes, because a write may end in the middle of it.
@@ -101,6 +103,7 @@ pub fn words_of(text: &[u8], secrets: &[Vec<u8>]) -> Vec<String> {
     }
     erase_headers(&mut text);
     erase_quotations(&mut text);
+    erase_base64(&mut text);
     let mut words: Vec<String> = vec![];
     for token in text.split(|byte| !byte.is_ascii_alphanumeric() && *byte != b'_').filter(|token| is_word(token)) {
         let word = String::from_utf8_lossy(token).into_owned();
@@ -162,6 +165,18 @@ fn erase_quotations(text: &mut [u8]) {
     }
 }
 
+/// Erases nonces, proofs and other Base64 text, in which `+` and `/` would otherwise delimit accidental words.
+fn erase_base64(text: &mut [u8]) {
+    for run in text.split_mut(|byte| !byte.is_ascii_alphanumeric() && !matches!(byte, b'+' | b'/')) {
+        // Two fifths of such text are in each case, whereas a path has few capitals.
+        let is_common = |class: fn(&u8) -> bool| run.iter().filter(|byte| class(byte)).count() * 6 >= run.len();
+        let is_mixed = is_common(u8::is_ascii_uppercase) && is_common(u8::is_ascii_lowercase);
+        if run.len() >= BASE64_LENGTH_MIN && is_mixed && !run.iter().all(u8::is_ascii_alphabetic) {
+            run.fill(b' ');
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -179,7 +194,8 @@ mod tests {
 
     #[test]
     fn values_and_headers_are_not_part_of_a_name() {
-        let examples: [(&[u8], &str); 6] = [
+        let examples: [(&[u8], &str); 7] = [
+            (b"PROOF r=BLl/ONaB+HHLtUdZhFFG7xQe,p=3", "PROOF"),
             (b"*3\r\n$3\r\nSET\r\n$7\r\nprice:1\r\n$8\r\ndeadbeef\r\n", "SET price"),
             (b"PUT /orders/17 HTTP/1.1\r\nCookie: abc=xyz\r\n\r\n{\"price\": 3}", "PUT orders HTTP price"),
             (b"UPDATE users SET name = 'it''s alice' WHERE id = 4", "UPDATE users SET name WHERE"),
