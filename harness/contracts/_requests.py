@@ -269,5 +269,12 @@ def merged(*runs: Iterable[Row]) -> list[Row]:
     return [rows[identity] for identity in sorted(rows)]
 
 
+def extent(rows: Sequence[Row]) -> str:
+    """Says how much of the kinds of request was tried."""
+    kinds = sum(any(row["hits"].values()) for row in rows)
+    pairs = [count for row in rows for count in row["hits"].values()]
+    return f"{kinds} of {len(rows)} kinds hit, in {sum(map(bool, pairs))} of {len(pairs)} possible ways"
+
+
 def _identity(row: Row) -> tuple[str, str, str]:
     return row["caller"], row["callee"], row["request"]

@@ -59,9 +59,9 @@ class Experiments:
         cpu_budget_s: float = math.inf,
     ) -> None:
         self._folder, self._failure, self._runs_max = folder, failure, runs_max
-        self._plan = plan_file.to_repeat(folder)
         self._history = History.read(folder.history)
         self._spans = [span.to_json() for span in spans(self._history)]
+        self._plan = with_single_hits(plan_file.to_repeat(folder), self._spans)
         self._lines = log_patterns.of_run(folder, self._history)
         self._hide = resolve(self._plan).confidential.hide
         self._failing: list[frozenset[str]] = []
@@ -82,8 +82,8 @@ class Experiments:
 
     def _faults(self) -> None:
         """Finds a small set of faults that causes the failure, and measures its rate with and without each."""
-        found, recorded = self.found, with_single_hits(self._failure.checked_by(self._plan), self._spans)
-        best = Attempt(recorded, Verdict.FAIL, failed=True, faults=self._spans)
+        found = self.found
+        best = Attempt(self._failure.checked_by(self._plan), Verdict.FAIL, failed=True, faults=self._spans)
         found.injected = found.needed = best.injected
         if best.injected:
             self.stage = "without faults"
