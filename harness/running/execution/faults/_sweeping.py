@@ -25,7 +25,7 @@ from splitbrain.harness.contracts.nemesis import ChoosesLate, Nemesis
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.running.execution.active_faults import InForce
 from splitbrain.harness.running.execution.faults.injector import FaultInjector
-from splitbrain.harness.running.execution.faults.schedule import draw_of
+from splitbrain.harness.running.execution.faults.schedule import draw_of, when_of
 from splitbrain.harness.running.planning.experiment import Experiment
 from splitbrain.harness.running.planning.plan import FaultTime
 
@@ -177,7 +177,7 @@ class SweepInjector(FaultInjector):
 
 def sweeps(nemesis: Nemesis, experiment: Experiment) -> bool:
     """Returns whether the faults of a nemesis are hits."""
-    return draw_of(nemesis, experiment.streams, 2).get("when") == AT_REQUEST
+    return when_of(nemesis, experiment.streams) == AT_REQUEST
 
 
 def _orders_of(nemesis: Nemesis, experiment: Experiment) -> Iterator[_Order]:
