@@ -87,8 +87,10 @@ class SweepInjector(FaultInjector):
 
     def stops(self) -> Sequence[Liftable]:
         """Returns the operations that end the sweep. The newest hit ends first, so the oldest has the last word."""
-        disarming = [Operation(f"disarm-{self.nemesis.family}"), _Later(self._unrecorded)] if self._is_armed else []
-        return [*disarming, _Later(lambda: FaultInjector.stops(self)[::-1])]
+        heals = _Later(lambda: FaultInjector.stops(self)[::-1])
+        if not self._is_armed:
+            return [heals]
+        return [Operation(f"disarm-{self.nemesis.family}"), _Later(self._unrecorded), heals]
 
     async def perform(self, op: Operation) -> dict[str, Any]:
         step = op.f.partition("-")[0]
