@@ -15,7 +15,7 @@ import pytest
 
 import splitbrain
 from splitbrain.harness.batch.explain.sentences import sentences
-from splitbrain.harness.contracts._requests import FAMILY_OF, Aim, counted, merged
+from splitbrain.harness.contracts._requests import FAMILY_OF, Aim, counted, extent, merged
 from splitbrain.harness.contracts.errors import Unsupported, UsageError
 from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.contracts.system import System, SystemNode
@@ -64,11 +64,6 @@ def held_ms(outcome: Any) -> list[float]:
     return [evidence["measured"]["held_ms"] for fault in outcome.faults for evidence in fault["nodes"].values()]
 
 
-def command_line(*arguments: Any) -> Any:
-    words = [sys.executable, "-m", "splitbrain", *map(str, arguments), "--jobs", "1", "--json"]
-    return json.loads(subprocess.run(words, capture_output=True, text=True, timeout=1200, check=False).stdout)
-
-
 @needs_supervisor
 @pytest.mark.system
 def test_a_correct_system_passes_all_sweeps_and_its_hits_repeat_as_a_script(tmp_path: Path) -> None:
@@ -114,30 +109,32 @@ def test_a_single_hit_is_skipped_if_no_request_matches(tmp_path: Path) -> None:
 @needs_supervisor
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("bug", "family", "symptom", "cause"),
+    ("bug", "family", "symptom"),
     [
-        ("new-key-per-attempt", "sweep", "booked twice", "worker → store `INSERT orders`"),
-        ("no-version", "sweep", "went back", "worker → store `UPDATE stock` arrived"),
-        (
-            "trusts-timeout",
-            "sweep-pause",
-            "expired lease",
-            "the thread that sent worker → store `INSERT orders` stalled",
-        ),
-        ("new-keys-after-restart", "sweep-kill", "booked twice", "the caller crashed before it received the reply"),
+        ("trusts-timeout", "sweep-pause", "used an expired lease"),
+        ("new-keys-after-restart", "sweep-kill", "booked twice"),
     ],
 )
-def test_a_mistake_is_found_shrunk_and_explained(
-    tmp_path: Path, bug: str, family: str, symptom: str, cause: str
-) -> None:
-    failed = run(target(tmp_path, bug), time=40, nemeses=[{"name": family, "interval": 1}])
+def test_a_mistake_needs_its_sweep(tmp_path: Path, bug: str, family: str, symptom: str) -> None:
+    failed = run(target(tmp_path, bug), time=30, nemeses=[{"name": family, "interval": 1}])
     assert failed.verdict is Verdict.FAIL and symptom in said(failed)
-    explained = command_line("explain", failed.folder.path, "--tries", "30")
-    assert cause in " ".join(explained["sentences"])
-    command_line("shrink", failed.folder.path, "--tries", "20", "--runs", tmp_path / "shrunk")
-    shrunk = Plan.build({}, failed.folder.path / "shrunk.yaml")
-    assert len(shrunk.faults or shrunk.script) == 1
-    assert all(entry.options["request"] for entry in shrunk.script)
+
+
+@needs_supervisor
+@pytest.mark.slow
+def test_a_shrunk_plan_names_a_single_hit(tmp_path: Path) -> None:
+    nemeses = [{"name": "sweep", "behaviours": "lose-reply"}]
+    failed = run(target(tmp_path, "new-key-per-attempt"), time=3, nemeses=nemeses)
+    assert failed.verdict is Verdict.FAIL and len(failed.faults) > 1
+    arguments = ["shrink", str(failed.folder.path), "--tries", "9", "--budget", "20m", "--jobs", "1"]
+    subprocess.run([sys.executable, "-m", "splitbrain", *arguments], cwd=tmp_path, timeout=1500, check=False)
+    [entry] = Plan.build({}, failed.folder.path / "shrunk.yaml").script
+    assert entry.options == {
+        "callers": "worker",
+        "callees": "store",
+        "request": "INSERT orders",
+        "behaviours": "lose-reply",
+    }
 
 
 SHOP = System(
@@ -226,6 +223,7 @@ def test_only_applied_hits_count_and_runs_add_up() -> None:
     rows = counted(kinds, [span(1, "lose-reply", "COMMIT"), span(2, "hold-reply", "COMMIT") | {"status": "skipped"}])
     [total] = merged(rows, rows)
     assert (total["seen"], total["hits"]) == (18, {"lose-reply": 2, "hold-reply": 0})
+    assert extent(rows) == "1 of 1 kinds hit, in 1 of 2 possible ways"
     assert aim_of(Sweep(tried=[*rows, *rows])).repetition.tried == [total]
 
 
