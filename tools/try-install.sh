@@ -29,6 +29,38 @@ splitbrain gate store.claims.yaml
 pytest -q store.claims.yaml
 python -c 'from splitbrain import Node; import harness.node; assert harness.node.Node is Node'
 
+# A scenario, in a project outside the checkout. root runs it as another user, if that user may run this Python.
+if [ "$(uname -sm)" = "Linux x86_64" ]; then
+    mkdir "$place/project"
+    cat >project/web.yaml <<'TARGET'
+roles:
+  web: {command: python -m http.server 8080, port: 8080}
+TARGET
+    cat >project/test_web.py <<'TEST'
+import time
+
+import pytest
+import requests
+
+
+@pytest.mark.splitbrain(target="web.yaml")
+def test_the_server_is_back_after_an_hour(system):
+    system["web"].kill()
+    with pytest.raises(requests.ConnectionError):
+        requests.get("http://web:8080/", timeout=2)
+    time.sleep(3600)
+    system["web"].start()
+    assert requests.get("http://web:8080/", timeout=2).ok
+TEST
+    as_user=
+    if [ "$(id -u)" -eq 0 ]; then
+        chmod a+rx "$place" && chown -R nobody project
+        as_user="setpriv --reuid=$(id -u nobody) --regid=$(id -g nobody) --clear-groups"
+        $as_user python -c '' || { echo "only root may run $python"; as_user=; }
+    fi
+    (cd project && env -u XDG_RUNTIME_DIR -u XDG_CACHE_HOME -u XDG_STATE_HOME HOME="$PWD" $as_user pytest -q)
+fi
+
 # The example of docs/guide.md. Its images are assembled from this machine's Redis and Python.
 if [ "$(uname -sm)" = "Linux x86_64" ] && { command -v redis-server >/dev/null || [ -n "${SPLITBRAIN_TEST_STRICT:-}" ]; }; then
     (cd "$checkout" && python -B -m tests.docs.guide_example "$place/orders")

@@ -110,18 +110,17 @@ def test_verify_tells_a_fix_from_none(project: Project) -> None:
 
 @pytest.mark.slow
 def test_one_seed_gives_one_history(project: Project, tmp_path: Path) -> None:
-    project.describe("forgets")
     project.write_tests(SURVIVES_A_CRASH)
-    runs, repeated = f"--splitbrain-runs={project.folder / 'runs'}", ["--keep-duplicates"]
+    kept = (f"--splitbrain-runs={project.folder / 'runs'}", "--splitbrain-keep=all", "--keep-duplicates")
     file = str(project.folder / "test_kv.py")
-    project.pytest(runs, *repeated, *[file] * 8)
-    project.pytest(runs, *repeated, *[file] * 4, directory=tmp_path, SOMETHING="else" * 100)
-    for _ in range(4):
-        project.pytest(runs, "-n", "2", "--dist", "each")
+    project.pytest(*kept, *[file] * 4)
+    project.pytest(*kept, *[file] * 4, directory=tmp_path, SOMETHING="else" * 100)
+    for _ in range(3):
+        project.pytest(*kept, file, "-n", "4", "--dist", "each")
     assert len(project.runs()) == 20
     assert len(set(map(history_of, project.runs()))) == 1
     assert len({verdict_of(run)["stats"]["simulation"]["hash"] for run in project.runs()}) == 1
-    project.pytest(runs, "--splitbrain-seed=1")
+    project.pytest(*kept, file, "--splitbrain-seed=1")
     assert len(set(map(history_of, project.runs()))) == 2
 
 

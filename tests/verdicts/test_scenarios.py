@@ -18,6 +18,8 @@ pytestmark = needs_supervisor
 TESTS = """
     from contextlib import suppress
 
+    pytestmark = pytest.mark.splitbrain(target="kv.yaml")  # the default `settle`, in which a late crash shows
+
     def write_for_a_while(system, rounds):
         if {skips}:
             pytest.skip()
@@ -101,8 +103,8 @@ def test_a_broken_system_never_passes(tmp_path: Path, system: str, command: str)
 @pytest.mark.slow
 @pytest.mark.parametrize("system", UNREACHABLE)
 def test_a_test_that_ignores_every_error_proves_nothing(tmp_path: Path, system: str) -> None:
-    exit_code, output = exit_code_of(tmp_path, system, "run", "test_careless")
-    assert exit_code == Verdict.INCONCLUSIVE.exit_code, output
+    _, output = exit_code_of(tmp_path, system, "run", "test_careless")
+    assert "inconclusive  exit-codes" in output
 
 
 @pytest.mark.parametrize(("system", "command"), cases(AWKWARD))
