@@ -79,6 +79,12 @@ SMOKE = [
     smoke("search --schedules", "local-reads 2 samples #% # s", "fitted / priors: 1.00", marks=(needs("go"),)),
     smoke("search nsq-1", "ledger: [01] of 1 bugs found", marks=(pytest.mark.network,)),
     smoke("search pysyncobj-restart", "defects: [01] of 1 bugs found", marks=(pytest.mark.network,)),
+    smoke(
+        "scenarios",
+        "each further empty test: # s",
+        "a lease of 1 minutes: # s, # calls, # virtual s, pass",
+        marks=(needs("redis-server", "redis-cli"),),
+    ),
     smoke("seeds", "verdicts: {'pass': 1}", "wall: median # s"),
     smoke("serve", f"before indexing {LATENCY}", f"two concurrent searches {LATENCY}"),
     smoke("simulator", r"[1-9]\d* ok ops", "median #x real time"),
