@@ -14,6 +14,7 @@ from rich.markup import escape
 from rich.table import Table
 
 from splitbrain.harness.cli.output import saving
+from splitbrain.harness.contracts import _requests
 from splitbrain.harness.contracts.foreign_text import printable
 from splitbrain.harness.contracts.observations import NO_CRASH, Property
 from splitbrain.harness.contracts.verdict import Verdict
@@ -105,6 +106,8 @@ def _outcome(result: Outcome) -> None:
         out.print(f"  faults: {faults(result.faults)}")
     elif not plan.families and result.verdict is not Verdict.FAIL:
         out.print(f"  faults: none injected; add --nemesis {faults_to_try(result.experiment)} to test under faults")
+    if kinds := result.stats.get("request_kinds"):
+        out.print(f"  requests: {_requests.extent(kinds)}")
     is_judged = any(claim.id == NO_CRASH for claim in result.claims)
     for crash in crashes(result.history) if result.history and not is_judged else ():
         out.print(f"  [bold yellow]crash:[/] {plain(crash)}")
