@@ -107,6 +107,8 @@ TRIALS = (
     trial("read-write", {"kill": OFTEN, "pause": OFTEN}, LOAD),
     trial("read-write", {"disk": OFTEN, "power": POWER}, LOAD),
     *in_turn(*(trial(workload, {"partition": OFTEN, "kill": OFTEN}, {"rate": 50}) for workload in ("catalog", "dns"))),
+    # The usual mix has `cas`, which this store refuses, so no run with that mix can pass.
+    trial("register", {"partition": OFTEN, "kill": OFTEN}, LOAD | {"rate": 50}),
 )
 
 STALE_READ = ("stale-read",)

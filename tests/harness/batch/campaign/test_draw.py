@@ -163,3 +163,8 @@ def test_loads_of_real_systems_vary_and_faults_leave_them_time_to_recover(target
             continue
         assert experiment.plan.timed_faults or experiment.plan.await_recovery >= 3 * offered.recovery_s
         assert all(one.interval_s <= experiment.plan.time / 4 for one in experiment.nemeses)
+
+
+def test_a_campaign_of_quorum_has_a_register_load_that_the_store_can_serve() -> None:
+    plans = plans_of(of("quorum", workloads=("register",)), range(1, 13))
+    assert any(not resolve(plan).workload.mix["cas"] for plan in plans)
