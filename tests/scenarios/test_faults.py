@@ -155,13 +155,13 @@ UNDER_A_PLAN = """
 """
 
 
-def write_plan(project: Project) -> None:
+def write_plan(project: Project, time_s: float = 600) -> None:
     script = [
         {"at": 0.3, "lasts": 0.2, "pause": {"targets": ["db"]}},
         {"at": 1, "lasts": 500, "kill": {"targets": ["db"]}},
     ]
     project.write_tests(UNDER_A_PLAN)
-    project.write("plan.yaml", json.dumps({"target": "test_kv.py::test_invariant", "script": script, "time": 600}))
+    project.write("plan.yaml", json.dumps({"target": "test_kv.py::test_invariant", "script": script, "time": time_s}))
 
 
 @pytest.mark.system
@@ -177,9 +177,9 @@ def test_the_faults_of_a_plan_meet_only_the_test_function_until_it_stops_them(pr
 @pytest.mark.slow
 def test_shrinking_removes_only_the_faults_of_the_plan(project: Project) -> None:
     project.describe("forgets")
-    write_plan(project)
+    write_plan(project, time_s=1.5)  # shrinking would spend its tries on the duration of a longer load
     assert project.splitbrain("run", "--plan", "plan.yaml", "--seed", "1").returncode == 1
-    done = project.splitbrain("shrink", str(project.only_run()), "--tries", "6", "--budget", "1h", "--json")
+    done = project.splitbrain("shrink", str(project.only_run()), "--tries", "8", "--budget", "1h", "--json")
     smallest = project.folder / json.loads(done.stdout)["run"]
     faults = [(fault["family"], *fault["nodes"]) for fault in verdict_of(smallest)["faults"]]
     assert faults == [("pause", "web"), ("kill", "db")], done.stdout
