@@ -88,6 +88,8 @@ def command(
         verification = Verification(folder, failure, build, confidence)
         if note := new_build.unrecorded_options(folder, plan, named, build):
             verification.notes.append(note)
+        if note := new_build.changed_test(folder, plan):
+            verification.notes.append(note)
         if not target and PROGRAM in plan.target.options:
             verification.notes.append("the target file is not read again; if you edit it, name it as TARGET")
         if used := [name for name in unset if name in secrets_of(build).names]:

@@ -159,6 +159,14 @@ def unrecorded_options(folder: RunFolder, plan: Plan, target: Any, build: Plan) 
     return f"{earlier}; if it had any, name them: {advice}"
 
 
+def changed_test(folder: RunFolder, plan: Plan) -> str:
+    """Returns a note if the file of the run's scenario has changed. A weaker test would look like a fix."""
+    inputs, scenario = Inputs.read(folder), plan.target.options.get(SCENARIO)
+    if inputs is None or scenario is None or not changed_files(inputs, [scenario["file"]]):
+        return ""
+    return f"{Path(scenario['file']).name} has changed since the run: check that the test still asserts the same"
+
+
 def _settings(plan: Plan) -> Any:
     """Returns the parts of a compose target that options can change, and that all releases store alike."""
     described = secrets_of(plan).reveal(plan.target.options[COMPOSE])
