@@ -34,14 +34,17 @@ def test_an_interception_loses_or_holds_the_one_request_with_its_text(project: P
                 with pytest.raises(TimeoutError):
                     db.write("late", 1)
             system.wait_until(lambda: db.read("late"))
-            with pytest.raises(FaultNotApplied, match="no request `DELETE` was sent"):
-                with system.intercept("web", "db", containing="DELETE"):
-                    web(system).read("other")
+            with pytest.raises(FaultNotApplied, match="no request `GET` was sent"):
+                with system.intercept("web", "db", containing="GET"):
+                    web(system).write("other", 1)
+            with pytest.raises(OSError), system.intercept("web", "db", containing="GET"):  # makes up for the miss
+                web(system).read("other")
         """
     )
     session = project.pytest("--splitbrain-keep=all")
     assert session.outcomes == {"test_intercept": "passed"}, session.output
-    assert [fault["status"] for fault in verdict_of(project.only_run())["faults"]] == ["applied"] * 4 + ["skipped"]
+    statuses = [fault["status"] for fault in verdict_of(project.only_run())["faults"]]
+    assert statuses == ["applied"] * 4 + ["skipped", "applied"]
 
 
 FAULTS = {

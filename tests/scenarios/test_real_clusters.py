@@ -35,7 +35,10 @@ def test_a_scenario_and_the_cluster_fixture_start_the_services_on_docker(project
             assert ask("db", b"incr x") == b":2\\r\\n"
             assert system["db"].logs().count("Ready to accept connections") == 2
             assert system["db"].run("redis-cli", "get", "x").output == "2\\n"
-            with pytest.raises(Exception, match="docker does not support"), system.intercept("clients", "db"):
+
+        @pytest.mark.splitbrain("compose.yaml", settle=0)
+        def test_intercept(system):
+            with system.intercept("clients", "db"):
                 pass
 
         @pytest.mark.splitbrain("compose.yaml")
@@ -47,6 +50,7 @@ def test_a_scenario_and_the_cluster_fixture_start_the_services_on_docker(project
         """
     )
     session = project.pytest("--splitbrain-cluster=docker", SOME_PROXY="http://127.0.0.1:9")
+    assert "docker does not support" in session.cases.pop("test_intercept").text
     assert session.outcomes == {"test_scenario": "passed", "test_cluster": "passed"}, session.output
 
 

@@ -1,7 +1,8 @@
-"""What both pytest sessions must do alike: name a test, pass an option, and extend a report."""
+"""What both pytest sessions must do alike: name a test, read its `xfail`, pass an option, and extend a report."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,29 @@ _PATH = "path"
 def name_in_file(item: pytest.Item) -> str:
     """Returns the part of a node ID that follows the file, such as `TestOrders::test_shipping[express]`."""
     return "::".join(node.name for node in item.listchain() if isinstance(node, pytest.Class) or node is item)
+
+
+def xfail_conditions(item: pytest.Item) -> list[bool]:
+    """Returns whether each conditional `xfail` marker applies. That may depend on the environment."""
+    return [any(_conditions(marker)) for marker in item.iter_markers("xfail") if _is_conditional(marker)]
+
+
+def impose_xfail(item: pytest.Item, conditions: Sequence[bool]) -> None:
+    """Gives the conditional `xfail` markers the `conditions` that they had in the user's session."""
+    found = [(node, marker) for node, marker in item.iter_markers_with_node("xfail") if _is_conditional(marker)]
+    for (node, marker), applies in zip(found, conditions, strict=False):  # the file may have been edited since
+        place = next(place for place, own in enumerate(node.own_markers) if own is marker)
+        node.own_markers[place] = pytest.mark.xfail(**{**marker.kwargs, "condition": applies}).mark
+
+
+def _conditions(marker: pytest.Mark) -> Sequence[object]:
+    return [marker.kwargs["condition"]] if "condition" in marker.kwargs else marker.args
+
+
+def _is_conditional(marker: pytest.Mark) -> bool:
+    """Returns whether a marker has conditions that were evaluated on import. pytest evaluates a string later."""
+    conditions = _conditions(marker)
+    return bool(conditions) and not any(isinstance(condition, str) for condition in conditions)
 
 
 def encoded_option(value: object) -> Any:

@@ -46,7 +46,11 @@ class _Run:
         ending, verdict = self.executed.ending, self.executed.verdict
         if ending is Ending.SKIPPED:
             return verdict in (Verdict.FAIL, Verdict.ERROR)
-        return verdict is not Verdict.PASS if ending is Ending.PASSED else not self.executed.reports
+        if ending is Ending.PASSED:
+            return verdict is not Verdict.PASS
+        outcomes = {report["outcome"] for report in self.executed.reports}
+        is_expected_failure = ending is Ending.FAILED and verdict is Verdict.FAIL and "skipped" in outcomes
+        return "failed" not in outcomes and not is_expected_failure
 
 
 _RUN = pytest.StashKey[_Run]()
@@ -83,8 +87,8 @@ class Scenarios:
             report.user_properties += inner.user_properties
             if not run.overrules_test:
                 _take_outcome(report, inner)
-        if run.executed.verdict is Verdict.ERROR and run.overrules_test and hasattr(report, "wasxfail"):
-            del report.wasxfail  # `xfail` expects a defect of the system, not a test that could not run
+        if run.executed.verdict is not Verdict.FAIL and run.overrules_test and hasattr(report, "wasxfail"):
+            del report.wasxfail  # `xfail` expects a defect of the system, not a run that could not decide
             report.outcome = "failed"
         if report.failed and (footer := self._footer(item, run)):
             exchange.add_section(report, "splitbrain", footer)

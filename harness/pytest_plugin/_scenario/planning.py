@@ -13,6 +13,7 @@ import pytest
 
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.pytest_plugin._scenario import exchange
+from splitbrain.harness.running.planning._secrets import literal_secrets
 
 _ALWAYS_LOADED = ("asyncio", "anyio", "pytest_mock")
 """The plugins that a scenario loads if the user's session has them. Others may not work beside a simulation."""
@@ -53,6 +54,7 @@ def plan_of(item: pytest.Item, name: str, marked: Mapping[str, Any], common_opti
         "python_path": _python_path(config),
         "arguments": _arguments(config),
         "options": _options(config, common_options),
+        "xfail": exchange.xfail_conditions(item),
     }
     target, options = _target(fields["target"], item)
     scenario = {key: value for key, value in scenario.items() if value not in (None, [], {})}
@@ -117,5 +119,21 @@ def _options(config: pytest.Config, common: Collection[str]) -> dict[str, Any]:
     for name, value in vars(config.option).items():
         if name not in common or (name in _OF_PYTEST and value):
             with suppress(TypeError):  # the option then has its default
-                options[name] = exchange.encoded_option(value)
+                options[name] = _withheld(name, exchange.encoded_option(value), config)
     return options
+
+
+def _withheld(name: str, value: Any, config: pytest.Config) -> Any:
+    """Returns a reference to a variable in place of a secret from the environment or the command line.
+
+    For the latter, this sets a variable, which the worker process inherits.
+    """
+    if not isinstance(value, str) or len(value) < literal_secrets.CHARS_MIN:
+        return value
+    if not (literal_secrets.is_secret_name(name) or literal_secrets.spans(value)):
+        return value
+    if any(value in word for word in (*config.invocation_params.args, os.environ.get("PYTEST_ADDOPTS", ""))):
+        variable = f"SPLITBRAIN_OPTION_{name.upper()}"
+        os.environ[variable] = value
+        return f"${{{variable}}}"
+    return next((f"${{{variable}}}" for variable, text in os.environ.items() if text == value), value)

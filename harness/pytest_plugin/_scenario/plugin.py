@@ -1,14 +1,16 @@
-"""The `system` fixture, and the hooks that find the tests which use it. Every pytest session imports this module."""
+"""The hooks that find the tests which use the `system` fixture. Every pytest session imports this module."""
 
 from __future__ import annotations
 
 import argparse
 from collections.abc import Generator
+from types import ModuleType
 from typing import TYPE_CHECKING
 
 import pytest
 
 from splitbrain.harness.pytest_plugin import _marker
+from splitbrain.harness.pytest_plugin._scenario import fixture
 
 if TYPE_CHECKING:
     from splitbrain.harness.pytest_plugin._scenario.system import System
@@ -22,7 +24,9 @@ _OWN_FIXTURE = "_splitbrain_scenario"
 """The fixture on which `system` depends. It tells that fixture from a project's own with the same name."""
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+    if not any(map(_defines_system, pluginmanager.get_plugins())):  # the later of two plugins would take precedence
+        pluginmanager.register(fixture)
     group = parser.getgroup("splitbrain")
     group.addoption(
         "--splitbrain-keep",
@@ -78,10 +82,7 @@ def _running_system(request: pytest.FixtureRequest) -> System:
     return request.config.stash[RUNNING_SYSTEM]
 
 
-@pytest.fixture(scope="session")
-def system(_splitbrain_scenario: System) -> System:
-    """Returns the running system of the marker's target. The test becomes the load of a run (docs/scenarios.md).
-
-    Each test has a system and a pytest session of its own, so fixtures of any scope may use this one.
-    """
-    return _splitbrain_scenario
+def _defines_system(plugin: object) -> bool:
+    members = vars(plugin).values() if isinstance(plugin, ModuleType) else ()
+    fixtures = (member for member in members if type(member) is type(_running_system))
+    return any(getattr(fixture, "name", None) == "system" for fixture in fixtures)

@@ -11,6 +11,7 @@ from typing import Any, Literal, Protocol, Self, TypeVar
 from splitbrain.harness.contracts.errors import NodeError, SplitbrainError, UsageError
 from splitbrain.harness.contracts.suggestions import did_you_mean, listed
 from splitbrain.harness.contracts.system import Finished
+from splitbrain.harness.pytest_plugin._scenario.unapplied import Unapplied
 
 T = TypeVar("T")
 
@@ -28,10 +29,11 @@ class Call(Protocol):
 class Service:
     """A node of the system under test. `host` is the address at which the test reaches it."""
 
-    def __init__(self, name: str, host: str, call: Call) -> None:
+    def __init__(self, name: str, host: str, call: Call, unapplied: Unapplied) -> None:
         self.name = name
         self.host = host
         self._call = call
+        self._unapplied = unapplied
         self._kill: str | None = None
 
     def kill(self) -> None:
@@ -40,7 +42,10 @@ class Service:
         Raises `FaultNotApplied` if the node is not running.
         """
         __tracebackhide__ = True
-        self._kill = self._call("inject", family="kill", options={"targets": [self.name]})
+        fault = f"the kill of {self.name}"
+        with self._unapplied.attempt(fault):
+            self._kill = self._call("inject", family="kill", options={"targets": [self.name]})
+        self._unapplied.applied(fault)
 
     def start(self) -> None:
         """Starts the node after `kill`, and waits until it is ready. Raises `NodeError` if it does not become ready."""
@@ -48,7 +53,7 @@ class Service:
         if self._kill is None:
             raise UsageError(f"start() undoes kill(), but the test has not killed {self.name}")
         kill, self._kill = self._kill, None
-        self._call("heal", id=kill, has_failed=False)
+        self._call("heal", id=kill, is_interrupted=False)
 
     def run(self, *argv: str, timeout: float | None = None) -> Finished:
         """Runs a program on the node, without a shell. Returns its `status` and the end of its `output`.
@@ -74,20 +79,33 @@ class Service:
 class Fault:
     """A fault that lasts as long as a `with` block."""
 
-    def __init__(self, family: str, options: Mapping[str, Any], call: Call) -> None:
+    def __init__(self, family: str, options: Mapping[str, Any], call: Call, unapplied: Unapplied) -> None:
         self._family = family
         self._options = options
         self._call = call
+        self._unapplied = unapplied
         self._id = ""
+        self._name = f"{family}({', '.join(f'{name}={value!r}' for name, value in options.items())})"
+        unapplied.created(self._name)
 
     def __enter__(self) -> Self:
         __tracebackhide__ = True
-        self._id = self._call("inject", family=self._family, options=self._options)
+        with self._unapplied.attempt(self._name):
+            self._id = self._call("inject", family=self._family, options=self._options)
         return self
 
     def __exit__(self, error_type: type[BaseException] | None, *_details: object) -> None:
+        """Heals the fault. The test may catch the block's exception and go on, so the nodes are awaited then, too."""
         __tracebackhide__ = True
-        self._call("heal", id=self._id, has_failed=error_type is not None)
+        is_interrupted = error_type is not None and not issubclass(error_type, Exception)
+        try:
+            with self._unapplied.attempt(self._name):
+                self._call("heal", id=self._id, is_interrupted=is_interrupted)
+        except SplitbrainError:
+            if error_type is None:
+                raise
+        else:
+            self._unapplied.applied(self._name)
 
     def matched(self) -> bool:
         """Returns false while the fault waits for its request, as in `system.wait_until(fault.matched)`."""
@@ -97,9 +115,10 @@ class Fault:
 class System:
     """The running system of a scenario. Indexing it with a name, or iterating over it, gives its nodes."""
 
-    def __init__(self, hosts: Mapping[str, str], call: Call) -> None:
-        self._services = {name: Service(name, host, call) for name, host in hosts.items()}
+    def __init__(self, hosts: Mapping[str, str], call: Call, unapplied: Unapplied) -> None:
+        self._services = {name: Service(name, host, call, unapplied) for name, host in hosts.items()}
         self._call = call
+        self._unapplied = unapplied
 
     def __getitem__(self, name: str) -> Service:
         __tracebackhide__ = True
@@ -120,7 +139,7 @@ class System:
         Nodes that the fault has stopped are ready again after the block. Raises `FaultNotApplied` if the nemesis skips
         the fault, and `UsageError` for an invalid option or a fault that the cluster cannot inject.
         """
-        return Fault(name, options, self._call)
+        return Fault(name, options, self._call, self._unapplied)
 
     def intercept(
         self, caller: str, callee: str, *, containing: str | None = None, action: Action = "lose-reply"

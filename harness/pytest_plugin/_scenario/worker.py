@@ -86,7 +86,9 @@ def _is_expected(verdict: Verdict, result: Mapping[str, Any]) -> bool:
         return False
     if result.get("ending") == Ending.SKIPPED:
         return verdict is not Verdict.FAIL
-    return verdict is Verdict.PASS or any(report["outcome"] == "skipped" for report in reports)
+    if result.get("ending") == Ending.FAILED:
+        return verdict is Verdict.FAIL and any(report["outcome"] == "skipped" for report in reports)
+    return verdict is Verdict.PASS
 
 
 def _last_stack(logs: Path) -> str:

@@ -19,6 +19,7 @@ from splitbrain.harness.pytest_plugin._scenario.inner.hangs import Hangs
 from splitbrain.harness.pytest_plugin._scenario.inner.session import Session
 from splitbrain.harness.pytest_plugin._scenario.plugin import RUNNING_SYSTEM
 from splitbrain.harness.pytest_plugin._scenario.system import System
+from splitbrain.harness.pytest_plugin._scenario.unapplied import Unapplied
 from splitbrain.harness.running.execution._scenario.protocol import STACK_FILE
 
 _KEPT_VARIABLES = ("PATH", "LANG", "TZ", "LD_LIBRARY_PATH", "PYTHONHASHSEED", "PYTHONDONTWRITEBYTECODE")
@@ -61,8 +62,9 @@ def main() -> NoReturn:
     _enter(scenario, temporary)
     if not greeting["is_simulated"]:
         confine(greeting["names"])
-    session = Session(scenario, seed, connection.call, temporary)
-    provider = _Provider(System(greeting["hosts"], connection.call), seed)
+    unapplied = Unapplied()
+    session = Session(scenario, seed, connection.call, temporary, unapplied)
+    provider = _Provider(System(greeting["hosts"], connection.call, unapplied), seed)
     pytest.main(_arguments(scenario, temporary), [pytest_plugin, provider, session])
     hangs.end()
     sys.stdout.flush()

@@ -16,6 +16,7 @@ from splitbrain.harness.contracts.errors import NodeError, SplitbrainError
 from splitbrain.harness.pytest_plugin._scenario import exchange
 from splitbrain.harness.pytest_plugin._scenario.inner import hints
 from splitbrain.harness.pytest_plugin._scenario.system import Call
+from splitbrain.harness.pytest_plugin._scenario.unapplied import Unapplied
 from splitbrain.harness.running.execution._scenario.protocol import Ending, FaultNotApplied
 
 _LINES_MAX = 12
@@ -23,11 +24,17 @@ _CHARS_MAX = 300
 
 _ADDRESS = re.compile(r"\b0x[0-9a-f]{6,}")
 
+_AS_ERRORS = ["error::pytest.PytestUnhandledThreadExceptionWarning", "error::pytest.PytestReturnNotNoneWarning"]
+"""The warnings that mean a lost check. Nobody sees the warnings of a run that passes, so these fail the test."""
+
 
 class Session:
     """A pytest plugin. `result` is what the harness learns about the test."""
 
-    def __init__(self, scenario: Mapping[str, Any], seed: int, call: Call, temporary: Path) -> None:
+    def __init__(
+        self, scenario: Mapping[str, Any], seed: int, call: Call, temporary: Path, unapplied: Unapplied
+    ) -> None:
+        self._unapplied = unapplied
         self._temporary = str(temporary)
         self._scenario = scenario
         self._seed = seed
@@ -44,6 +51,7 @@ class Session:
     @pytest.hookimpl(tryfirst=True)
     def pytest_configure(self, config: pytest.Config) -> None:
         self._config = config
+        config.getini("filterwarnings")[:0] = _AS_ERRORS  # the project's own filters come later, and take precedence
         for name, value in self._scenario["options"].items():
             setattr(config.option, name, exchange.decoded_option(value))
 
@@ -56,7 +64,9 @@ class Session:
         items[:] = chosen
         for node in chosen[0].listchain() if chosen else ():
             node.own_markers[:] = [marker for marker in node.own_markers if marker.name not in ("skip", "skipif")]
-        if not chosen:
+        if chosen:
+            exchange.impose_xfail(chosen[0], self._scenario["xfail"])
+        else:
             text = f"{Path(self._scenario['file']).name} has no test {name}: its ID must be the same in every process"
             self._end(Ending.BROKEN, text)
 
@@ -79,6 +89,7 @@ class Session:
         self._call("begin")
         try:
             yield
+            self._unapplied.check()
         finally:
             self._call("end")
 
@@ -91,17 +102,21 @@ class Session:
             self._end_by(call.excinfo, call.when, item.path)
             if report.failed and (hint := hints.for_error(call.excinfo.value)):
                 exchange.add_section(report, "hint", hint)
-        elif call.when == "teardown":
-            self._end(Ending.PASSED, "")
         return report
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         self._reports.append(self._config.hook.pytest_report_to_serializable(config=self._config, report=report))
+        if report.failed and not report.longreprtext.startswith("[XPASS(strict)]"):  # a plugin needs no exception
+            lines = self._portable(report.longreprtext).strip().splitlines() or ["a plugin failed the test"]
+            self._end(Ending.FAILED if report.when == "call" else Ending.BROKEN, lines[0][:_CHARS_MAX])
+        elif report.when == "teardown":
+            self._end(Ending.PASSED, "")
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
         self._end(Ending.BROKEN, f"it ended the pytest session: {excinfo.exconly()}")
 
     def _end_by(self, excinfo: pytest.ExceptionInfo[BaseException], when: str, file: Path) -> None:
+        excinfo = _of_thread(excinfo)
         ending = _ending_of(excinfo.value, when)
         if isinstance(excinfo.value, pytest.FixtureLookupError):
             self._end(ending, f"the fixture {excinfo.value.argname!r} was not found")
@@ -123,6 +138,14 @@ class Session:
         """Records how the test ended. Only the first event counts, except that a failed subtest outranks a skipped."""
         if self._ending is None or (self._ending["ending"] is Ending.SKIPPED and ending is Ending.FAILED):
             self._ending = {"ending": ending, "text": text, **more}
+
+
+def _of_thread(excinfo: pytest.ExceptionInfo[BaseException]) -> pytest.ExceptionInfo[BaseException]:
+    """Returns the exception of a thread in place of pytest's warning about it."""
+    error = excinfo.value.exceptions[0] if isinstance(excinfo.value, ExceptionGroup) else excinfo.value
+    if isinstance(error, pytest.PytestUnhandledThreadExceptionWarning) and error.__cause__ is not None:
+        return pytest.ExceptionInfo.from_exception(error.__cause__)
+    return excinfo
 
 
 def _ending_of(error: BaseException, when: str) -> Ending:

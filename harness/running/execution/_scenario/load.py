@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import json
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -103,7 +103,7 @@ class ScenarioLoad:
             self._planned.healed.set()
 
     async def _execute(self) -> None:
-        name, began_ns = self._scenario.test, self._journal.now()
+        name = self._scenario.test
         self._journal.mark(COMMANDS, {"all": [name], "load": [name], "final": []})
         invocation = self._journal.invoke(0, COMMAND, name, None)
         result = await self._run_pytest()
@@ -115,7 +115,7 @@ class ScenarioLoad:
         self._journal.complete(invocation, *_completion(result))
         if result["ending"] == Ending.BROKEN:
             raise HarnessError(f"{name} could not be executed: {result['text']}")
-        await self._record_requests(began_ns)
+        await self._record_requests()
         self._is_over = True
         self._is_set_up.set()
         self._planned.wake_generators()
@@ -169,14 +169,14 @@ class ScenarioLoad:
     def _overdue(self) -> str:
         return f"the test did not end within {format_duration(self._scenario.limit_s(is_simulated=self._is_simulated))}"
 
-    async def _record_requests(self, began_ns: int) -> None:
+    async def _record_requests(self) -> None:
         """Records the test's requests if the plan has faults. For its own faults, the test's assertions suffice."""
         if not self._experiment.nemeses:
             return
         now_ns = self._journal.now()
         epoch_ns = self._cluster.now() - now_ns
         commands = [(at_ns - epoch_ns, succeeded) for at_ns, succeeded in self._services.commands]
-        if counted := await requests.observed(self._cluster.network, commands, began_ns, now_ns):
+        if counted := await requests.observed(self._cluster.network, commands, now_ns):
             self._journal.mark(REQUESTS, counted)
 
     def _handlers(self) -> Mapping[str, Any]:
@@ -212,8 +212,7 @@ class ScenarioLoad:
         self._is_set_up.set()  # a fixture may call this before the load has begun
         await self._end_load()
         if not self._has_awaited_recovery:
-            alive = await self._alive(self._cluster.nodes)
-            await self._services.are_ready(node for node in alive if not self._in_force.held(node))
+            await self._services.are_ready(node for node in await self._returning() if not self._in_force.held(node))
             self._has_awaited_recovery = True
 
     async def _inject(self, family: str, options: Mapping[str, Any]) -> str:
@@ -225,14 +224,14 @@ class ScenarioLoad:
             raise FaultNotApplied(refusal)
         return fault.id
 
-    async def _heal(self, id: str, *, has_failed: bool) -> None:
-        """Heals a fault of the test. Unless the test has failed, waits until the nodes that it stopped are ready."""
-        if (refusal := await self._interceptions.disarm(id)) and not has_failed:
+    async def _heal(self, id: str, *, is_interrupted: bool) -> None:
+        """Heals a fault of the test. Unless the test is interrupted, waits for the nodes that it stopped."""
+        if (refusal := await self._interceptions.disarm(id)) and not is_interrupted:
             raise FaultNotApplied(refusal)
         held = [node for node in self._cluster.nodes if self._in_force.held(node)]
         healed = await self._faults.heal(id)
         started = [node for node in healed if node in held and not self._in_force.held(node)]
-        while not has_failed:
+        while not is_interrupted:
             may_be_disturbed = not self._planned.healed.is_set() and self._is_loading.is_set()
             if await self._services.are_ready(started):
                 return
@@ -241,9 +240,12 @@ class ScenarioLoad:
                 raise NodeError(f"{', '.join(started)} did not become ready again within {within} (ready_timeout)")
             await asyncio.sleep(1)
 
-    async def _alive(self, nodes: Sequence[str]) -> list[str]:
+    async def _returning(self) -> list[str]:
+        """Returns the nodes that are running, or that their restart policy may start again."""
         alive = await self._cluster.processes.alive() if self._cluster.processes else {}
-        return [node for node in nodes if alive.get(node)]
+        return [
+            node.name for node in self._experiment.system.nodes if alive.get(node.name) or node.restart.when != "no"
+        ]
 
     async def _finish(self, **result: Any) -> None:
         self._result = result

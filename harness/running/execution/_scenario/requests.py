@@ -6,26 +6,21 @@ from collections import Counter
 from collections.abc import Iterable
 
 from splitbrain.harness.clusters.supervised.nodes import HARNESS
-from splitbrain.harness.contracts.command_suite import CountsRequests
+from splitbrain.harness.running.execution.commands import _requests
+
+_COLUMNS = ("sent", "served", "unconnected")
 
 
-async def observed(
-    network: object, commands: Iterable[tuple[int, bool]], since_ns: int, now_ns: int
-) -> dict[str, list[int]] | None:
-    """Returns the value of the marker, or None if the network does not count requests.
+async def observed(network: object, commands: Iterable[tuple[int, bool]], now_ns: int) -> dict[str, list[int]] | None:
+    """Returns the value of the marker, or None if the test's requests cannot be observed.
 
     `commands` has the time of each command that the test ran on a node, and whether it succeeded. It is a request too.
     """
-    if not isinstance(network, CountsRequests):
+    if (of_test := await _requests.observed(network, [HARNESS], now_ns)) is None:
         return None
-    periods = [(at_ns, 1, int(succeeded)) for at_ns, succeeded in commands]
-    periods += [
-        (now_ns - age_ns, sent, served) for node, age_ns, sent, served in await network.requests() if node == HARNESS
-    ]
-    all_sent, all_served = Counter[int](), Counter[int]()
-    for at_ns, sent, served in periods:
-        if at_ns >= since_ns:
-            all_sent[at_ns // 1_000_000] += sent
-            all_served[at_ns // 1_000_000] += served
-    times = sorted(all_sent) or [0]
-    return {"at_ms": times, "sent": [all_sent[at] for at in times], "served": [all_served[at] for at in times]}
+    columns = {name: Counter(dict(zip(of_test["at_ms"], of_test[name], strict=True))) for name in _COLUMNS}
+    for at_ns, succeeded in commands:
+        columns["sent"][at_ns // 1_000_000] += 1
+        columns["served"][at_ns // 1_000_000] += succeeded
+    times = sorted(columns["sent"])
+    return {"at_ms": times, **{name: [counts[at_ms] for at_ms in times] for name, counts in columns.items()}}

@@ -28,6 +28,7 @@ class Scenario(BaseModel):
     - `prepare`: the nemeses, written as in a plan, for which the cluster is prepared before it starts.
     - `env`, `plugins`, `python_path`: the environment variables, pytest plugins and module directories of the session.
     - `arguments`: further arguments for pytest. `options` are the values of the project's own command-line options.
+    - `xfail`: whether each conditional `xfail` marker applied in the user's session.
     """
 
     model_config = ConfigDict(frozen=True, extra="forbid", defer_build=True)
@@ -44,6 +45,7 @@ class Scenario(BaseModel):
     python_path: list[str] = []
     arguments: list[str] = []
     options: dict[str, Any] = {}
+    xfail: list[bool] = []
 
     @classmethod
     def of(cls, raw: object) -> Scenario:
