@@ -47,7 +47,10 @@ def program(folder: Path, text: str) -> Any:
         ("command: ./kv\nclient: {}", "store.yaml:2: client: set exactly one of http, command and python; found none"),
         ("command: ./kv\nclient: {python: c.py}", "client.python: expected FILE:CLASS, such as client.py:"),
         ("command: ./kv\nclaims: [linearisable]", "no checker is called 'linearisable': did you mean linearizable?"),
-        ("command: ./kv\nclaims: [{expect: lock, x: 1}]", "no field 'claims.0.x': expected one of expect, workload"),
+        (
+            "command: ./kv\nclaims: [{expect: lock, x: 1}]",
+            "no field 'claims.0.x': expected one of id, expect, workload",
+        ),
         ("command: ./kv\nfiles: {../x: y}", "'../x' is not a path below a node's data directory"),
         ("command: ./kv\ndockerfile: D", "store.yaml:2: dockerfile: there is no file "),
         ("command: ./kv\nimage: a\ndockerfile: kv", "give an image or a dockerfile, not both"),

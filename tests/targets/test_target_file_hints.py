@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from splitbrain.harness.batch.campaign.profile import Profile
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.running.planning.experiment import resolve
-from tests.harness.batch.campaign.test_measuring import described, first_plans
+from tests.harness.batch.campaign.planning import described
+from tests.harness.batch.campaign.searching import plans_of
 from tests.supervised import needs_supervisor
 from tests.targets.test_own_commands import run, verdicts
 from tests.targets.test_program_runs import SERVER
@@ -26,7 +26,7 @@ def test_a_campaign_uses_the_hints(tmp_path: Path) -> None:
     hints = {"recovery_time": "5s", "standalone": True, "trials": [trial]}
     variants = {"small": {"environment": {"SNAPSHOT_EVERY": "10"}}}
     offered = described(tmp_path, command="sleep 1", environment={"A": "b"}, variants=variants, **hints)
-    plans = first_plans(offered, Profile(), 30)
+    plans = plans_of(offered, range(1, 31))
     assert offered.recovery_s == 5 and 1 in {plan.nodes for plan in plans}
     assert [(plan.nodes, plan.families) for plan in plans if plan.concurrency == 7][:1] == [(2, ["kill"])]
     daemons = [resolve(plan).target.service.daemons("n1", {"n1": "10.0.0.1"}, "/d")[0] for plan in plans]

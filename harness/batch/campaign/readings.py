@@ -20,8 +20,8 @@ from splitbrain.harness.contracts.faults import Effect, FaultSpan, phases, spans
 from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.observations import command_requests
 from splitbrain.harness.contracts.operation import Type
+from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.contracts.system import System
-from splitbrain.harness.contracts.target import optional
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.judging.answers import Answers, client_answers
 from splitbrain.harness.running.execution.faults.schedule import PRIMARIES
@@ -101,7 +101,7 @@ class Instruments:
             dict(self._timers_s),
             _durations_s(self.experiment, outcome.history) | _start_s(outcome),
             self._spent(outcome, outcome.history, report.get("activity")),
-            list(optional(self.experiment.target, "operator_commands") or ()),
+            list(OfTarget(self.experiment.target).operator_commands),
             self.experiment.plan.workload.name != COMMANDS,
         )
 

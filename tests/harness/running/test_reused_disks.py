@@ -15,12 +15,12 @@ import pytest
 
 import splitbrain
 from splitbrain import Verdict
-from splitbrain.harness.batch.campaign.profile import Profile
 from splitbrain.harness.contracts.optional_attributes import OfTarget
 from splitbrain.harness.running.supervised import launcher
 from splitbrain.harness.running.supervised.disk_copy import DiskCopy
 from tests import images
-from tests.harness.batch.campaign.test_measuring import described, first_plans
+from tests.harness.batch.campaign.planning import described
+from tests.harness.batch.campaign.searching import plans_of
 from tests.supervised import needs_namespaces, needs_supervisor
 
 PLAN: dict[str, Any] = {"workload": "commands", "time": 1, "settle": 0, "concurrency": 1, "reuse_disks": True}
@@ -116,7 +116,7 @@ def test_a_file_that_a_container_created_as_another_user_stays_its_own(tmp_path:
 @needs_supervisor
 def test_a_campaign_still_tests_the_first_start(tmp_path: Path) -> None:
     def reusing(**hint: bool) -> int:
-        plans = first_plans(described(tmp_path, command="sleep 1", **hint), Profile(), 40)
+        plans = plans_of(described(tmp_path, command="sleep 1", **hint), range(1, 41))
         return sum(plan.reuse_disks for plan in plans)
 
     assert reusing() == 0 and 20 < reusing(reuse_disks=True) < 40
