@@ -1,7 +1,7 @@
 """Healthy: after the faults are healed, every service becomes healthy again.
 
-`harness.running.execution._observing.health` checks the nodes. No node has to be healthy after files were corrupted, or after a
-fault that the claim does not cover.
+`harness.running.execution._observing.health` checks the nodes. No node has to be healthy after files were corrupted, or
+after a fault that the claim does not cover.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Replicas: after all faults are healed, the nodes' own copies of the data are equal.
 
 After the final reads, the harness polls every node for its local data until the copies agree or a timeout expires. The
-harness then records the remaining differences (see `harness.running.execution._observing.replicas`). Final reads miss most such
-differences for two reasons: reads go through the store's protocol, and a later write hides the loss of an earlier
-write.
+harness then records the remaining differences (see `harness.running.execution._observing.replicas`). Final reads miss
+most such differences for two reasons: reads go through the store's protocol, and a later write hides the loss of an
+earlier write.
 """
 
 from __future__ import annotations

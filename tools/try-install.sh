@@ -1,6 +1,7 @@
 #!/bin/sh
 # Installs splitbrain into a temporary virtual environment and runs its main commands there:
-#   tools/try-install.sh PYTHON SOURCE      SOURCE is a pip requirement: a wheel, a source archive, git+file:///...
+#   tools/try-install.sh PYTHON SOURCE [--without-readme]
+# SOURCE is a pip requirement: a wheel, a source archive, git+file:///...
 # Installing a wheel does not need Rust. The temporary files are removed on exit.
 set -eu
 python=$1
@@ -28,6 +29,7 @@ CLAIMS
 splitbrain gate store.claims.yaml
 pytest -q store.claims.yaml
 python -c 'from splitbrain import Node; import harness.node; assert harness.node.Node is Node'
+[ "${3:-}" = --without-readme ] || python -B "$checkout/tests/docs/readme_examples.py"
 
 # A scenario, in a project outside the checkout. root runs it as another user, if that user may run this Python.
 if [ "$(uname -sm)" = "Linux x86_64" ]; then

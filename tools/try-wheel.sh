@@ -3,10 +3,12 @@
 set -eu
 cd "$(dirname "$0")/.."
 tried=0
+shorter=
 for version in 3.11 3.12 3.13; do
     for python in "python$version" "${PYENV_ROOT:-$HOME/.pyenv}"/versions/"$version".*/bin/python; do
         if "$python" -c 'import ensurepip' 2>/dev/null; then
-            tools/try-install.sh "$python" dist/splitbrain-*.whl
+            tools/try-install.sh "$python" dist/splitbrain-*.whl $shorter
+            shorter=--without-readme # its examples take most of the time, so only the first Python runs them
             tried=$((tried + 1))
             break
         fi

@@ -31,7 +31,7 @@ README = ROOT / "README.md"
 
 
 def commands_of(file: Path) -> Iterator[Any]:
-    """Returns the commands of a page as test parameters. Only those of the README are quick."""
+    """Returns the commands of a page as test parameters. Only those of the README can be quick."""
     for command in (command for command in pages.read(file).commands if command.run):
         usual = needs_supervisor if file == README else pytest.mark.slow
         marks = [getattr(pytest.mark, command.needs) if command.needs else usual]
