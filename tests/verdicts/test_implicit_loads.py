@@ -23,7 +23,23 @@ def test_a_server_without_the_default_api_ends_the_load_early(tmp_path: Path) ->
     assert outcome.claims[0].why.startswith("the file has no `client` and no `test`")
     assert outcome.history and phases(outcome.history)["heal"].time < 10e9
     requests = [op.node for op, _ in outcome.history.pairs() if op.process >= 0]
-    assert len(requests) == 3 and set(requests) == {"n1", "n2"}
+    assert sorted(requests[:2]) == sorted(requests[2:]) == ["n1", "n2"]
+
+
+@needs_supervisor
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("start", "expect", "verdict"), [("", ["no-crash"], Verdict.PASS), ("mkdir lock && ", [], Verdict.FAIL)]
+)
+def test_a_server_without_the_default_api_is_still_tested_for_crashes(
+    tmp_path: Path, start: str, expect: list[str], verdict: Verdict
+) -> None:
+    """The second server does not start again after a kill."""
+    command = f"cd {{data}} && {start}exec {sys.executable} -S -m http.server {{port}}"
+    workload = {"name": "read-write", "mix": {"write": 1}, "keys": 1, "rate": 5}
+    faults = {"script": [{"at": 3, "lasts": 1, "kill": {}}], "time": 6, "expect": expect}
+    outcome = run(tmp_path, {"command": ["sh", "-c", command], "count": 1}, {}, workload=workload, **faults)
+    assert outcome.verdict is verdict, outcome.claims
 
 
 def test_final_commands_alone_are_a_workload_on_request(tmp_path: Path) -> None:

@@ -1,7 +1,7 @@
 """Spares a server the default key-value requests if its file names no load and it does not have that API.
 
 Only a write can show that, because 404 is a valid answer to a read. A server that accepts the writes gets the same load
-as one whose file describes them.
+as one whose file describes them. The faults go on without requests, because they may reveal a crash.
 """
 
 from __future__ import annotations
@@ -16,12 +16,16 @@ from splitbrain.harness.contracts.operation import Operation, Type
 from splitbrain.harness.judging.answers import client_answers
 from splitbrain.harness.running.execution._probes.resuming import Deferred
 from splitbrain.harness.running.execution.live_checks import Recorded
+from splitbrain.harness.running.planning.experiment import Experiment
 
 _NO_SUCH_API = (301, 302, 303, 308, 401, 403, 404, 405, 410, 415, 501)
 """The HTTP statuses that waiting does not change. A store without a leader may answer 307 or 400."""
 
-_LAST_CHANCE_NS = 1_000_000_000
-"""The pause before the last write, for a route that is registered just after the server has started."""
+_LAST_CHANCE_NS = 2_000_000_000
+"""The pause before each node gets its last write, for a late route or the election of a first leader."""
+
+_ABOUT_NODES = ("no-crash", "healthy")
+"""The expectations that any server can meet. A pass needs the whole load, with requests during the faults."""
 
 _ADVICE = (
     "the file has no `client` and no `test`, so splitbrain tried PUT /kv/KEY, and no PUT succeeded. Name the system's "
@@ -32,6 +36,13 @@ _ADVICE = (
 def is_guessed(target: object) -> bool:
     """Returns whether the load of a run is the default API, which the target's file does not mention."""
     return bool(getattr(target, "guesses_client", False))
+
+
+def until_rejected(load: Generator, experiment: Experiment) -> Generator:
+    """Returns the load phase, without its requests once the server has rejected those of a guessed client."""
+    if not is_guessed(experiment.target) or any(claim.expect.name in _ABOUT_NODES for claim in experiment.claims):
+        return load
+    return UntilRejected(load, len(experiment.system.serving), bool(experiment.nemeses))
 
 
 def advice(target: object, history: History) -> str:
@@ -58,24 +69,26 @@ def _is_rejection(event: Operation) -> bool:
 
 @node
 class UntilRejected(Generator):
-    """A generator that runs `load`, but ends if each of the `nodes` rejects a write before any has accepted one."""
+    """A generator that runs `load`, but ends its requests if all `nodes` reject writes before any accepts one."""
 
     load: Generator
     nodes: int = 1
+    has_faults: bool = False
 
     def op(self, ctx: Context) -> Answer:
         op, load = self.load.op(ctx)
-        return op, None if load is None else UntilRejected(load, self.nodes)
+        return op, None if load is None else replace(self, load=load)
 
     def update(self, ctx: Context, event: Operation) -> Generator:
         load = self.load.update(ctx, event)
         if event.f == "write" and event.type is Type.OK:
             return load
         if not _is_rejection(event):
-            return UntilRejected(load, self.nodes)
+            return replace(self, load=load)
         own = ctx.thread(event.process or 0) % self.nodes  # thread i belongs to node i % nodes
         others = [thread for thread in range(min(self.nodes, ctx.crew.concurrency)) if thread != own]
-        return _Asking(UntilRejected(load, self.nodes), Operation(event.f, event.key, event.value), (*others, own))
+        write = Operation(event.f, event.key, event.value)
+        return _Asking(replace(self, load=load), write, (*others, *others, own))
 
 
 @node
@@ -91,9 +104,10 @@ class _Asking(Generator):
 
     def op(self, ctx: Context) -> Answer:
         if not self.threads:
-            return None, None
+            return _OnlyFaults(self.suspended.load).op(ctx) if self.suspended.has_faults else (None, None)
         if self.due_ns < 0:
-            return replace(self, due_ns=ctx.time + _LAST_CHANCE_NS * (len(self.threads) == 1)).op(ctx)
+            begins_last_round = len(self.threads) == min(self.suspended.nodes, ctx.crew.concurrency)
+            return replace(self, due_ns=ctx.time + _LAST_CHANCE_NS * begins_last_round).op(ctx)
         if self.due_ns > ctx.time:
             return Pending(self.due_ns), self
         if self.process is not None or not ctx.free >> self.threads[0] & 1:
@@ -104,9 +118,23 @@ class _Asking(Generator):
     def update(self, ctx: Context, event: Operation) -> Generator:
         is_own = event.process == self.process
         load = self.suspended.load if is_own else self.suspended.load.update(ctx, event)
-        suspended = UntilRejected(load, self.suspended.nodes)
+        suspended = replace(self.suspended, load=load)
         if not is_own or event.type is Type.INVOKE:
             return replace(self, suspended=suspended)
         if _is_rejection(event):
             return _Asking(suspended, self.write, self.threads[1:])
         return load if event.type is Type.OK else suspended
+
+
+@node
+class _OnlyFaults(Generator):
+    """A generator that runs `load` as if every client were busy."""
+
+    load: Generator
+
+    def op(self, ctx: Context) -> Answer:
+        op, load = self.load.op(Context(ctx.time, ctx.free & ctx.nemeses, ctx.threads, ctx.random, ctx.crew))
+        return op, None if load is None else _OnlyFaults(load)
+
+    def update(self, ctx: Context, event: Operation) -> Generator:
+        return _OnlyFaults(self.load.update(ctx, event))

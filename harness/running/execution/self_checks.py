@@ -21,7 +21,7 @@ from splitbrain.harness.contracts.observations import COMMANDS, HEALTHY, REQUEST
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.optional_attributes import OfTarget, OfWorkload
 from splitbrain.harness.contracts.system import SystemNode
-from splitbrain.harness.running.execution._guessed_client import UntilRejected, is_guessed
+from splitbrain.harness.running.execution._guessed_client import until_rejected
 from splitbrain.harness.running.execution._observing.exits import ExitObserver
 from splitbrain.harness.running.execution._observing.health import HealthObserver
 from splitbrain.harness.running.execution._observing.sdk_messages import POLL_S, SdkObserver
@@ -66,8 +66,7 @@ class SelfChecks:
         target = experiment.target
         self._suite = target.command_suite(plan.node_names) if isinstance(target, HasCommandSuite) else CommandSuite()
         self._is_workload = plan.workload.name == WORKLOAD and not experiment.scenario
-        self._is_client_guessed = is_guessed(target)
-        self._servers = len(experiment.system.serving)
+        self._experiment = experiment
         self._awaits_setup = self._is_workload and self._suite.awaits_setup
         self.exits = ExitObserver(cluster, experiment.system, journal, epoch_ns, self._awaits_setup)
         self._sdk: SdkObserver | None = None
@@ -129,7 +128,7 @@ class SelfChecks:
         """
         runner = self._runner
         if runner is None or not self._is_workload:
-            return UntilRejected(load, self._servers) if self._is_client_guessed else load
+            return until_rejected(load, self._experiment)
         heal = concat(AfterLoad(injectors, [WATCHDOG], healing(injectors)), synchronize(None))
         faults = Suspendable(load, heal, self._sdk.quiet_requests if self._sdk else ())
         extend_s = self._plan.extend if self._selection.repeated or self._selection.anytime else 0
