@@ -11,7 +11,8 @@ from splitbrain.checkers._api.violations import Violation
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.requests import Request
 from splitbrain.harness.contracts.checker import Anomaly
-from splitbrain.harness.contracts.faults import FaultSpan, Status
+from splitbrain.harness.contracts.faults import FaultSpan
+from splitbrain.harness.contracts.operation import Type
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
@@ -24,7 +25,6 @@ _FAULTS_SHOWN = 3
 
 def anomaly_of(history: History, faults: Sequence[FaultSpan], resource: str, found: Sequence[Violation]) -> Anomaly:
     """Returns one anomaly for the violations of one kind in a resource. It shows the one that was seen first."""
-    faults = [fault for fault in faults if fault.status is not Status.SKIPPED]
     violation = min(found, key=lambda violation: history[violation.shown_by.end].time)
     proof = sorted({request.start: request for request in violation.proof}.values(), key=lambda request: request.start)
     items = count(len({violation.life.number for violation in found}), "item")
@@ -53,7 +53,10 @@ def _during(history: History, faults: Sequence[FaultSpan], violation: Violation)
 
 def _need(history: History, faults: Sequence[FaultSpan], violation: Violation) -> str:
     if not (earlier := _before(history, faults, violation)):
-        return "no fault is needed"
+        # A read that was merely outdated looks the same as the loss that a later fault caused.
+        confirmed_ns = max(history[request.end].time for request in violation.proof if request.end >= 0)
+        later = next((fault for fault in faults if fault.injected_at_ns <= confirmed_ns), None)
+        return f"probably needs no fault: it was first seen before {later.id}" if later else "no fault is needed"
     if during := _during(history, faults, violation):
         names = ", ".join(fault.id for fault in during[:_FAULTS_SHOWN]) + (", ..." if during[_FAULTS_SHOWN:] else "")
         return f"probably needs a fault: {names} struck in between"
@@ -68,7 +71,7 @@ def _line(history: History, request: Request, number: int) -> str:
 
 
 def _answer(history: History, request: Request, number: int) -> str:
-    if not request.ok:
+    if request.end < 0 or history[request.end].type is not Type.OK:
         error = error_of(history, request)
         if "status" not in error:
             return f"no response ({error.get('type', 'pending')})"

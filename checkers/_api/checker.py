@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Annotated, Any
 
-from splitbrain.checkers._api import anomalies, bug_report, evidence
+from splitbrain.checkers._api import anomalies, bug_report, deferred_writes, evidence
 from splitbrain.checkers._api.evidence import Extent
-from splitbrain.checkers._api.operations import CREATE, LIST, Usage, parse
+from splitbrain.checkers._api.operations import CREATE, LIST, Usage, parse, shows_service
 from splitbrain.checkers._api.registers import Undecided
 from splitbrain.checkers._api.violations import Violation, Violations
 from splitbrain.checkers.requests import Request
+from splitbrain.harness.contracts._learning import OUTDATED
 from splitbrain.harness.contracts.checker import Budget, Result
-from splitbrain.harness.contracts.faults import spans
+from splitbrain.harness.contracts.faults import FaultSpan, Status, spans
 from splitbrain.harness.contracts.option_signatures import Kind, Takes, declared
 from splitbrain.harness.contracts.verdict import Verdict
 
@@ -66,7 +67,8 @@ class Api:
         """Checks each resource. `stats` has `items`, `resources`, and the violating items of each anomaly."""
         parsed = parse(history)
         usages = parsed.usages
-        judged = {name: Violations(history, usage, budget) for name, usage in sorted(usages.items())}
+        faults = [fault for fault in spans(history) if fault.status is not Status.SKIPPED]
+        judged = _judged(history, usages, faults, budget)
         try:
             found = {(anomaly, name): judged[name].of(anomaly) for anomaly in self._anomalies for name in judged}
         except Undecided as problem:
@@ -74,10 +76,10 @@ class Api:
         accepted = [(anomaly, name) for anomaly, name in found if name in self._accepted.get(anomaly, ())]
         remarks = [f"`allow` accepts {anomaly} in {name}" for anomaly, name in accepted if found[anomaly, name]]
         is_first_claim = anomalies.LOST_ITEM in self._anomalies  # facts about the whole run are stated once
-        remarks += [self._extent.change(parsed.digest)] if is_first_claim else []
-        stats = self._stats(usages, found)
+        change = self._extent.change(parsed.digest)
+        remarks += [change] if is_first_claim else []
+        stats = self._stats(usages, found) | ({OUTDATED: change} if change else {})
         found = {subject: violations for subject, violations in found.items() if subject not in accepted}
-        faults = spans(history)
         reported = [
             bug_report.anomaly_of(history, faults, name, settled)
             for (_, name), violations in found.items()
@@ -114,7 +116,7 @@ class Api:
                 yield f"{name} could not be listed in the end"
         for (_, name), violations in unsettled.items():
             if violations:
-                yield f"{name}: perhaps {violations[0].sentence}, but the read could not be repeated"
+                yield f"{name}: perhaps {violations[0].sentence}, but the audit could not confirm that"
         concurrent = [life for name in judged if name in self._extent.concurrent for life in judged[name].lives]
         if anomalies.LOST_UPDATE in self._anomalies and concurrent and not evidence.concurrent_updates(concurrent):
             yield "no two updates of an item overlapped: raise --time or --concurrency"
@@ -133,6 +135,17 @@ class Api:
             violations = (violation for (anomaly, _), some in found.items() if anomaly == wanted for violation in some)
             stats[wanted.replace("-", "_")] = len({found.life.number for found in violations if found.is_settled})
         return stats
+
+
+def _judged(
+    history: History, usages: Mapping[str, Usage], faults: Sequence[FaultSpan], budget: Budget
+) -> dict[str, Violations]:
+    for life in (life for usage in usages.values() for life in usage.lives.values()):
+        deferred_writes.withdraw(life, faults)
+    closing = (request for usage in usages.values() for request in usage.operations if request.final)
+    rows = [request.start for request in closing if shows_service(request)]
+    serving = range(min(rows, default=0), max(rows, default=0))
+    return {name: Violations(history, usage, budget, serving) for name, usage in sorted(usages.items())}
 
 
 def _final_lists(usage: Usage) -> list[Request]:

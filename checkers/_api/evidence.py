@@ -8,7 +8,7 @@ from itertools import permutations
 from typing import TYPE_CHECKING
 
 from splitbrain.checkers._api import anomalies
-from splitbrain.checkers._api.operations import CREATE, READ, Life, Usage, error_of, overlap
+from splitbrain.checkers._api.operations import CREATE, Life, Usage, error_of, overlap, shows_service
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.requests import Request
 
@@ -39,11 +39,13 @@ class Extent:
         """Returns how much of the API the resources of a run are."""
         if not self.candidates:
             return ""
-        resources = f"{len(names)} of {count(self.candidates, 'resource')}"
-        operations = f"{self.operations_of(names)} of {count(self.operations, 'writing operation')}"
         unreached = len(self.functions) - len(names)
         rest = f" ({unreached} more were learned, but not reached)" if unreached > 0 else ""
-        return f"the run covers {resources}{rest} and {operations}"
+        return f"the run covers {self.reach(names, rest)}"
+
+    def reach(self, names: Collection[str], remark: str = "") -> str:
+        resources = f"{len(names)} of {count(self.candidates, 'resource')}{remark}"
+        return f"{resources} and {self.operations_of(names)} of {count(self.operations, 'writing operation')}"
 
     def change(self, digest: str | None) -> str:
         """Returns what to do if the service's description is not the one that was learned."""
@@ -57,7 +59,7 @@ def gaps(history: History, usage: Usage, functions: Sequence[str]) -> Iterator[s
     operations = [request for request in usage.operations if "step" not in request.asked]
     for f in functions:
         tried = [request for request in operations if request.f == f]
-        if not any(map(_has_worked, tried)):
+        if not any(map(shows_service, tried)):
             yield f"no {f} of {usage.name} succeeded{_last_error(history, tried)}"
     closing = [request for request in operations if request.f == CREATE and request.final]
     if not any(request.ok for request in closing):
@@ -67,10 +69,6 @@ def gaps(history: History, usage: Usage, functions: Sequence[str]) -> Iterator[s
         yield f"no item of {usage.name} was read after the load"
     if unread := [life.audits[-1] for life in audited if not life.audits[-1].ok]:
         yield f"{count(len(unread), 'item')} of {usage.name} could not be read in the end{_last_error(history, unread)}"
-
-
-def _has_worked(request: Request) -> bool:
-    return request.ok and (request.f != READ or bool(request.got["found"]))
 
 
 def _last_error(history: History, tried: Sequence[Request]) -> str:
@@ -100,7 +98,8 @@ def _is_found_after(life: Life, write: Request) -> bool:
 def tested(anomaly: str, lives: Sequence[Life], lists: Sequence[Request]) -> str:
     """Returns what a run without the anomaly has shown."""
     if anomaly == anomalies.LOST_ITEM:
-        return f"{count(sum(life.is_acknowledged for life in lives), 'acknowledged item')}, none lost"
+        audited = sum(life.is_acknowledged and _is_examined(life, lists) for life in lives)
+        return f"{count(audited, 'acknowledged item')}, none lost"
     if anomaly == anomalies.REVIVED_ITEM:
         return f"{count(sum(life.is_deleted for life in lives), 'deleted item')}, none came back"
     if anomaly == anomalies.WRONG_LIST:
@@ -111,7 +110,19 @@ def tested(anomaly: str, lives: Sequence[Life], lists: Sequence[Request]) -> str
         updates = count(sum(update.ok for life in lives for update in life.updates), "acknowledged update")
         return f"{updates}, none lost; updates overlapped on {count(concurrent_updates(lives), 'item')}"
     if anomaly == anomalies.PARTIAL_WRITE:
-        if interrupted := sum(life.interrupted is not None for life in lives):
-            return f"{count(interrupted, 'interrupted write')} left nothing half done"
-        return "no create or delete was interrupted"
+        return _interruptions([life for life in lives if life.interrupted], lists)
     return f"{count(sum(len(life.reads) for life in lives), 'read')}, none outdated"
+
+
+def _interruptions(lives: Sequence[Life], lists: Sequence[Request]) -> str:
+    if not lives:
+        return "no create or delete was interrupted"
+    examined = sum(_is_examined(life, lists) for life in lives)
+    rest = f" ({len(lives) - examined} more could be neither read nor listed)" if examined < len(lives) else ""
+    return f"{count(examined, 'interrupted write')} left nothing half done{rest}"
+
+
+def _is_examined(life: Life, lists: Sequence[Request]) -> bool:
+    """Returns whether the audit saw if an item exists. One whose create got no response may have no address."""
+    own = (listing for listing in lists if (listing.key, listing.asked.get("parents")) == (life.resource, life.parents))
+    return any(read.ok for read in life.audits) or any(listing.got["complete"] for listing in own)

@@ -16,7 +16,8 @@ acknowledged is indeterminate, whatever its status.
 The audit after the load marks its reads and lists with `audit`. It repeats those that look wrong, and marks the last
 repetition with `settled`. It then tries to use each item whose create or delete was interrupted. Such an operation
 names its `step`, and is no part of the item's life. If the step keeps failing, the audit looks at the item again (the
-step `confirm`), and repeats the step with a new item, which names the first as `control`.
+step `confirm`), and repeats the step with a new item, which names the first as `control`. If an item is missing, the
+audit shows once more that the service works, because a proxy without a backend may answer 404 too.
 """
 
 from __future__ import annotations
@@ -70,6 +71,10 @@ class Life:
         if not self.is_acknowledged:
             return self.creates[0]
         return self.deletes[0] if self.deletes and not self.is_deleted else None
+
+    @property
+    def resource(self) -> str:
+        return str(self.creates[0].key).rpartition("#")[0]
 
     @property
     def parents(self) -> Any:
@@ -147,6 +152,11 @@ def error_of(history: History, request: Request) -> Mapping[str, Any]:
     """Returns the error of an operation. It has a `status` if the server answered."""
     error = history[request.end].error if request.end >= 0 and request.outcome is not Type.OK else None
     return error if isinstance(error, Mapping) else {}
+
+
+def shows_service(request: Request) -> bool:
+    """Returns whether an operation succeeded in a way that an error page cannot."""
+    return request.ok and (request.f != READ or bool(request.got["found"]))
 
 
 def overlap(first: Request, second: Request) -> bool:

@@ -18,6 +18,9 @@ from splitbrain.harness.contracts.checker import Budget
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
 
+_BUSY = (429, 503)
+"""The statuses of rate limits, which say nothing about an item."""
+
 
 @dataclass(frozen=True)
 class Violation:
@@ -35,9 +38,13 @@ class Violation:
 
 
 class Violations:
-    """The violations of one resource. Each method raises `Undecided` if the budget does not suffice."""
+    """The violations of one resource. Each method raises `Undecided` if the budget does not suffice.
 
-    def __init__(self, history: History, usage: Usage, budget: Budget) -> None:
+    `serving` has the rows of the history between the first and the last operation of the audit that the service served.
+    """
+
+    def __init__(self, history: History, usage: Usage, budget: Budget, serving: range) -> None:
+        self._serving = serving
         self._history = history
         self._usage = usage
         self._budget = budget
@@ -71,7 +78,7 @@ class Violations:
     @cached_property
     def _existence(self) -> list[Violation]:
         cases = [(life, self._existence_of(life, [read])) for life in self._lives for read in _final_reads(life)]
-        return [_wrong_existence(life, read) for life, read in self._contradicted(cases)]
+        return [_wrong_existence(life, read, self._serving) for life, read in self._contradicted(cases)]
 
     def _existence_of(self, life: Life, reads: Iterable[Request]) -> Register:
         writes = [*(Access(create, 1) for create in life.creates), *(Access(delete, None) for delete in life.deletes)]
@@ -172,7 +179,7 @@ class Violations:
 
     def _is_refused(self, request: Request) -> bool:
         """Returns whether the server answered the last repetition of a request with an error."""
-        return _is_settled(request) and "status" in error_of(self._history, request)
+        return _is_settled(request) and error_of(self._history, request).get("status") not in (None, *_BUSY)
 
     def _control(self, life: Life, refused: Request) -> Request | None:
         """Returns the same request for a new item, if it succeeded. Otherwise the whole resource may be down."""
@@ -249,13 +256,15 @@ def _is_next_read(life: Life, read: Request, write: Request) -> bool:
     return not any(write.end < other.start < read.start for other in life.reads)
 
 
-def _wrong_existence(life: Life, read: Request) -> Violation:
+def _wrong_existence(life: Life, read: Request, serving: range) -> Violation:
     is_found = read.got["found"]
     write = next(write for write in (life.deletes if is_found else life.creates) if write.ok)
     first = _first_alike(life, read, write, lambda other: other.got["found"])
     proof = [*life.creates, first, read]
     if not is_found:
-        return Violation(anomalies.LOST_ITEM, life, "an acknowledged item is gone", proof, first, _is_settled(read))
+        # During an outage, or once a token has expired, every request may get the status of an absent item.
+        is_settled = _is_settled(read) and read.start in serving
+        return Violation(anomalies.LOST_ITEM, life, "an acknowledged item is gone", proof, first, is_settled)
     rivals = [update for update in life.updates if update.end < 0 or update.end > write.start]
     rivals = rivals if _is_next_read(life, first, write) else []
     sentence = "a deleted item exists again" + (" after a concurrent update" if rivals else "")

@@ -13,6 +13,9 @@ from typing import Any, Protocol
 
 LEARN = "learn"
 
+OUTDATED = "outdated"
+"""The statistic of a claim that says what to do if the system no longer matches what was learned."""
+
 
 class Notebook(Protocol):
     """The file with what was learned. A target that has yet to read it has the attribute `notebook`.

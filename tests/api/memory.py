@@ -185,12 +185,18 @@ class Service:
 
 
 def judged(
-    *traits: str, seed: int = 1, is_killed: bool = False, expect: Any = "api", accepted: Any = None, clients: int = 6
+    *traits: str,
+    seed: int = 1,
+    is_killed: bool = False,
+    expect: Any = "api",
+    accepted: Any = None,
+    clients: int = 6,
+    kind: type[Service] = Service,
 ) -> ClaimVerdict:
     """Returns the verdict on a run against a service with the given traits."""
     workload = Api(concurrency=clients, rate=60)
     workload.use(LEARNED, description="", accepted=accepted or {}, file="api.learned.yaml")
-    service = Service(frozenset(traits), is_killed, Random(seed))
+    service = kind(frozenset(traits), is_killed, Random(seed))
     loop = SimLoop()
     history = loop.run_until_complete(_run(workload, service, Random(seed)))
     loop.close()

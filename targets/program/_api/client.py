@@ -16,7 +16,7 @@ from splitbrain.targets.request_errors import Unanswered, failure, plain
 from splitbrain.workloads._api.description.loading import read_service
 from splitbrain.workloads._api.learned import places, templates
 from splitbrain.workloads._api.learned.items import Item, Scope, marked
-from splitbrain.workloads._api.learned.model import Learned, Listing, Resource, Template
+from splitbrain.workloads._api.learned.model import Learned, Listing, Resource, Template, Update
 from splitbrain.workloads._api.learned.pages import read_list
 from splitbrain.workloads._api.load.ledger import SERVER
 from splitbrain.workloads._api.messages import JSON, Request, Response
@@ -103,11 +103,15 @@ def _read(resource: Resource, number: int, response: Response) -> dict[str, Any]
     # Another number means that the server has given the item's identifier to a new item.
     fields = resource.fields if shown == number else {}
     answer = {place: _recordable(places.at(response.body, place)) for place in (resource.mark.place, *fields)}
-    written = {
-        place: templates.number_in(field.reads, answer[place]) if templates.is_unique(field.reads) else answer[place]
-        for place, field in fields.items()
-    }
+    written = {place: _written(field, places.at(response.body, place)) for place, field in fields.items()}
     return {"status": response.status, "found": shown == number, "fields": written, "answer": answer}
+
+
+def _written(field: Update, value: Any) -> Any:
+    """Returns the `writes` of the update that a value shows. A server may return 7 as 7.0, and true as 1."""
+    if templates.is_unique(field.reads):
+        return templates.number_in(field.reads, value)
+    return field.reads if value == field.reads else _recordable(value)
 
 
 def _recordable(value: Any) -> Any:

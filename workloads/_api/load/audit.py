@@ -13,7 +13,7 @@ from splitbrain.workloads._api.load.episodes import Episodes
 from splitbrain.workloads._api.load.inspection import Inspection
 from splitbrain.workloads._api.load.interrupted import examine, unreadable
 from splitbrain.workloads._api.load.ledger import Ledger, Record, functions_of
-from splitbrain.workloads._api.load.script import Task
+from splitbrain.workloads._api.load.script import Call, Task
 
 _FIRST_TRIES = 20
 """The tries of the first create, which waits for the system to recover. They are about a second apart."""
@@ -51,12 +51,22 @@ class Audit:
             yield from self._use_every_resource()
         inspection = Inspection(self._ledger, self._patience_s)
         present = yield from inspection.run()
+        if inspection.misses_items:
+            yield from self._show_service([record for record, is_present in present.items() if is_present])
         for record in {record.name: record for record in inspection.unreadable}.values():
             yield from unreadable(self._ledger, record)
         broken = Counter[str]()
         for record, is_present in present.items():
             if record.exists is None and broken[record.name] < _BROKEN_MAX:
                 broken[record.name] += not (yield from examine(self._ledger, record, is_present, self._patience_s))
+
+    def _show_service(self, existing: Sequence[Record]) -> Task[None]:
+        """Shows that the service still works, so that its answers about the missing items count."""
+        for record in existing[:1]:
+            [reply] = yield [Call(record.read(step="control"))]
+            if reply.ok and reply.event.value["found"]:
+                return
+        yield from self._create(self._names[0], _TRIES)
 
     def _use_every_resource(self) -> Task[None]:
         """Makes up for what the load has not achieved, and performs each kind of operation after the faults."""

@@ -9,12 +9,16 @@ from typing import Any
 
 from splitbrain.workloads._api.load.ledger import Ledger, Record
 from splitbrain.workloads._api.load.script import Call, Reply, Task
+from splitbrain.workloads._api.messages import THROTTLED
 
 _AT_ONCE = 4
 """The reads that are in flight together. A burst from all clients could make a slow server miss the timeout."""
 
 _EARLY_PAUSES_S = (0.0, 0.25, 1.0)
 """The pauses before the rounds that get past broken connections and short delays. The last round follows later."""
+
+_THROTTLED_PAUSES_S = (1.0, 2.0, 4.0, 8.0, 16.0)
+"""The pauses before a read that met a rate limit is repeated."""
 
 _LISTERS_MAX = 3
 """The nodes from which each list is read."""
@@ -44,6 +48,12 @@ class Inspection:
         self._reads: dict[Record, Any] = {}
         """The result of the latest read of each item, if it succeeded."""
         self._pause_s = 0.0
+        self._is_waiting_futile = False
+
+    @property
+    def misses_items(self) -> bool:
+        """Whether the last read of an acknowledged item did not find it."""
+        return any(record.exists and read and not read["found"] for record, read in self._reads.items())
 
     @property
     def unreadable(self) -> list[Record]:
@@ -124,5 +134,16 @@ class Inspection:
         replies: list[Reply] = []
         for first in range(0, len(calls), _AT_ONCE):
             pause_s, self._pause_s = self._pause_s, 0.0
-            replies += yield [call._replace(delay_s=pause_s) for call in calls[first : first + _AT_ONCE]]
+            replies += yield from self._send_together(calls[first : first + _AT_ONCE], pause_s)
+        return replies
+
+    def _send_together(self, calls: Sequence[Call], delay_s: float) -> Task[list[Reply]]:
+        """Waits out a rate limit. Otherwise, every round would fail at the same items."""
+        replies = yield [call._replace(delay_s=delay_s) for call in calls]
+        for pause_s in () if self._is_waiting_futile else _THROTTLED_PAUSES_S:
+            if throttled := [position for position, reply in enumerate(replies) if reply.status == THROTTLED]:
+                repeated = yield [calls[position]._replace(delay_s=pause_s) for position in throttled]
+                for position, reply in zip(throttled, repeated, strict=True):
+                    replies[position] = reply
+        self._is_waiting_futile |= any(reply.status == THROTTLED for reply in replies)
         return replies
