@@ -7,7 +7,7 @@ from pathlib import Path
 
 from splitbrain.harness.cli.ticker import Ticker
 from splitbrain.harness.contracts import _steps
-from splitbrain.harness.running._learning import informed, notebook_of, setting_of
+from splitbrain.harness.running._learning import informed, notebook_of, setting_of, tell_once
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan, PluginSpec
 
@@ -17,7 +17,10 @@ def informed_plan(plan: Plan, runs_root: Path) -> Plan:
     if not setting_of(plan.target) or not notebook_of(experiment := resolve(plan)):
         return plan
     with _Learning(plan.target.name):
-        return plan.model_copy(update={"target": informed(experiment, runs_root).plan.target})
+        experiment = informed(experiment, runs_root)
+    if scope := getattr(experiment.workload, "scope", ""):
+        tell_once(f"{plan.target.name}: the runs cover at most {scope}")
+    return plan.model_copy(update={"target": experiment.plan.target})
 
 
 def informed_target(target: PluginSpec, cluster: str, nodes: int | None, runs_root: Path) -> PluginSpec:

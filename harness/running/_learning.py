@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import fcntl
+import logging
 import os
 import shutil
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -88,6 +90,13 @@ def informed(experiment: Experiment, runs_root: Path) -> Experiment:
             fields = notebook.store(described(plan), result, experiment.confidential.hide)
     resolved = resolve(_with_description(plan, fields))
     return replace(resolved, inspect=experiment.inspect, message_log=experiment.message_log)
+
+
+@cache
+def tell_once(text: str) -> None:
+    """Prints a fact about what was learned. Gates and campaigns do not show the reason of a pass, which has it too."""
+    if text:
+        logging.getLogger("splitbrain").warning("%s", text)
 
 
 @contextmanager

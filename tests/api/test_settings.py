@@ -119,6 +119,36 @@ def test_the_file_and_the_plan_hold_no_secret(shop: Shop, monkeypatch: pytest.Mo
     assert experiment.workload._learned.resources["/boards"].create.body == {"name": "sb<n>"} | body
 
 
+def test_notes_and_paths_hold_no_secret(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setenv("TOKEN", "Xk29fLq7Zp")
+    monkeypatch.setenv("TENANT_KEY", "Vb83nWs1Tr")
+    boards = shop.result["resources"]["/boards"]
+    boards["notes"] = ["a delete is refused: 403 Xk29fLq7Zp may not delete", "the description has no list"]
+    boards["read"] = "GET /Vb83nWs1Tr/boards/<got.id>"
+    settings = {"headers": {"Authorization": "${TOKEN}"}, "examples": {"/boards": {"tenant": "${TENANT_KEY}"}}}
+    for experiment in (shop.experiment(**settings), shop.experiment(**settings)):
+        stored = shop.file.read_text() + experiment.plan.to_yaml() + caplog.text
+        assert "Xk29fLq7Zp" not in stored and "Vb83nWs1Tr" not in stored
+        assert experiment.workload._learned.resources["/boards"].read.request == boards["read"]
+    assert "a delete is refused" in caplog.text and "has no list" not in caplog.text
+
+
+def test_a_removed_resource_still_counts_as_part_of_the_api(shop: Shop) -> None:
+    shop.experiment()
+    content = yaml.safe_load(shop.file.read_text())
+    del content["resources"][CARDS]
+    shop.file.write_text(yaml.safe_dump(content))
+    assert shop.experiment().workload.scope == "1 of 3 resources and 3 of 9 writing operations"
+
+
+def test_a_whole_name_in_allow_accepts_only_that_resource(shop: Shop) -> None:
+    shop.result["resources"]["/cards"] = shop.result["resources"]["/boards"]
+    options = shop.experiment(allow=[{"lost-update": "/cards"}]).workload.checker_options("api")
+    assert options["accepted"] == {"lost-update": ["/cards"]}
+
+
 def test_an_api_without_a_usable_resource_says_why(shop: Shop) -> None:
     why = {"reason": "cannot be created", "request": "POST /a", "answer": "401 no token", "advice": "add `headers`"}
     shop.result = {"digest": "abc", "unusable": {"/a": why}}

@@ -16,6 +16,7 @@ from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violatio
 from splitbrain.harness.batch.worker_processes import Done
 from splitbrain.harness.contracts.errors import SplitbrainError
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running._learning import tell_once
 from splitbrain.harness.running.planning import command_line
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import Outcome
@@ -33,6 +34,8 @@ def study(outcome: Outcome) -> Mapping[str, str]:
 def summary(seed: int, plan: Plan, done: Done, runs_root: Path) -> Run:
     """Returns the record of a finished run."""
     found: JudgedRun = done.result or _failed(seed, done)
+    for judged in found.judged:
+        tell_once(judged.outdated)
     promised = [judged for judged in found.judged if not judged.negated]
     verdicts = [judged.verdict for judged in promised] + ([Verdict.ERROR] if found.problem else [])
     failures = tuple(islice(_failures(plan, found.judged), ITEMS_MAX))

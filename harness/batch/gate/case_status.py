@@ -26,6 +26,7 @@ from splitbrain.harness.batch.gate.confidence import bound, percent, sentence
 from splitbrain.harness.batch.gate.judged_run import Judged, JudgedRun, Violation
 from splitbrain.harness.contracts.observations import ASSERTIONS, COMMAND, EXIT_CODES, Properties, Property
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running._learning import tell_once
 from splitbrain.harness.running.planning import command_line
 
 ERRORS_MAX = 3
@@ -80,6 +81,7 @@ class CaseStatus:
 
     def note(self, trial: JudgedRun, judged: Judged | None) -> None:
         """Records a finished run. `judged` is the result of checking this case's claim, or None if no check ran."""
+        tell_once(judged.outdated if judged else "")
         self.tried += 1
         self.ops += trial.ops
         self.wall_s += trial.wall_s

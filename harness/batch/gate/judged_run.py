@@ -15,6 +15,7 @@ from splitbrain.harness.batch import _objections as objections
 from splitbrain.harness.batch._spending import process_cpu_s
 from splitbrain.harness.batch.causes import causes_of
 from splitbrain.harness.batch.known_failure import subject_of
+from splitbrain.harness.contracts._learning import OUTDATED
 from splitbrain.harness.contracts.checker import EXCUSED, Anomaly
 from splitbrain.harness.contracts.explaining import explaining
 from splitbrain.harness.contracts.faults import Status
@@ -79,7 +80,8 @@ class Violation:
 class Judged:
     """The result of one run for one claim.
 
-    `claim` is the claim's id. `negated` is true if the claim expects a violation (`{not: X}`).
+    `claim` is the claim's id. `negated` is true if the claim expects a violation (`{not: X}`). `outdated` says
+    what to do if the system no longer matches what its target has learned.
     """
 
     claim: str
@@ -90,6 +92,7 @@ class Judged:
     is_excused: bool = False
     """True if data is missing, but the claim passed because indeterminate operations may explain the loss."""
     is_outage: bool = False
+    outdated: str = ""
     """True if the claim is inconclusive because the system never worked again. Other runs cannot make up for that."""
 
 
@@ -259,7 +262,8 @@ def _judged(claim: ClaimVerdict, negated: bool, outcome: Outcome) -> Judged:
     )
     is_excused = claim.verdict is Verdict.PASS and bool(claim.stats.get(EXCUSED))
     is_outage = claim.verdict is Verdict.INCONCLUSIVE and bool(claim.coverage.get("outage"))
-    return Judged(claim.id, negated, claim.verdict, claim.why, sightings, is_excused, is_outage)
+    outdated = claim.stats.get(OUTDATED, "")
+    return Judged(claim.id, negated, claim.verdict, claim.why, sightings, is_excused, is_outage, outdated)
 
 
 def _retained(anomalies: Sequence[Anomaly]) -> list[Anomaly]:

@@ -26,7 +26,7 @@ def merged(old: Learned, new: Learned, settings: str) -> tuple[Learned, list[str
     corrected = {
         name: resource for name, resource in old.resources.items() if _sum(resource) != old.checksums.get(name)
     }
-    removed = [name for name in old.checksums if name != SETTINGS and name not in old.resources]
+    removed = removed_from(old)
     kept = {name for child in corrected for name in old.ancestors(child)} - new.resources.keys() | corrected.keys()
     resources = _parents_first(
         {name: resource for name, resource in new.resources.items() if name not in removed}
@@ -41,6 +41,11 @@ def merged(old: Learned, new: Learned, settings: str) -> tuple[Learned, list[str
         "checksums": {SETTINGS: settings} | checksums,
     }
     return new.model_copy(update=changes), [*corrected, *removed]
+
+
+def removed_from(learned: Learned) -> list[str]:
+    """Returns the resources that the user has removed from the file."""
+    return [name for name in learned.checksums if name != SETTINGS and name not in learned.resources]
 
 
 def _sum(resource: Resource) -> str:

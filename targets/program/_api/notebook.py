@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import logging
 import os
+import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -19,8 +20,11 @@ from splitbrain.targets.program._api.settings import WORKLOAD, ApiFields
 from splitbrain.workloads._api.description.loading import read_file
 from splitbrain.workloads._api.learned import file as learned_file
 from splitbrain.workloads._api.learned.model import Learned
+from splitbrain.workloads._api.learned.templates import in_url
 
 _LEARNING_SETTINGS = ("openapi", "base", "examples", "skip")
+
+_LINE = re.compile(r"[A-Z]+ /")
 
 _log = logging.getLogger("splitbrain")
 
@@ -53,6 +57,9 @@ class ApiNotebook:
         data = json.loads(result)
         for secret, label, _ in self._secret_examples(described):
             data["resources"] = _replaced(data.get("resources", {}), secret, label)
+            data["resources"] = _replaced_in_paths(data["resources"], in_url(secret), in_url(label))
+        for resource in data.get("resources", {}).values():
+            resource["notes"] = hide(resource.get("notes", []))
         data["unusable"] = hide(data.get("unusable", {}))
         old = learned_file.read(self.file) if self.file.exists() else Learned()
         learned, corrected = corrections.merged(old, Learned.model_validate(data), _checksum(described[WORKLOAD]))
@@ -81,9 +88,10 @@ class ApiNotebook:
         """
         data = learned_file.as_data(learned.model_copy(update={"unusable": {}, "checksums": {}}))
         data["skipped"] = [*learned.skipped, *learned.unusable]
+        data["skipped"] += [name for name in corrections.removed_from(learned) if name not in data["skipped"]]
         data = references.replaced(data, lambda found: f"${{{found[0][1:]}}}")
         for _, label, reference in self._secret_examples(described):
-            data = _replaced(data, label, reference)
+            data = _replaced_in_paths(_replaced(data, label, reference), in_url(label), reference)
         return {**described, WORKLOAD: {**described[WORKLOAD], "learned": data}}
 
     def _secret_examples(self, described: Mapping[str, Any]) -> Iterator[tuple[str, str, str]]:
@@ -97,6 +105,12 @@ class ApiNotebook:
 
 def _replaced(data: Any, old: str, new: str) -> Any:
     return references.map_texts(data, lambda text: new if text == old else text)
+
+
+def _replaced_in_paths(data: Any, old: str, new: str) -> Any:
+    """Replaces a segment in each request line. An example may be the value of a path parameter."""
+    segment = re.compile(rf"(?<=/){re.escape(old)}(?=[/?]|$)")
+    return references.map_texts(data, lambda text: segment.sub(lambda _: new, text) if _LINE.match(text) else text)
 
 
 def _checksum(settings: Mapping[str, Any]) -> str:

@@ -48,6 +48,7 @@ class ApiService:
         for anomaly, paths in (entry for allowance in self._settings.allow for entry in allowance.items()):
             for path in paths:
                 named = [name for name in known if path == EVERYWHERE or names(path, name)]
+                named = [path] if path in known else named  # /labels could otherwise never be accepted alone
                 if known and not named:
                     raise UsageError(f"api.allow: {no_such('resource', path, known)}")
                 accepted.setdefault(anomaly, []).extend(named)

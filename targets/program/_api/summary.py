@@ -9,6 +9,9 @@ from splitbrain.checkers.collection import count
 from splitbrain.workloads._api.learned.model import Learned
 from splitbrain.workloads._api.load.ledger import functions_of
 
+_NOT_DESCRIBED = "the description has no "
+"""The start of the notes that are not printed. The others may be bugs, which no run would report."""
+
 
 def lines(learned: Learned, corrected: Sequence[str], ending: str) -> Iterator[str]:
     candidates = len({*learned.resources, *learned.unusable, *learned.skipped})
@@ -16,6 +19,7 @@ def lines(learned: Learned, corrected: Sequence[str], ending: str) -> Iterator[s
     for name, resource in learned.resources.items():
         updates = f"update ({', '.join(resource.fields)})"
         yield f"  + {name}: {', '.join(updates if f == UPDATE else f for f in functions_of(resource))}"
+        yield from (f"      {note}" for note in resource.notes if not note.startswith(_NOT_DESCRIBED))
     yield from _unusable(learned)
     if corrected:
         yield f"kept your corrections of {', '.join(corrected)}"

@@ -57,6 +57,18 @@ def fill_path(template: str, lookup: Lookup) -> str:
     return PLACEHOLDER.sub(lambda placeholder: quote(str(lookup(placeholder)), safe=""), template)
 
 
+def in_url(template: Any, safe: str = ":@") -> str:
+    """Percent-encodes a value, except for its placeholders."""
+    if isinstance(template, list):
+        return ",".join(map(in_url, template))
+    text = str(template).lower() if isinstance(template, bool) else str(template)
+    encoded, position = "", 0
+    for placeholder in PLACEHOLDER.finditer(text):
+        encoded += quote(text[position : placeholder.start()], safe=safe) + placeholder[0]
+        position = placeholder.end()
+    return encoded + quote(text[position:], safe=safe)
+
+
 def placeholders(template: Any) -> Iterator[re.Match[str]]:
     """Yields the placeholders of a JSON value."""
     if isinstance(template, str):

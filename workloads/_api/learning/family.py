@@ -14,7 +14,7 @@ from splitbrain.workloads._api.learned import places, templates
 from splitbrain.workloads._api.learned.items import Item
 from splitbrain.workloads._api.learned.model import Resource
 from splitbrain.workloads._api.learning.candidates import Candidate, shape
-from splitbrain.workloads._api.learning.laboratory import Laboratory, LeftOut, in_url
+from splitbrain.workloads._api.learning.laboratory import Laboratory, LeftOut
 
 IDENTIFIERS = ("id", "uid", "uuid", "name", "username", "login", "number", "key", "slug", "title")
 """The usual names of fields that identify an item."""
@@ -110,7 +110,7 @@ class Family:
                 is_own = candidate.names_its_items and not any(described[position + 1 :])
                 for name in names:
                     value = example[name] if name in example else await self._value(candidate, name, start, is_own)
-                    segment = segment.replace(f"{{{name}}}", in_url(value))
+                    segment = segment.replace(f"{{{name}}}", templates.in_url(value))
                 filled[position] = segment
         return Located(candidate.name, "/".join(filled))
 

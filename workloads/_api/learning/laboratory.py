@@ -11,6 +11,7 @@ from splitbrain.workloads._api.description.values import Values
 from splitbrain.workloads._api.learned import places, templates
 from splitbrain.workloads._api.learned.items import Item, Scope, marked
 from splitbrain.workloads._api.learned.model import Resource, Template, Unusable
+from splitbrain.workloads._api.learned.templates import in_url
 from splitbrain.workloads._api.messages import JSON, NO_ANSWER, THROTTLED, Request, Response, Send
 
 Sleep = Callable[[float], Awaitable[object]]
@@ -114,18 +115,6 @@ class Laboratory:
                 if templates.number_in(template, value) == number:
                     found[place] = template
         return found
-
-
-def in_url(template: Any, safe: str = ":@") -> str:
-    """Percent-encodes a value, except for its placeholders."""
-    if isinstance(template, list):
-        return ",".join(map(in_url, template))
-    text = str(template).lower() if isinstance(template, bool) else str(template)
-    encoded, position = "", 0
-    for placeholder in templates.PLACEHOLDER.finditer(text):
-        encoded += quote(text[position : placeholder.start()], safe=safe) + placeholder[0]
-        position = placeholder.end()
-    return encoded + quote(text[position:], safe=safe)
 
 
 def noted(resource: Resource, note: str, **changes: Any) -> Resource:

@@ -20,7 +20,7 @@ from splitbrain.workloads._api.learning import paging
 from splitbrain.workloads._api.learning.candidates import above, ends_in_parameter, shape
 from splitbrain.workloads._api.learning.creating import best_mark
 from splitbrain.workloads._api.learning.family import Located
-from splitbrain.workloads._api.learning.laboratory import DELAYS_S, Laboratory, in_url, noted
+from splitbrain.workloads._api.learning.laboratory import DELAYS_S, Laboratory, noted
 from splitbrain.workloads._api.messages import Response
 
 _COUNTS = (6, 12)
@@ -202,7 +202,7 @@ def _under_parents(template: Template, operation: Operation, create: Template) -
     for name, value in create.body.items() if isinstance(create.body, dict) else ():
         is_parent = isinstance(value, str) and any(found["parent"] for found in templates.placeholders(value))
         if is_parent and name in operation.query:
-            line = with_parameter(line, name, "") + in_url(value)
+            line = with_parameter(line, name, "") + templates.in_url(value)
     return template.model_copy(update={"request": line})
 
 

@@ -62,6 +62,8 @@ class Api(BaseWorkload):
         self._description = ""
         self._options: dict[str, Any] = {}
         self.resources: Sequence[str] = ()
+        self.scope = ""
+        """The share of the API that runs can reach."""
         self._begin()
 
     def use(self, learned: Learned, *, description: str, accepted: Mapping[str, Sequence[str]], file: str) -> None:
@@ -82,6 +84,7 @@ class Api(BaseWorkload):
             file=file,
         )
         self._options = {"accepted": accepted, "extent": asdict(extent)}
+        self.scope = extent.reach(self.resources)
 
     def checker_options(self, expectation: str) -> Mapping[str, Any]:
         return self._options if expectation == self.name else {}

@@ -65,6 +65,17 @@ def test_the_workers_of_a_gate_do_not_learn(tmp_path: Path) -> None:
 
 
 @pytest.mark.system
+def test_a_gate_states_its_share_of_the_api_and_a_changed_description(tmp_path: Path) -> None:
+    project, description = Project(tmp_path), tmp_path / "openapi.json"
+    description.write_text(description.read_text().replace("assignee", "helper"))
+    claim = {"target": "tracker.yaml", "expect": {"api": {"check": "wrong-list"}}, "time": 1, "settle": 0}
+    project.write("claims.yaml", {"claims": [claim | {"id": "lists", "seeds": 1}]})
+    told = project.answer("gate", "claims.yaml", "--jobs", "2")["stderr"]
+    assert "the runs cover at most 2 of 2 resources and 6 of 6 writing operations" in told
+    assert "the description has changed" in told
+
+
+@pytest.mark.system
 def test_a_reference_to_another_host_is_a_usage_error(tmp_path: Path) -> None:
     project, description = Project(tmp_path, is_learned=False), tmp_path / "openapi.json"
     description.write_text(description.read_text().replace("#/components", "http://other:8080/a.json#/components"))
