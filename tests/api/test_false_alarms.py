@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-from typing import Any
+from typing import Any, ClassVar
 
 import pytest
 
@@ -39,6 +39,29 @@ class Proxied(Service):
 
     async def _guarded(self, request: Request) -> tuple[int, Any]:
         return (404, "404 page not found") if self.has_died else await super()._guarded(request)
+
+
+class Restricting(Service):
+    """Refuses to delete a board with cards. Without `has_room`, it takes no more cards once it has done so."""
+
+    status, has_room = 409, True
+    refusals: ClassVar[list[str]] = []
+
+    async def _serve(self, request: Request, now_s: float) -> tuple[int, Any]:
+        if request.method == "DELETE" and any(path.startswith(f"{request.path}/") for path in self.items):
+            self.refusals.append(request.path)
+            return self.status, "has cards"
+        if request.method == "POST" and "cards" in request.path and self.refusals and not self.has_room:
+            return 500, "no room"
+        return await super()._serve(request, now_s)
+
+
+@pytest.mark.parametrize(("status", "has_room", "tries"), [(409, True, 1), (500, False, 5)])
+def test_a_parent_with_children_may_be_undeletable(status: int, has_room: bool, tries: int) -> None:
+    kind = type("Kind", (Restricting,), {"status": status, "has_room": has_room, "refusals": []})
+    verdict = judged(kind=kind, is_killed=True)
+    assert verdict.verdict is Verdict.PASS, verdict.why
+    assert max(map(kind.refusals.count, kind.refusals)) == tries
 
 
 def test_a_rate_limit_loses_no_item() -> None:

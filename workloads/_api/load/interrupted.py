@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from splitbrain.checkers._api.operations import CONFIRM, CREATE, READ
+from splitbrain.checkers._api.operations import CONFIRM, CREATE, DELETE, READ
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.workloads._api.learned.items import UnknownValue
 from splitbrain.workloads._api.load.ledger import Ledger, Record
@@ -26,18 +26,25 @@ _PAUSES_S = (0.0, 0.25, 0.5, 1.0)
 _RETRY_S = 1.0
 """The pause after a new item is created, in case reads lag behind."""
 
+_HAS_CHILDREN = (400, 403, 409, 422)
+"""The statuses with which a server refuses to delete an item that is not empty."""
+
 _CHILDREN_MAX = 3
 """The kinds of child that are created in an item. A repository, for example, has a dozen."""
 
 
 def examine(ledger: Ledger, record: Record, is_present: bool, patience_s: float) -> Task[bool]:
     """Uses an interrupted item. Returns false if a step keeps failing."""
+    has_child = False
     with suppress(UnknownValue):  # a row of the list has fewer values than the lost response
         for position, step in enumerate(_steps(ledger, record, is_present)):
             for pause_s in (*_PAUSES_S, None):
                 [reply] = yield [Call(step(settled=True), patience_s) if pause_s is None else Call(step(), pause_s)]
                 if reply.ok:
+                    has_child |= reply.event.value["step"] == "child"
                     break
+                if has_child and reply.event.f == DELETE and reply.status in _HAS_CHILDREN:
+                    return True
                 if not reply.status:  # the step may have worked, so that a refusal of the next try would prove nothing
                     return True
             else:
@@ -96,7 +103,9 @@ def _control(ledger: Ledger, record: Record, is_present: bool, failed: int) -> T
         if position == failed:
             yield [Call(step(control=record.number), _RETRY_S)]
             return
-        yield [Call(step(), _RETRY_S)]
+        [reply] = yield [Call(step(), _RETRY_S)]
+        if not reply.ok:  # an item without the same children is no control
+            return
 
 
 def _new_item(ledger: Ledger, beside: Record, **marks: Any) -> Task[Record | None]:
