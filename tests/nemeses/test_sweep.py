@@ -16,12 +16,15 @@ import pytest
 import splitbrain
 from splitbrain.harness.batch.explain.sentences import sentences
 from splitbrain.harness.contracts._requests import FAMILY_OF, Aim, counted, extent, merged
-from splitbrain.harness.contracts.errors import Unsupported, UsageError
+from splitbrain.harness.contracts.errors import ClusterError, HarnessError, Unsupported, UsageError
 from splitbrain.harness.contracts.faults.description import covers
 from splitbrain.harness.contracts.system import System, SystemNode
 from splitbrain.harness.contracts.verdict import Verdict
+from splitbrain.harness.running.execution.active_faults import InForce
+from splitbrain.harness.running.execution.faults._sweeping import SweepInjector
 from splitbrain.harness.running.planning._single_hits import grouped, with_single_hits
 from splitbrain.harness.running.planning.aiming import aimed
+from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.results.explanation import Explanation
 from splitbrain.nemeses._sweep import Sweep, SweepKill, SweepPause
@@ -200,6 +203,22 @@ def test_bad_options_are_refused(options: dict[str, Any], message: str) -> None:
 def test_a_cluster_that_does_not_see_requests_is_refused(tmp_path: Path, name: str) -> None:
     with pytest.raises(Unsupported, match=f"does not support {name}"):
         splitbrain.run("raft", runs=tmp_path, nemeses=[name])
+
+
+def test_orders_that_cannot_be_placed_are_an_error_of_the_harness() -> None:
+    async def refuse(*_: Any) -> None:
+        raise ClusterError("the simulator refused")
+
+    async def accept(*_: Any) -> None:
+        pass
+
+    network = SimpleNamespace(time_ns=lambda: 0, describe_system=refuse, disarm=accept)
+    experiment = resolve(Plan.build({"target": "raft", "nemeses": ["sweep"]}))
+    injector = SweepInjector(experiment.nemeses[0], SimpleNamespace(network=network), experiment, InForce(["n1"]))
+    with pytest.raises(ClusterError):
+        asyncio.run(injector.perform(injector.next_operation()))
+    with pytest.raises(HarnessError, match="sweep could not start: the simulator refused"):
+        asyncio.run(injector.heal_all())
 
 
 def span(number: int, behaviour: str, request: str, summary: str = "", **measured: Any) -> dict[str, Any]:

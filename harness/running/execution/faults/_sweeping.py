@@ -16,6 +16,7 @@ from typing import Any, cast
 from splitbrain.harness.contracts._changes import IDLE_NS
 from splitbrain.harness.contracts._requests import AT_REQUEST, Aim, AimsAtRequests, Hit, description_of_hit
 from splitbrain.harness.contracts.cluster import Cluster
+from splitbrain.harness.contracts.errors import HarnessError
 from splitbrain.harness.contracts.faults import family_of
 from splitbrain.harness.contracts.generators import concat
 from splitbrain.harness.contracts.generators import nemesis as on_nemesis
@@ -60,6 +61,7 @@ class SweepInjector(FaultInjector):
         self._started: set[str] = set()
         self._origin_ns: int | None = None
         self._is_armed = False
+        self._arming_error: HarnessError | None = None
 
     @property
     def _network(self) -> AimsAtRequests:
@@ -108,9 +110,19 @@ class SweepInjector(FaultInjector):
         if self._is_armed:
             await self._disarm()
         await super().heal_all()
+        if self._arming_error:
+            raise HarnessError(f"the nemesis {self.nemesis.family} could not start: {self._arming_error}")
 
     async def _arm(self) -> dict[str, Any]:
+        """Places the orders. A failure ends the run with an error, because it would look like a lack of requests."""
         self._is_armed = True
+        try:
+            return await self._place_orders()
+        except HarnessError as problem:
+            self._arming_error = problem
+            raise
+
+    async def _place_orders(self) -> dict[str, Any]:
         if self._origin_ns is None:
             self._origin_ns = self._network.time_ns()
             await self._network.describe_system(self._experiment.system, self._experiment.confidential.masks.texts)
@@ -179,7 +191,7 @@ class SweepInjector(FaultInjector):
 
 def sweeps(nemesis: Nemesis, experiment: Experiment) -> bool:
     """Returns whether the faults of a nemesis are hits."""
-    return when_of(nemesis, experiment.streams) == AT_REQUEST
+    return bool(when_of(nemesis, experiment.streams) == AT_REQUEST)
 
 
 def _orders_of(nemesis: Nemesis, experiment: Experiment) -> Iterator[_Order]:
