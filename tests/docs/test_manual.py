@@ -62,3 +62,11 @@ def test_the_readme_shows_the_target_file_that_its_command_writes(tmp_path: Path
     [shown] = re.findall(r"```yaml\n(command: .*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)
     assert shell.run("splitbrain new target kv", tmp_path).returncode == 0
     assert yaml.safe_load((tmp_path / "kv" / "kv.yaml").read_text()) == yaml.safe_load(shown)
+
+
+def test_the_architecture_lists_every_optional_protocol() -> None:
+    packages = ("checkers", "harness", "nemeses", "reports", "targets", "workloads")
+    texts = (file.read_text(encoding="utf-8") for package in packages for file in (ROOT / package).rglob("*.py"))
+    defined = {name for text in texts for name in re.findall(r"@runtime_checkable\nclass ([A-Z]\w+)", text)}
+    section = (DOCS / "architecture.md").read_text().partition("\n### Optional protocols\n")[2].partition("\n## ")[0]
+    assert set(re.findall(r"`([A-Z]\w+)`", section)) == defined
