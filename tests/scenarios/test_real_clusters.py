@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import signal
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
+from splitbrain.harness.clusters.linux import processes
+from tests.cli.conftest import TIMEOUT_S, wait_until
 from tests.scenarios.project import Project
 from tests.supervised import needs_supervisor
 from tests.tiers import needs
@@ -52,6 +55,32 @@ def test_a_scenario_and_the_cluster_fixture_start_the_services_on_docker(project
     session = project.pytest("--splitbrain-cluster=docker", SOME_PROXY="http://127.0.0.1:9")
     assert "docker does not support" in session.cases.pop("test_intercept").text
     assert session.outcomes == {"test_scenario": "passed", "test_cluster": "passed"}, session.output
+
+
+@needs("redis-server", "redis-cli")
+@pytest.mark.slow
+@pytest.mark.docker
+def test_a_daemon_of_the_test_does_not_survive_ctrl_c_on_docker(project: Project) -> None:
+    project.compose_redis("")
+    project.write_tests(
+        """
+        import os, subprocess
+
+        @pytest.mark.splitbrain("compose.yaml")
+        def test_daemon(system):
+            subprocess.run("setsid sleep 600 & echo $! > written; mv written pid", shell=True)
+            time.sleep(600)
+        """
+    )
+    file, command = project.folder / "pid", project.command("--splitbrain-cluster=docker")
+    with subprocess.Popen(command, cwd=project.folder, stdout=subprocess.DEVNULL) as session:
+        wait_until(lambda: file.exists() or session.poll() is not None)
+        pid = int(file.read_text())
+        was_alive = processes.alive(pid)
+        session.send_signal(signal.SIGINT)
+        session.wait(TIMEOUT_S)
+    assert was_alive
+    assert not processes.alive(pid)
 
 
 @pytest.mark.slow

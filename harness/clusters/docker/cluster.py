@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from splitbrain.harness.clusters.docker import _refilling, engine, mounts, names, remove, wiring
 from splitbrain.harness.clusters.docker import image as node_image
+from splitbrain.harness.clusters.docker._clients import KeptPrograms
 from splitbrain.harness.clusters.docker._stopped_containers import ContainerProcesses
 from splitbrain.harness.clusters.docker.launch import DATA
 from splitbrain.harness.clusters.docker.node import DockerNode, Placement
@@ -36,7 +37,6 @@ from splitbrain.harness.clusters.linux.agent.commands import AgentCluster
 from splitbrain.harness.clusters.linux.agent.server import LEASE_S
 from splitbrain.harness.clusters.linux.capabilities import problems
 from splitbrain.harness.clusters.linux.client_programs import FOLDER as CLIENTS
-from splitbrain.harness.clusters.linux.client_programs import ClientPrograms, ending_with_this_process
 from splitbrain.harness.clusters.linux.dialing import dial
 from splitbrain.harness.clusters.linux.disks.capability import OF_A_VOLUME
 from splitbrain.harness.clusters.linux.identity import Identity
@@ -86,7 +86,7 @@ class DockerCluster(AgentCluster):
         self._table = nft.Table(nft.PREFIX + run, str(self._controller))
         self._client_logs = self._record.scratch / CLIENTS
         modules = os.pathsep.join(filter(None, sys.path))
-        self._clients = ClientPrograms(self._client_logs, {**os.environ, "PYTHONPATH": modules})
+        self._clients = KeptPrograms(self._client_logs, {**os.environ, "PYTHONPATH": modules})
         self._open = ExitStack()
         self._reaper = Warden(lease_s=self.lease_s)
         self._members: dict[str, DockerNode] = {}
@@ -183,7 +183,7 @@ class DockerCluster(AgentCluster):
 
     async def start_client(self, name: str, argv: Sequence[str]) -> socket.socket:
         # Use this thread, which lasts for the whole run, because the program is killed when its parent thread exits.
-        return self._clients.start(name, ending_with_this_process(argv))
+        return self._clients.start(name, argv)
 
     async def end_client(self, name: str) -> None:
         self._clients.end(name)

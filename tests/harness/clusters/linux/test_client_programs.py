@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -11,9 +12,13 @@ from pathlib import Path
 import pytest
 
 from splitbrain.harness.clusters.docker import DockerCluster
+from splitbrain.harness.clusters.docker._clients import KeptPrograms
 from splitbrain.harness.clusters.linux import ledger, processes
 from splitbrain.harness.clusters.linux.client_programs import ClientPrograms
 from splitbrain.harness.contracts.errors import ClusterError
+
+DAEMON = "(setsid sh -c 'sleep 600 & echo $!; wait' &)"
+"""A command that prints the pid of a process in another session, whose parent is an orphan."""
 
 
 def test_a_program_answers_logs_and_ends(tmp_path: Path) -> None:
@@ -36,7 +41,7 @@ def test_a_program_beside_containers_ends_with_its_cluster(tmp_path: Path, monke
     made = DockerCluster(["n1"], None, "run")
 
     async def main() -> int:
-        connected = await made.start_client("1", ["sh", "-c", "echo $$; sleep 600"])
+        connected = await made.start_client("1", ["sh", "-c", f"{DAEMON}; sleep 600"])
         with connected:
             pid = int(await asyncio.get_running_loop().sock_recv(connected, 100))
             assert processes.alive(pid)
@@ -61,4 +66,32 @@ def test_a_program_beside_containers_does_not_outlive_a_killed_controller() -> N
         assert controller.stdout is not None
         pid = int(controller.stdout.readline())
         controller.kill()
+    assert not processes.wait_gone([pid], 60)
+
+
+def test_a_daemon_is_killed_although_its_program_has_exited(tmp_path: Path) -> None:
+    programs = KeptPrograms(tmp_path, dict(os.environ))
+    with programs.start("1", ["sh", "-c", "setsid sleep 600 <&- >&- & echo $!"]) as connected:
+        connected.setblocking(True)
+        pid = int(connected.recv(100))
+        assert connected.recv(100) == b""
+        assert processes.alive(pid)
+        programs.end("1")
+    assert not processes.alive(pid)
+
+
+def test_a_daemon_does_not_outlive_a_killed_controller(tmp_path: Path) -> None:
+    script = (
+        "import os, pathlib, time\n"
+        "from splitbrain.harness.clusters.docker._clients import KeptPrograms\n"
+        f"connected = KeptPrograms(pathlib.Path(), os.environ).start('1', ['sh', '-c', {DAEMON!r}])\n"
+        "connected.setblocking(True)\n"
+        "print(int(connected.recv(100)), flush=True)\n"
+        "time.sleep(600)\n"
+    )
+    with subprocess.Popen([sys.executable, "-c", script], cwd=tmp_path, stdout=subprocess.PIPE) as controller:
+        assert controller.stdout is not None
+        pid = int(controller.stdout.readline())
+        assert processes.alive(pid)
+        controller.send_signal(signal.SIGKILL)
     assert not processes.wait_gone([pid], 60)
