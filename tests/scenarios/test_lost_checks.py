@@ -204,3 +204,101 @@ def test_stop_faults_waits_for_a_node_that_is_about_to_restart(project: Project)
     )
     session = project.pytest()
     assert session.outcomes == {"test_restart": "passed"}, session.output
+
+
+@pytest.mark.slow
+@needs_supervisor
+def test_an_option_of_any_type_keeps_its_value(project: Project) -> None:
+    project.write("pytest.ini", "[pytest]\naddopts = --price 1.5\n")
+    project.write(
+        "conftest.py",
+        """
+        import os
+        from decimal import Decimal
+        from urllib.parse import urlsplit
+
+        def pytest_addoption(parser):
+            parser.addoption("--price", type=Decimal, action="append")
+            parser.addoption("--free", action="store_const", const=Decimal(0))
+            parser.addoption("--tax", type=Decimal, default=os.environ.get("TAX", "0"))
+            parser.addoption("--fee", type=Decimal, default=Decimal(3))
+            parser.addoption("--db", type=urlsplit)
+            parser.addoption("--variable", type=lambda name: {name: os.environ[name]})
+        """,
+    )
+    project.write_tests(
+        """
+        from decimal import Decimal
+
+        def test_options(system, pytestconfig):
+            option = pytestconfig.option
+            assert option.price == [Decimal("1.5"), Decimal(-2)]
+            assert (option.free, option.tax, option.fee) == (0, 7, 3)
+            assert len(option.db.password) == 13
+        """
+    )
+    words = ("--price=-2", "--free", "--db=redis://me:correct-horse@db", "--splitbrain-keep=all")
+    session = project.pytest(*words, TAX="7")
+    assert session.outcomes == {"test_options": "passed"}, session.output
+    files = [file for file in project.only_run().rglob("*") if file.is_file()]
+    assert not [file for file in files if b"correct-horse" in file.read_bytes()]
+    [case] = project.pytest("--variable=TAX", TAX="7").cases.values()
+    assert case.outcome == "error"
+    assert "the option --variable could not be converted in the scenario" in case.text
+
+
+@pytest.mark.slow
+@needs_supervisor
+def test_a_skipped_subtest_leaves_the_verdict_to_the_rest_of_the_test(project: Project) -> None:
+    project.write_tests(
+        """
+        def test_passes(system, subtests):
+            with subtests.test():
+                pytest.skip()
+
+        def test_skips(system, subtests):
+            with subtests.test():
+                pass
+            pytest.skip()
+        """
+    )
+    session = project.pytest("--splitbrain-keep=all")
+    assert list(session.outcomes.values()) == ["passed", "skipped"], session.output
+    assert [verdict_of(run)["verdict"] for run in project.runs()] == ["pass", "inconclusive"]
+
+
+@pytest.mark.slow
+@needs_supervisor
+def test_a_failure_under_the_faults_of_a_plan_points_to_stop_faults(project: Project) -> None:
+    project.write_tests(
+        """
+        PAUSE = {"at": 0.5, "lasts": 1, "pause": {"targets": ["db"]}}
+        pytestmark = pytest.mark.splitbrain("kv.yaml", settle=0, time=5, script=[PAUSE])
+
+        def test_during(system):
+            time.sleep(1)
+            assert False
+
+        def test_subtest(system, subtests):
+            time.sleep(1)
+            with subtests.test():
+                assert False
+            system.stop_faults()
+
+        def test_after(system):
+            time.sleep(2)
+            assert False
+
+        def test_stopped(system):
+            time.sleep(1)
+            system.stop_faults()
+            assert False
+        """
+    )
+    session = project.pytest()
+    assert list(session.outcomes.values()) == ["failure"] * 4, session.output
+    during, subtest, after, stopped = (case.text for case in session.cases.values())
+    for text in (during, subtest):
+        assert "faults were active when it failed: pause-1; call system.stop_faults()" in text
+    assert "no fault was active when it failed" in after
+    assert "when it failed" not in stopped

@@ -10,6 +10,9 @@ import pytest
 
 _PATH = "path"
 
+USES = "uses"
+"""The key of an option that is passed as its words (`option_words`), and not as its value."""
+
 
 def name_in_file(item: pytest.Item) -> str:
     """Returns the part of a node ID that follows the file, such as `TestOrders::test_shipping[express]`."""
@@ -43,7 +46,7 @@ def encoded_option(value: object) -> Any:
     """Returns the value of a command-line option as JSON. Raises `TypeError` for a value of any other type."""
     if isinstance(value, Path):
         return {_PATH: str(value.absolute())}
-    if isinstance(value, list | tuple):
+    if type(value) is list:
         return list(map(encoded_option, value))
     if value is None or type(value) in (str, int, float, bool):
         return value

@@ -5,14 +5,14 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Collection, Mapping
-from contextlib import suppress
+from itertools import count
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from splitbrain.harness.contracts.errors import UsageError
-from splitbrain.harness.pytest_plugin._scenario import exchange
+from splitbrain.harness.pytest_plugin._scenario import exchange, option_words
 from splitbrain.harness.running.planning._secrets import literal_secrets
 
 _ALWAYS_LOADED = ("asyncio", "anyio", "pytest_mock")
@@ -118,22 +118,34 @@ def _options(config: pytest.Config, common: Collection[str]) -> dict[str, Any]:
     options = {}
     for name, value in vars(config.option).items():
         if name not in common or (name in _OF_PYTEST and value):
-            with suppress(TypeError):  # the option then has its default
+            try:
                 options[name] = _withheld(name, exchange.encoded_option(value), config)
+            except TypeError:
+                if uses := _uses(name, config):  # otherwise the project's code made the value, and will do so again
+                    options[name] = {exchange.USES: uses}
     return options
 
 
-def _withheld(name: str, value: Any, config: pytest.Config) -> Any:
+def _uses(name: str, config: pytest.Config) -> list[list[str]]:
+    """Returns the words of an option without their secrets, each of which needs a variable of its own."""
+    places = count(1)
+    return [
+        [flag, *(_withheld(name, word, config, next(places)) for word in words)]
+        for flag, *words in option_words.uses_of(name, config)
+    ]
+
+
+def _withheld(name: str, value: Any, config: pytest.Config, place: int = 1) -> Any:
     """Returns a reference to a variable in place of a secret from the environment or the command line.
 
-    For the latter, this sets a variable, which the worker process inherits.
+    For the latter, this sets a variable, which the worker process inherits. `place` counts an option's words.
     """
     if not isinstance(value, str) or len(value) < literal_secrets.CHARS_MIN:
         return value
     if not (literal_secrets.is_secret_name(name) or literal_secrets.spans(value)):
         return value
     if any(value in word for word in (*config.invocation_params.args, os.environ.get("PYTEST_ADDOPTS", ""))):
-        variable = f"SPLITBRAIN_OPTION_{name.upper()}"
+        variable = f"SPLITBRAIN_OPTION_{name.upper()}" + (f"_{place}" if place > 1 else "")
         os.environ[variable] = value
         return f"${{{variable}}}"
     return next((f"${{{variable}}}" for variable, text in os.environ.items() if text == value), value)

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from splitbrain.harness.contracts.errors import NodeError, SplitbrainError
-from splitbrain.harness.pytest_plugin._scenario import exchange
+from splitbrain.harness.pytest_plugin._scenario import exchange, option_words
 from splitbrain.harness.pytest_plugin._scenario.inner import hints
 from splitbrain.harness.pytest_plugin._scenario.system import Call
 from splitbrain.harness.pytest_plugin._scenario.unapplied import Unapplied
@@ -40,6 +40,7 @@ class Session:
         self._seed = seed
         self._call = call
         self._config: pytest.Config
+        self._is_in_test = False
         self._reports: list[Any] = []
         self._ending: dict[str, Any] | None = None
 
@@ -53,7 +54,10 @@ class Session:
         self._config = config
         config.getini("filterwarnings")[:0] = _AS_ERRORS  # the project's own filters come later, and take precedence
         for name, value in self._scenario["options"].items():
-            setattr(config.option, name, exchange.decoded_option(value))
+            if isinstance(value, dict) and exchange.USES in value:
+                self._parse_option(name, value[exchange.USES])
+            else:
+                setattr(config.option, name, exchange.decoded_option(value))
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> Generator[None]:
@@ -87,10 +91,12 @@ class Session:
     def pytest_runtest_call(self) -> Generator[None]:
         __tracebackhide__ = True
         self._call("begin")
+        self._is_in_test = True
         try:
             yield
             self._unapplied.check()
         finally:
+            self._is_in_test = False
             self._call("end")
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -98,6 +104,10 @@ class Session:
         self, item: pytest.Item, call: pytest.CallInfo[None]
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         report = yield
+        if self._is_in_test and call.excinfo is not None:  # the report is a subtest's
+            if _ending_of(call.excinfo.value, call.when) is Ending.SKIPPED:
+                return report  # as in pytest, the rest of the test decides
+            self._call("note_faults")
         if call.excinfo is not None:
             self._end_by(call.excinfo, call.when, item.path)
             if report.failed and (hint := hints.for_error(call.excinfo.value)):
@@ -114,6 +124,14 @@ class Session:
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
         self._end(Ending.BROKEN, f"it ended the pytest session: {excinfo.exconly()}")
+
+    def _parse_option(self, name: str, uses: list[list[str]]) -> None:
+        try:
+            option_words.apply(name, uses, self._config)
+        except (Exception, SystemExit) as problem:  # the project's conversion may raise anything
+            where = "in the scenario, which has an empty environment and runs in pytest's root directory"
+            self._end(Ending.BROKEN, f"the option {uses[0][0]} could not be converted {where}")
+            raise pytest.UsageError(str(problem)) from problem
 
     def _end_by(self, excinfo: pytest.ExceptionInfo[BaseException], when: str, file: Path) -> None:
         excinfo = _of_thread(excinfo)
@@ -135,7 +153,7 @@ class Session:
         return _ADDRESS.sub("0x...", text)
 
     def _end(self, ending: Ending, text: str, **more: Any) -> None:
-        """Records how the test ended. Only the first event counts, except that a failed subtest outranks a skipped."""
+        """Records how the test ended. Only the first event counts, except that a plugin may fail a skipped test."""
         if self._ending is None or (self._ending["ending"] is Ending.SKIPPED and ending is Ending.FAILED):
             self._ending = {"ending": ending, "text": text, **more}
 

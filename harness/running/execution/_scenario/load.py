@@ -80,6 +80,8 @@ class ScenarioLoad:
         self._has_awaited_recovery = not injectors
         self._load_end_ns: int | None = None
         self._lasts_whole_load = False
+        self._advice: str | None = None
+        """What a failure says about the plan's faults. It is fixed by a failed subtest, `stop_faults` or the end."""
         self._result: dict[str, Any] | None = None
         self._is_over = False
 
@@ -112,7 +114,7 @@ class ScenarioLoad:
         self._folder.write(self._folder.path / RESULT_FILE, json.dumps(stored, indent=1) + "\n")
         await self._interceptions.disarm_all()
         await self._faults.heal_all()
-        self._journal.complete(invocation, *_completion(result))
+        self._journal.complete(invocation, *_completion(result, self._advice))
         if result["ending"] == Ending.BROKEN:
             raise HarnessError(f"{name} could not be executed: {result['text']}")
         await self._record_requests()
@@ -182,7 +184,8 @@ class ScenarioLoad:
     def _handlers(self) -> Mapping[str, Any]:
         return {
             "begin": self._begin_load,
-            "end": self._end_load,
+            "end": self._end_test,
+            "note_faults": self._note_faults,
             "finish": self._finish,
             "inject": self._inject,
             "heal": self._heal,
@@ -203,6 +206,14 @@ class ScenarioLoad:
         self._lasts_whole_load = True
         return (self._load_end_ns - self._journal.now()) / 1e9
 
+    async def _note_faults(self) -> None:
+        if self._advice is None:
+            self._advice = self._planned.advice()
+
+    async def _end_test(self) -> None:
+        await self._note_faults()
+        await self._end_load()
+
     async def _end_load(self) -> None:
         self._planned.stop()
         await self._planned.healed.wait()
@@ -210,6 +221,7 @@ class ScenarioLoad:
     async def _stop_faults(self) -> None:
         """Heals the plan's faults, and lets the nodes recover. The claim `healthy` judges those that do not."""
         self._is_set_up.set()  # a fixture may call this before the load has begun
+        self._advice = self._advice or ""
         await self._end_load()
         if not self._has_awaited_recovery:
             await self._services.are_ready(node for node in await self._returning() if not self._in_force.held(node))
@@ -251,12 +263,13 @@ class ScenarioLoad:
         self._result = result
 
 
-def _completion(result: Mapping[str, Any]) -> tuple[Type, Any]:
+def _completion(result: Mapping[str, Any], advice: str | None) -> tuple[Type, Any]:
     """Returns the outcome of the test command, and its error. Only a failed test has a status, and is a violation."""
     match result["ending"]:
         case Ending.PASSED:
             return Type.OK, None
         case Ending.FAILED:
-            return Type.FAIL, {"type": "exit", "status": 1, "text": result["text"], "log": result.get("log", [])}
+            text = f"{result['text']} ({advice})" if advice else result["text"]
+            return Type.FAIL, {"type": "exit", "status": 1, "text": text, "log": result.get("log", [])}
         case ending:
             return Type.INFO, {"type": str(ending), "text": result["text"]}
