@@ -42,6 +42,40 @@ def test_a_server_without_the_default_api_is_still_tested_for_crashes(
     assert outcome.verdict is verdict, outcome.claims
 
 
+_LATE_STORE = """
+import socket, sys, time
+answer, ready = sys.argv[2].encode(), time.monotonic() + float(sys.argv[3])
+server = socket.create_server(("", int(sys.argv[1])))
+while True:
+    with server.accept()[0] as client:
+        if client.recv(65536):
+            line = answer if time.monotonic() < ready else b"HTTP/1.1 200 OK"
+            client.sendall(line + b"\\r\\nConnection: close\\r\\nContent-Length: 0\\r\\n\\r\\n")
+"""
+
+
+@needs_supervisor
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("answer", "delay_s", "expect", "late_writes"),
+    [
+        ("HTTP/1.1 400 Bad", 1000, [], range(2, 7)),
+        ("-ERR unknown command", 1000, [], range(2, 7)),
+        ("HTTP/1.1 503 No leader", 17, [], range(40, 200)),
+        ("HTTP/1.1 500 Error", 1000, ["no-crash"], range(40, 200)),
+    ],
+)
+def test_the_default_load_is_held_back_while_no_write_succeeds(
+    tmp_path: Path, answer: str, delay_s: int, expect: list[str], late_writes: range
+) -> None:
+    target = {"command": [sys.executable, "-S", "-c", _LATE_STORE, "{port}", answer, str(delay_s)], "count": 2}
+    workload = {"name": "read-write", "mix": {"write": 1}, "keys": 1, "rate": 5}
+    history = run(tmp_path, target, {}, workload=workload, time=35, expect=expect).history
+    assert history
+    late = [op for op, _ in history.pairs() if op.f == "write" and 22e9 < op.time < 35e9]
+    assert len(late) in late_writes and {op.node for op in late} == {"n1", "n2"}
+
+
 def test_final_commands_alone_are_a_workload_on_request(tmp_path: Path) -> None:
     target = {"command": "sleep 1000", "count": 1, "test": [{"command": "true", "when": "final"}]}
     asked = resolve(plan_of(tmp_path, target, {}, workload="commands"))

@@ -2,6 +2,8 @@
 
 Only a write can show that, because 404 is a valid answer to a read. A server that accepts the writes gets the same load
 as one whose file describes them. The faults go on without requests, because they may reveal a crash.
+
+Some statuses reject the API at once. Other errors may also come from a store that is starting, so it gets more time.
 """
 
 from __future__ import annotations
@@ -24,6 +26,12 @@ _NO_SUCH_API = (301, 302, 303, 308, 401, 403, 404, 405, 410, 415, 501)
 _LAST_CHANCE_NS = 2_000_000_000
 """The pause before each node gets its last write, for a late route or the election of a first leader."""
 
+_ERRORS_MAX, _GRACE_NS = 20, 10_000_000_000
+"""The load stops after this many other errors of writes, over at least this time. Elections take a few seconds."""
+
+_ROUNDS, _ROUND_NS = 10, 5_000_000_000
+"""Each node then gets one write in each round, in case the store takes up to a minute to start."""
+
 _ABOUT_NODES = ("no-crash", "healthy")
 """The expectations that any server can meet. A pass needs the whole load, with requests during the faults."""
 
@@ -42,7 +50,8 @@ def until_rejected(load: Generator, experiment: Experiment) -> Generator:
     """Returns the load phase, without its requests once the server has rejected those of a guessed client."""
     if not is_guessed(experiment.target) or any(claim.expect.name in _ABOUT_NODES for claim in experiment.claims):
         return load
-    return UntilRejected(load, len(experiment.system.serving), bool(experiment.nemeses))
+    nodes, has_faults = len(experiment.system.serving), bool(experiment.nemeses)
+    return WhileHopeful(UntilRejected(load, nodes, has_faults), nodes, has_faults)
 
 
 def advice(target: object, history: History) -> str:
@@ -67,6 +76,80 @@ def _is_rejection(event: Operation) -> bool:
     return event.f == "write" and isinstance(event.error, Mapping) and event.error.get("status") in _NO_SUCH_API
 
 
+def _is_other_error(event: Operation) -> bool:
+    """Returns whether a write reached a server, and got an error, an invalid response or none."""
+    is_unsent = isinstance(event.error, Mapping) and event.error.get("type") == "not-sent"
+    return event.f == "write" and event.type in (Type.FAIL, Type.INFO) and not is_unsent and not _is_rejection(event)
+
+
+def _is_accepted(event: Operation) -> bool:
+    return event.f == "write" and event.type is Type.OK
+
+
+@node
+class WhileHopeful(Generator):
+    """A generator that runs `load`, but holds back its requests if writes keep failing before any succeeds."""
+
+    load: Generator
+    nodes: int = 1
+    has_faults: bool = False
+    errors: int = 0
+    first_error_ns: int = 0
+
+    def op(self, ctx: Context) -> Answer:
+        op, load = self.load.op(ctx)
+        return op, None if load is None else replace(self, load=load)
+
+    def update(self, ctx: Context, event: Operation) -> Generator:
+        load = self.load.update(ctx, event)
+        if _is_accepted(event):
+            return load
+        if not _is_other_error(event):
+            return replace(self, load=load)
+        errors, first_error_ns = self.errors + 1, self.first_error_ns if self.errors else ctx.time
+        if errors >= _ERRORS_MAX and ctx.time - first_error_ns >= _GRACE_NS:
+            return _Waiting(load, self.nodes, self.has_faults, ctx.time + _ROUND_NS)
+        return replace(self, load=load, errors=errors, first_error_ns=first_error_ns)
+
+
+@node
+class _Waiting(Generator):
+    """A generator that lets `load` send one write to each node in each round, and resumes it if one succeeds.
+
+    The writes are the load's own, because one that may have taken effect must not be repeated.
+    """
+
+    load: Generator
+    nodes: int
+    has_faults: bool
+    next_round_ns: int
+    rounds: int = 0
+    untried: frozenset[int] = frozenset()
+    """The nodes that have not had their write in this round."""
+
+    def op(self, ctx: Context) -> Answer:
+        if ctx.time >= self.next_round_ns:
+            if self.rounds == _ROUNDS:
+                return _OnlyFaults(self.load).op(ctx) if self.has_faults else (None, None)
+            everyone = frozenset(range(self.nodes))
+            return replace(self, next_round_ns=ctx.time + _ROUND_NS, rounds=self.rounds + 1, untried=everyone).op(ctx)
+        clients = sum(1 << thread for thread in range(ctx.crew.concurrency) if thread % self.nodes in self.untried)
+        op, load = self.load.op(
+            Context(ctx.time, ctx.free & (clients | ctx.nemeses), ctx.threads, ctx.random, ctx.crew)
+        )
+        if isinstance(op, Pending):
+            op = Pending(min(op.until, self.next_round_ns))
+        return op, None if load is None else replace(self, load=load)
+
+    def update(self, ctx: Context, event: Operation) -> Generator:
+        load = self.load.update(ctx, event)
+        if _is_accepted(event):
+            return load
+        if event.f == "write" and event.type is Type.INVOKE:
+            return replace(self, load=load, untried=self.untried - {ctx.thread(event.process or 0) % self.nodes})
+        return replace(self, load=load)
+
+
 @node
 class UntilRejected(Generator):
     """A generator that runs `load`, but ends its requests if all `nodes` reject writes before any accepts one."""
@@ -81,7 +164,7 @@ class UntilRejected(Generator):
 
     def update(self, ctx: Context, event: Operation) -> Generator:
         load = self.load.update(ctx, event)
-        if event.f == "write" and event.type is Type.OK:
+        if _is_accepted(event):
             return load
         if not _is_rejection(event):
             return replace(self, load=load)
