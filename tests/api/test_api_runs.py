@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import json
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -14,12 +15,16 @@ from tests.supervised import needs_supervisor
 pytestmark = needs_supervisor
 
 TOKEN = "Zq7kLm29xWp4Rt6v"
+VARIABLE = "Hn3vBc85yTq1Ks9d"
 KILLS = ("--nemesis", "kill", "--interval", "1s", "--rate", "60")
 
 
 @pytest.mark.system
-def test_requests_stay_with_the_service_and_the_token_stays_secret(tmp_path: Path) -> None:
+def test_requests_stay_with_the_service_and_the_token_stays_secret(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The service points to the node `other` with `servers`, links and redirects. A request would crash that node."""
+    monkeypatch.setenv("TENANT", VARIABLE)
     project, server = Project(tmp_path, is_learned=False), {"command": f"{PYTHON} guarded.py", "port": 8080}
     project.describe(
         "overwrite",
@@ -28,7 +33,7 @@ def test_requests_stay_with_the_service_and_the_token_stays_secret(tmp_path: Pat
         roles={"web": server, "other": server},
         clients=["web"],
         setup=[{"command": ["sh", "-c", f"echo issuing; echo {TOKEN[::-1]} | rev"], "token": True}],
-        api={"openapi": "/openapi.json", "headers": {"Authorization": "Bearer {token}"}},
+        api={"openapi": "/openapi.json", "headers": {"Authorization": "Bearer {token}", "X-Tenant": "${TENANT}"}},
     )
     answer = project.run()
     assert [claim["id"] for claim in answer["claims"] if claim["verdict"] != "pass"] == ["no-lost-update"]
@@ -38,6 +43,13 @@ def test_requests_stay_with_the_service_and_the_token_stays_secret(tmp_path: Pat
     assert [path for path, data in stored.items() if TOKEN.encode() in data] == [] and TOKEN not in json.dumps(answer)
     masked = {path.name for path, data in stored.items() if b"SETUP_TOKEN" in data}
     assert masked >= {"tracker.learned.yaml", "history.arrow", "setup.log", "traffic.pcapng"}
+    project.answer("export", answer["run"], "-o", "run.zip")
+    with zipfile.ZipFile(tmp_path / "run.zip") as archive:
+        packed = {name: archive.read(name) for name in archive.namelist()}
+    packed = {name: gzip.decompress(data) if name.endswith(".gz") else data for name, data in packed.items()}
+    for secret, mask in ((TOKEN, b"${SETUP_TOKEN}"), (VARIABLE, b"${TENANT}")):
+        assert [name for name, data in packed.items() if secret.encode() in data] == []
+        assert any(mask in data for data in packed.values())
 
 
 @pytest.mark.system

@@ -5,7 +5,8 @@ import sys
 
 import tracker
 
-TOKEN, ELSEWHERE = "Zq7kLm29xWp4Rt6v", "http://other:8080"
+TOKEN = "v6tR4pWx92mLk7qZ"[::-1]  # an export includes this file as it is
+ELSEWHERE = "http://other:8080"
 respond = tracker.respond
 
 
