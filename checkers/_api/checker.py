@@ -97,8 +97,27 @@ class Api:
 
     def _tested(self, anomaly: str, usages: Mapping[str, Usage], judged: Mapping[str, Violations]) -> str:
         names = [name for name in usages if name not in self._accepted.get(anomaly, ())]
+        omissions = self._omissions(anomaly)
+        if not any(self._extent.can_show(anomaly, name) for name in names):
+            return _joined(f"{anomaly} was checked for no resource of this run", omissions)
         lives = [life for name in names for life in judged[name].lives]
-        return evidence.tested(anomaly, lives, [listing for name in names for listing in _final_lists(usages[name])])
+        lists = [listing for name in names for listing in _final_lists(usages[name])]
+        return _joined(evidence.tested(anomaly, lives, lists), omissions)
+
+    def _omissions(self, anomaly: str) -> str:
+        return self._extent.omissions(anomaly, self._accepted.get(anomaly, ()))
+
+    def _impossible_checks(self) -> Iterator[str]:
+        """Yields the anomalies that no run can show. Among several, one that the API cannot have needs no check."""
+        known = self._extent.functions
+        for anomaly in self._anomalies:
+            if not known or any(self._extent.can_show(anomaly, name) for name in known):
+                continue
+            lack = f"no resource has a usable {evidence.NEEDED[anomaly]}"
+            if omissions := self._omissions(anomaly):
+                yield f"{lack}: {omissions}. Repair the service and learn again, correct that file, or use `allow`"
+            elif len(self._anomalies) == 1:
+                yield f"{lack}, so {anomaly} cannot be checked"
 
     def _gaps(
         self,
@@ -109,13 +128,22 @@ class Api:
     ) -> Iterator[str]:
         if not usages:
             yield "there is no operation to judge"
+        if lockout := evidence.lockout(history, usages.values()):
+            yield lockout
+            return  # it causes all other gaps
+        yield from self._impossible_checks()
         for name, usage in usages.items():
             functions = self._extent.functions.get(name, (CREATE,))
             yield from list(evidence.gaps(history, usage, functions))[:1]  # the first causes the others
             if anomalies.WRONG_LIST in self._anomalies and LIST in functions and not _final_lists(usage):
                 yield f"{name} could not be listed in the end"
         for (_, name), violations in unsettled.items():
-            if violations:
+            if fields := sorted({violation.unseen_field for violation in violations} - {""}):
+                yield (
+                    f"{name}: no read has ever shown a written value of {', '.join(fields)}. Either the name, `update` "
+                    f"or `reads` is wrong in the learned file, or the service ignores the update"
+                )
+            elif violations:
                 yield f"{name}: perhaps {violations[0].sentence}, but the audit could not confirm that"
         concurrent = [life for name in judged if name in self._extent.concurrent for life in judged[name].lives]
         if anomalies.LOST_UPDATE in self._anomalies and concurrent and not evidence.concurrent_updates(concurrent):

@@ -8,12 +8,28 @@ from itertools import permutations
 from typing import TYPE_CHECKING
 
 from splitbrain.checkers._api import anomalies
-from splitbrain.checkers._api.operations import CREATE, Life, Usage, error_of, overlap, shows_service
+from splitbrain.checkers._api.operations import (
+    CREATE,
+    DELETE,
+    LIST,
+    UPDATE,
+    Life,
+    Usage,
+    error_of,
+    overlap,
+    shows_service,
+)
 from splitbrain.checkers.collection import count
 from splitbrain.checkers.requests import Request
 
 if TYPE_CHECKING:
     from splitbrain.harness.contracts.history import History
+
+NEEDED = {anomalies.WRONG_LIST: LIST, anomalies.REVIVED_ITEM: DELETE, anomalies.LOST_UPDATE: UPDATE}
+"""The kind of operation without which a resource cannot show an anomaly."""
+
+_NAMES_SHOWN = 3
+_UNAUTHORIZED = (401, 403)
 
 
 @dataclass(frozen=True)
@@ -21,12 +37,14 @@ class Extent:
     """What was learned of an API, and the size of its description.
 
     `functions` has the kinds of operation of each resource, and `writes` its writing operations in the description.
-    `concurrent` lists the resources with several fields.
+    `concurrent` lists the resources with several fields. `unchecked` has, for each anomaly, the resources in which a
+    failed experiment keeps it from being looked for.
     """
 
     functions: Mapping[str, Sequence[str]] = field(default_factory=dict)
     writes: Mapping[str, Sequence[str]] = field(default_factory=dict)
     concurrent: Sequence[str] = ()
+    unchecked: Mapping[str, Sequence[str]] = field(default_factory=dict)
     candidates: int = 0
     operations: int = 0
     digest: str = ""
@@ -46,6 +64,18 @@ class Extent:
     def reach(self, names: Collection[str], remark: str = "") -> str:
         resources = f"{len(names)} of {count(self.candidates, 'resource')}{remark}"
         return f"{resources} and {self.operations_of(names)} of {count(self.operations, 'writing operation')}"
+
+    def can_show(self, anomaly: str, name: str) -> bool:
+        return anomaly not in NEEDED or name not in self.functions or NEEDED[anomaly] in self.functions[name]
+
+    def omissions(self, anomaly: str, accepted: Collection[str]) -> str:
+        """Names the resources in which a failed experiment hides an anomaly that is not accepted there."""
+        names = [name for name in self.unchecked.get(anomaly, ()) if name not in accepted]
+        if not names:
+            return ""
+        shown = ", ".join(f"part of {name}" if self.can_show(anomaly, name) else name for name in names[:_NAMES_SHOWN])
+        more = f" and {len(names) - _NAMES_SHOWN} more" if names[_NAMES_SHOWN:] else ""
+        return f"{anomaly} was not checked for {shown}{more}, which failed while learning (see `notes` in {self.file})"
 
     def change(self, digest: str | None) -> str:
         """Returns what to do if the service's description is not the one that was learned."""
@@ -69,6 +99,22 @@ def gaps(history: History, usage: Usage, functions: Sequence[str]) -> Iterator[s
         yield f"no item of {usage.name} was read after the load"
     if unread := [life.audits[-1] for life in audited if not life.audits[-1].ok]:
         yield f"{count(len(unread), 'item')} of {usage.name} could not be read in the end{_last_error(history, unread)}"
+
+
+def lockout(history: History, usages: Collection[Usage]) -> str:
+    """Returns what happened and what to do, if the service has stopped accepting the run's credentials."""
+    creates = [request for usage in usages for request in usage.operations if request.f == CREATE]
+    closing = sorted((create for create in creates if create.final), key=lambda create: create.start)
+    if not closing or any(create.ok for create in closing) or not any(create.ok for create in creates):
+        return ""
+    if error_of(history, closing[-1]).get("status") not in _UNAUTHORIZED:
+        return ""
+    return (
+        f"the service accepted the credentials at first, but refused them after the load{_last_error(history, closing)}"
+        ", so its items could not be checked. Either the token has expired, or the service has lost it, perhaps with "
+        "all its data: see its log. Use a token that lasts and is not stored with the data, such as one from the "
+        "service's configuration"
+    )
 
 
 def _last_error(history: History, tried: Sequence[Request]) -> str:

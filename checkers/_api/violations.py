@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
@@ -27,6 +27,7 @@ class Violation:
     """A violation by one item. `proof` holds the operations to show, and `shown_by` is the first that looked wrong.
 
     A violation is not `settled` if the audit could not repeat the read, so that the server may only have been slow.
+    Nor is it if it concerns an `unseen_field`, of which no read has shown any update: its name may be mistyped.
     """
 
     anomaly: str
@@ -35,6 +36,7 @@ class Violation:
     proof: Sequence[Request]
     shown_by: Request
     is_settled: bool = True
+    unseen_field: str = ""
 
 
 class Violations:
@@ -103,7 +105,18 @@ class Violations:
             for field in _updated_fields(life)
         ]
         for (life, field), read in self._contradicted(cases):
-            yield _lost_update(life, field, read)
+            lost = _lost_update(life, field, read)
+            yield lost if field in self._seen_fields else replace(lost, is_settled=False, unseen_field=field)
+
+    @cached_property
+    def _seen_fields(self) -> set[str]:
+        """The fields in which a read has shown the value of an update."""
+        return {
+            update.asked["field"]
+            for life in self._usage.lives.values()
+            for update in life.updates
+            if any(str(_value(read, update.asked["field"])) == str(update.asked["writes"]) for read in life.reads)
+        }
 
     def _lists_of(self, life: Life) -> list[Request]:
         return [listing for listing in self._audited_lists if listing.asked.get("parents") == life.parents]
@@ -193,7 +206,8 @@ class Violations:
         for life in (life for life in self._lives if life.reads and life.number not in lasting):
             cases.append((life, self._existence_of(life, life.reads)))
             if found := [read for read in life.reads if read.got["found"]]:
-                cases += [(life, _field_of(life, field, found)) for field in _updated_fields(life)]
+                fields = [field for field in _updated_fields(life) if field in self._seen_fields]
+                cases += [(life, _field_of(life, field, found)) for field in fields]
         for life, read in self._contradicted(cases):
             writes = [write for write in (*life.creates, *life.updates, *life.deletes) if write.start < read.end]
             earlier = [other for other in life.reads if other.start < read.start][-1:]

@@ -192,13 +192,14 @@ def judged(
     accepted: Any = None,
     clients: int = 6,
     kind: type[Service] = Service,
+    learned: Learned = LEARNED,
 ) -> ClaimVerdict:
     """Returns the verdict on a run against a service with the given traits."""
     workload = Api(concurrency=clients, rate=60)
-    workload.use(LEARNED, description="", accepted=accepted or {}, file="api.learned.yaml")
+    workload.use(learned, description="", accepted=accepted or {}, file="api.learned.yaml")
     service = kind(frozenset(traits), is_killed, Random(seed))
     loop = SimLoop()
-    history = loop.run_until_complete(_run(workload, service, Random(seed)))
+    history = loop.run_until_complete(_run(workload, learned, service, Random(seed)))
     loop.close()
     [verdict] = judge(
         history,
@@ -212,7 +213,7 @@ def judged(
     return verdict
 
 
-async def _run(workload: Api, service: Service, random: Random) -> History:
+async def _run(workload: Api, learned: Learned, service: Service, random: Random) -> History:
     script, now = Script(), asyncio.get_running_loop().time
     invocations: dict[int | None, Operation] = {}
 
@@ -229,7 +230,7 @@ async def _run(workload: Api, service: Service, random: Random) -> History:
             recorder=recorder,
             nodes=["n1"],
             concurrency=workload.concurrency,
-            clients=lambda _: ApiClient(service, LEARNED, used_values(LEARNED)),
+            clients=lambda _: ApiClient(service, learned, used_values(learned)),
             now=lambda: round(now() * 1e9),
             random=random,
             on_event=record,

@@ -22,6 +22,7 @@ from splitbrain.targets.program._api.notebook import ApiNotebook
 from splitbrain.targets.program._api.sending import Sender
 from splitbrain.targets.program._api.settings import EVERYWHERE, TOKEN, WORKLOAD, ApiFields
 from splitbrain.targets.program.http import Requests
+from splitbrain.workloads._api.learned import notes
 from splitbrain.workloads._api.learned.model import Learned
 from splitbrain.workloads._api.learning.options import Options, names
 from splitbrain.workloads._api.load.workload import Api
@@ -55,7 +56,12 @@ class ApiService:
         return accepted
 
     def expectations(self) -> dict[str, Any]:
-        """Returns the expectation of each claim, by its ID. An API without deletes, say, claims nothing about them."""
+        """Returns the expectation of each claim, by its ID. An API without deletes, say, claims nothing about them.
+
+        If its deletes failed while learning, the claim stays, so that each run reports that it cannot be checked.
+        """
+        unchecked = notes.unchecked(self._learned)
+        failed = {anomaly for anomaly, some in unchecked.items() if set(some) - set(self._accepted.get(anomaly, ()))}
         resources = self._learned.resources.values()
         is_possible = {
             anomalies.WRONG_LIST: any(resource.list for resource in resources),
@@ -66,7 +72,7 @@ class ApiService:
         return {
             f"no-{anomaly}": {WORKLOAD: {"check": anomaly}}
             for anomaly in checked
-            if is_possible.get(anomaly, True) or not resources
+            if is_possible.get(anomaly, True) or anomaly in failed or not resources
         }
 
     def meet(self, workload: Workload) -> None:

@@ -80,6 +80,14 @@ class Audit:
                 with suppress(UnknownValue):
                     yield from self._use(record, wanted)
                     performed.update(wanted)
+                    yield from self._show_fields(name)
+
+    def _show_fields(self, name: str) -> Task[None]:
+        """Updates alone each field that no read has shown yet. This tells a lost update from a mistyped field."""
+        for place in self._ledger.learned.resources[name].fields:
+            if (name, place) not in self._ledger.seen_fields and (record := (yield from self._create(name, _TRIES))):
+                yield from self._episodes.send(record, [record.update(place, self._ledger.number())])
+                yield from self._episodes.send(record, [record.read()])
 
     def _create(self, name: str, tries: int) -> Task[Record | None]:
         for _ in range(tries):

@@ -119,6 +119,8 @@ class Ledger:
         """For each resource, the item under which the items of its children are created. It is never deleted."""
         self.successes = Counter[tuple[str, str]]()
         """The successful operations of each resource and kind."""
+        self.seen_fields: set[tuple[str, str]] = set()
+        """The resources and fields for which a read has shown an update."""
         self.attempted: set[str] = set()
         """The resources for which a create was drafted."""
         self.clients: dict[str | None, int] = {}
@@ -149,6 +151,9 @@ class Ledger:
             record.fields[value["field"]] = value["writes"]
         elif f == DELETE:
             record.exists = False
+        elif f == READ and value["found"]:
+            seen = (place for place, writes in record.fields.items() if value["fields"].get(place) == writes)
+            self.seen_fields.update((record.name, place) for place in seen)
 
 
 def functions_of(resource: Resource) -> list[str]:

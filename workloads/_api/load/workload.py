@@ -15,7 +15,7 @@ from splitbrain.harness.contracts.generators import Generator, lift
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.harness.contracts.options import duration, flag
 from splitbrain.harness.contracts.suggestions import no_such
-from splitbrain.workloads._api.learned import templates
+from splitbrain.workloads._api.learned import notes, templates
 from splitbrain.workloads._api.learned.model import Learned, Resource
 from splitbrain.workloads._api.learning.options import names
 from splitbrain.workloads._api.load.audit import Audit
@@ -78,6 +78,7 @@ class Api(BaseWorkload):
             functions={name: functions_of(resource) for name, resource in learned.resources.items()},
             writes={name: _writes(resource) for name, resource in learned.resources.items()},
             concurrent=[name for name, resource in learned.resources.items() if len(resource.fields) > 1],
+            unchecked=notes.unchecked(learned),
             candidates=len({*known, *learned.unusable, *learned.skipped}),
             operations=learned.writing_operations,
             digest=learned.digest,

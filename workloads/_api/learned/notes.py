@@ -1,0 +1,38 @@
+"""Tells from the notes of a learned file what is not checked because an experiment failed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from splitbrain.checkers._api.anomalies import LOST_UPDATE, REVIVED_ITEM, WRONG_LIST
+from splitbrain.workloads._api.learned.model import Learned, Resource
+
+_OF_LISTS = ("no list shows", "the list does not show")
+_OF_PAGING = "no paging shows"
+_STAYS_LISTED = "a deleted item stays in the list"
+_OF_DELETES = ("a delete is", "a read of a deleted item", _STAYS_LISTED)
+_OF_UPDATES = ("an update of", "no update can", "only one field")
+_DID_NOT_LAST = "did not last"
+
+
+def unchecked(learned: Learned) -> dict[str, list[str]]:
+    """Returns, for each anomaly, the resources in which it is not looked for, or only in part."""
+    found: dict[str, list[str]] = {}
+    for name, resource in learned.resources.items():
+        for anomaly in dict.fromkeys(anomaly for note in resource.notes for anomaly in _hidden_by(note, resource)):
+            found.setdefault(anomaly, []).append(name)
+    return found
+
+
+def _hidden_by(note: str, resource: Resource) -> Iterator[str]:
+    """A note no longer counts once the user has added what was missing."""
+    if note.startswith(_OF_LISTS) and not resource.list:
+        yield WRONG_LIST
+    if note.startswith(_OF_PAGING) and not (resource.list and resource.list.paging):
+        yield WRONG_LIST
+    if note.startswith(_OF_DELETES) and not resource.delete:
+        yield REVIVED_ITEM
+    if note.startswith(_STAYS_LISTED) and not resource.delete:
+        yield WRONG_LIST
+    if note.startswith(_OF_UPDATES) and (len(resource.fields) < 2 or _DID_NOT_LAST in note):
+        yield LOST_UPDATE
