@@ -72,7 +72,7 @@ BUGS = (
     Bug("psycopg-pool", QUEUES, "psycopg-pool", "no-service.*504", is_half_open=False),
     Bug("rq-dequeue", QUEUES, "rq", "^exit-codes", logged=("LOST: ", _RQ_HOLDS_A_JOB)),
     Bug("rq-half-open", QUEUES, "rq", "^exit-codes", logged=("STUCK: ",), is_half_open=True),
-    Bug("bullmq", QUEUES, "bullmq", "^exit-codes", logged=("STUCK: ", "worker: connect ECONNREFUSED")),
+    Bug("bullmq", QUEUES, "bullmq", "^exit-codes", logged=("STUCK: ", "worker: .*(ECONNREFUSED|ENOTFOUND)")),
     Bug("redis-py", QUEUES, "redis-py", "above-bounds"),
     Bug("nsq-1", LEDGER, "nsq", "^total-queue lost", "kill", (r"000000\.dat - |readPos > writePos",)),
     Bug("nsq-3", LEDGER, "nsq", "^(recovers|works-again)", "clock", ("time has gone backwards",)),
