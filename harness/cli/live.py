@@ -102,7 +102,7 @@ class Live(Ticker):
             return f"{tested(self._plan)}: {step.text} · {time.monotonic() - step.began_s:.0f} s"
         elapsed_s = max(time.monotonic() - self._began, 1e-3)
         now_s, whole_s = self._now_ns / 1e9, self._plan.time + self._plan.settle
-        faults = ", ".join(list(self._active_faults)) or "no faults"
+        faults = ", ".join(list(self._active_faults)) or "no active fault"
         done = f"{now_s:5.1f} of {whole_s:.0f} s{_left(elapsed_s, now_s / whole_s if whole_s else 1.0)}"
         parts = [
             f"{tested(self._plan)}: {self._phase}",

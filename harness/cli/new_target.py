@@ -76,7 +76,8 @@ COMPOSE = """
 
 _API = """
 # If the service has an OpenAPI description, splitbrain learns its resources and tests them (docs/openapi.md).
-# Uncomment these lines, and `clients` and `port` at the end of this file.
+# Uncomment these lines, and the claims that expect `api` in claims.yaml. Then uncomment `clients` and `port` at the end
+# of this file, and check that they name the service with the API.
 # api:
 #   openapi: /openapi.json  # a path on the service, or a file
 #   headers: {Authorization: Bearer TOKEN}
@@ -139,13 +140,26 @@ def write_for_compose(folder: Path, compose: Path, language: str, client: str | 
     if "client" not in kept:
         settings += _CLIENT + (described if client else "".join(f"# {line}\n" for line in described.splitlines()))
     faults = ["partition", "kill"] if starter.can_partition else ["kill"]
-    claims = COMPOSE_CLAIMS.format(name=folder.name) + "".join(
-        f"  - {{id: {expect}-after-{fault}, nemeses: [{{name: {fault}, interval: 2s}}], expect: {expect}}}\n"
-        for fault in faults
-        for expect in _expectations(kept | ({"client": {}} if client else {}))
-    )
+    claims = _compose_claims(folder.name, faults, _expectations(kept | ({"client": {}} if client else {})))
     guessed = "".join(f"the service {name} is taken to be the test: see `test`\n" for name in starter.guessed)
     return guessed + _write(folder, settings, claims, sources, builds, compose, faults=faults)
+
+
+def _compose_claims(name: str, faults: Sequence[str], expectations: Sequence[str]) -> str:
+    """Returns the claims file. If there is no load yet, the claims about each kind of load are comments."""
+
+    def entries(checkers: Sequence[str]) -> list[str]:
+        return [
+            f"- {{id: {expect}-after-{fault}, nemeses: [{{name: {fault}, interval: 2s}}], expect: {expect}}}"
+            for fault in faults
+            for expect in checkers
+        ]
+
+    lines = entries(expectations)
+    if set(expectations) <= {NO_CRASH, HEALTHY}:
+        lines += ["# A gate checks only the claims in this file. Uncomment those of the load that you add."]
+        lines += [f"# {entry}" for checker in ("api", EXIT_CODES, "linearizable") for entry in entries([checker])]
+    return COMPOSE_CLAIMS.format(name=name) + "".join(f"  {line}\n" for line in lines)
 
 
 def _expectations(settings: Mapping[str, Any]) -> list[str]:

@@ -43,7 +43,7 @@ def of(file: Path, folder: Path, *, finds_tests: bool) -> Starter:
     given = {name: one for name, one in document.value.items() if name in ("spare", "one_shot", "test") and one}
     chosen = settings.validated(Settings, given, document)
     files = [os.path.relpath(one, folder) for one in (Path(compose.file), *overrides)]
-    ports = description.outline(file, added)
+    ports = _fronts_last(project, description.outline(file, added))
     is_usual = overrides == settings.as_written(Path(compose.file))[1]
     return Starter(
         {COMPOSE: files[0] if is_usual else files, **kept, **added},
@@ -51,6 +51,14 @@ def of(file: Path, folder: Path, *, finds_tests: bool) -> Starter:
         _partitioned(project, chosen),
         [one.service for one in chosen.test if one.service and added],
     )
+
+
+def _fronts_last(project: Project, ports: dict[str, list[int]]) -> dict[str, list[int]]:
+    """Moves the roles on which no service depends to the end. Clients are more likely to connect to one of those."""
+    services = project.content.services
+    needed = {name for service in services.values() for name in service.depends_on} & services.keys()
+    behind = {role_of(node) for name in needed for node in references.nodes_of(name, services[name])}
+    return dict(sorted(ports.items(), key=lambda item: item[0] not in behind))
 
 
 def _moved(fields: dict[str, Any], old: Path, new: Path) -> dict[str, Any]:

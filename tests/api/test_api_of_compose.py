@@ -34,3 +34,14 @@ def test_a_new_project_keeps_the_api_of_the_compose_file(tmp_path: Path) -> None
     write_for_compose(tmp_path / "shop", compose, "python", None)
     assert yaml.safe_load((tmp_path / "shop" / "shop.yaml").read_text())["api"] == {"openapi": "../docs/openapi.yaml"}
     assert "expect: api}" in (tmp_path / "shop" / "claims.yaml").read_text()
+
+
+def test_a_new_project_proposes_the_front_service_and_the_claim_of_the_api(tmp_path: Path) -> None:
+    compose = compose_file(tmp_path)
+    web = json.loads(compose.read_text())["services"]["web"]
+    services = {"web": web | {"depends_on": ["redis"]}, "redis": web | {"ports": ["6379"]}}
+    compose.write_text(json.dumps({"services": services}))
+    write_for_compose(tmp_path / "shop", compose, "python", None)
+    assert "# clients: web\n# port: 8000\n" in (tmp_path / "shop" / "shop.yaml").read_text()
+    uncommented = (tmp_path / "shop" / "claims.yaml").read_text().replace("# - ", "- ")
+    assert "api" in {claim["expect"] for claim in yaml.safe_load(uncommented)["claims"]}

@@ -11,7 +11,8 @@ from typing import Any
 class Starter:
     """The starting point for a test of a compose file.
 
-    `settings` are the fields of a separate settings file, and `ports` has the declared ports of each role.
+    `settings` are the fields of a separate settings file, and `ports` has the declared ports of each role. The
+    roles that clients are most likely to use come last.
     `can_partition` is true if the system has enough nodes for partitions. `guessed` lists the services that were taken
     for test services because of their names.
     """

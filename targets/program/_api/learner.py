@@ -11,9 +11,11 @@ from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.operation import Operation
 from splitbrain.targets.program._api.sending import Sender
 from splitbrain.workloads._api.description.loading import read_file, read_service
+from splitbrain.workloads._api.description.operations import Description
 from splitbrain.workloads._api.learned.file import as_data
 from splitbrain.workloads._api.learning.learner import learn
 from splitbrain.workloads._api.learning.options import Options, Progress
+from splitbrain.workloads._api.messages import Send
 
 _ANSWER_S_MAX = 30.0
 """The first requests after a start may be slow, and a resource whose request times out is left out for good."""
@@ -48,13 +50,21 @@ class Learner:
     async def _learn(self) -> None:
         send, source = partial(self._sender.attempt, timeout_s=_ANSWER_S_MAX), self._description
         try:
-            description = read_file(source) if isinstance(source, Path) else await read_service(source, send)
+            description = read_file(source) if isinstance(source, Path) else await self._download(source, send)
             server = self._sender.server
             learned = await learn(description, send, server=server, options=self._options, progress=self._report)
         except UsageError as problem:
             self._news.put_nowait({"problem": str(problem)})
         else:
             self._news.put_nowait({"result": json.dumps(as_data(learned) | {"digest": description.digest})})
+
+    async def _download(self, path: str, send: Send) -> Description:
+        try:
+            return await read_service(path, send)
+        except UsageError as problem:
+            raise UsageError(
+                f"{problem} (asked {self._sender.server}; `clients` and `port` select the service)"
+            ) from None
 
     def _report(self, progress: Progress) -> None:
         text = f"{progress.done} of {progress.total} resources, {progress.requests:,} requests"

@@ -26,7 +26,7 @@ def as_nobody(*command: str, groups: str = "") -> subprocess.CompletedProcess[st
 
 def pass_as_nobody(*arguments: str, groups: str = "") -> list[str]:
     """Asserts that the selected tests pass, whatever their tier. Returns the lines that report skipped tests."""
-    pytest = [sys.executable, "-m", "pytest", "-q", "-rfEs", "-p", "no:cacheprovider", "-o", "addopts="]
+    pytest = [sys.executable, "-m", "pytest", "-q", "-rfEs", "-p", "no:cacheprovider", "-o", "addopts=-p no:asyncio"]
     done = as_nobody(*pytest, *arguments, groups=groups)
     assert done.returncode == 0 and " passed" in done.stdout, done.stdout + done.stderr
     return [line for line in done.stdout.splitlines() if line.startswith("SKIPPED")]
