@@ -13,6 +13,7 @@ from splitbrain.targets.program._api.settings import ApiFields
 from splitbrain.workloads._api.learned import notes
 from splitbrain.workloads._api.learned.model import Learned
 from tests.api.memory import LEARNED, judged
+from tests.openapi.services import Collection, Service
 
 CARDS = "/boards/{id}/cards"
 BOARDS = LEARNED.resources["/boards"]
@@ -59,6 +60,19 @@ def test_an_api_without_deletes_shows_nothing_about_them() -> None:
 )
 def test_a_note_counts_until_it_is_corrected(note: str, changes: dict[str, Any], anomalies: list[str]) -> None:
     assert list(notes.unchecked(changed("/boards", notes=(note,), **changes))) == anomalies
+
+
+@pytest.mark.parametrize(
+    ("defect", "anomaly"),
+    [
+        ({"soft_delete": True}, "revived-item"),
+        ({"lag_s": 600}, "wrong-list"),
+        ({"paging": "ignored"}, "wrong-list"),
+        ({"update": "PUT"}, "lost-update"),
+    ],
+)
+def test_the_notes_that_learning_writes_are_understood(defect: dict[str, Any], anomaly: str) -> None:
+    assert notes.unchecked(Service(Collection("/notes", **defect)).learned()) == {anomaly: ["/notes"]}
 
 
 @pytest.mark.parametrize(("place", "sent"), [("titel", "title"), ("title", "titel")])
