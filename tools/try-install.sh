@@ -58,7 +58,8 @@ TEST
     if [ "$(id -u)" -eq 0 ]; then
         chmod a+rx "$place" && chown -R nobody project
         as_user="setpriv --reuid=$(id -u nobody) --regid=$(id -g nobody) --clear-groups"
-        $as_user python -c '' || { echo "only root may run $python"; as_user=; }
+        # setpriv itself may still execute any file, so a shell tries it.
+        $as_user sh -c '"$0" -c ""' "$place/venv/bin/python" 2>/dev/null || { echo "only root may run $python"; as_user=; }
     fi
     (cd project && env -u XDG_RUNTIME_DIR -u XDG_CACHE_HOME -u XDG_STATE_HOME HOME="$PWD" $as_user pytest -q)
 fi

@@ -5,7 +5,8 @@ cd "$(dirname "$0")/.."
 tried=0
 shorter=
 for version in 3.11 3.12 3.13; do
-    for python in "python$version" "${PYENV_ROOT:-$HOME/.pyenv}"/versions/"$version".*/bin/python; do
+    # The system's Python comes first, because every user may run it.
+    for python in "/usr/bin/python$version" "python$version" "${PYENV_ROOT:-$HOME/.pyenv}"/versions/"$version".*/bin/python; do
         if "$python" -c 'import ensurepip' 2>/dev/null; then
             tools/try-install.sh "$python" dist/splitbrain-*.whl $shorter
             shorter=--without-readme # its examples take most of the time, so only the first Python runs them
