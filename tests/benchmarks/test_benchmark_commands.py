@@ -76,7 +76,12 @@ SMOKE = [
     smoke(
         "search", r"local-reads 11001 \S+ (found|missed) # runs # s", "mutants: [01] of 1 bugs", marks=(needs("go"),)
     ),
-    smoke("search --schedules", "local-reads 2 samples #% # s", "fitted / priors: 1.00", marks=(needs("go"),)),
+    smoke(
+        "search --schedules",
+        "local-reads 2 samples #% # s",
+        "fitted / priors: 1.00",
+        marks=(needs("go"), pytest.mark.slow),
+    ),
     smoke("search nsq-1", "ledger: [01] of 1 bugs found", marks=(pytest.mark.network,)),
     smoke("search pysyncobj-restart", "defects: [01] of 1 bugs found", marks=(pytest.mark.network,)),
     smoke(
