@@ -84,9 +84,10 @@ impl Engine {
     /// Returns whether this system call is part of launching a program. The zygote and its child make such calls. They
     /// operate on the host, and are not emulated.
     pub(super) fn is_preparation(&self, c: Caller) -> bool {
+        let [number, ..] = c.args;
         let is_launcher = c.process == 0 || self.launch == Launch::Preparing(c.process);
         // An error message goes to the log, which may already be a simulated pipe.
-        let is_logging = c.number == libc::SYS_write && self.object(c, c.args[0]).is_some();
+        let is_logging = c.number == libc::SYS_write && self.object(c, number).is_some();
         is_launcher && !is_logging && !matches!(c.number, libc::SYS_clone | libc::SYS_execve | libc::SYS_exit_group)
     }
 

@@ -71,7 +71,8 @@ impl Engine {
     }
 
     fn hint(&mut self, c: Caller, object: usize, what: u8) {
-        let hint = (self.processes[c.process].hints, c.args[0] as i32);
+        let [number, ..] = c.args;
+        let hint = (self.processes[c.process].hints, number as i32);
         let hints = &mut self.world.object(object).hints;
         if what != 0 && !hints.contains(&hint) && self.clock.hint(hint, what) {
             hints.push(hint);

@@ -69,13 +69,12 @@ impl Signals {
 
 /// Returns the address and value of the temporary signal mask that a thread passed to a call such as `ppoll`.
 fn temporary_mask(thread: &Thread) -> Option<(u64, u64)> {
-    let args = thread.call.args;
     #[allow(non_upper_case_globals)]
-    let address = match i64::from(thread.call.number) {
-        SYS_rt_sigsuspend => args[0],
-        SYS_ppoll => args[3],
-        SYS_epoll_pwait | SYS_epoll_pwait2 => args[4],
-        SYS_pselect6 if args[5] != 0 => memory::read_u64(thread.tid, args[5])?,
+    let address = match (i64::from(thread.call.number), thread.call.args) {
+        (SYS_rt_sigsuspend, [mask_at, ..]) => mask_at,
+        (SYS_ppoll, [_, _, _, mask_at, ..]) => mask_at,
+        (SYS_epoll_pwait | SYS_epoll_pwait2, [_, _, _, _, mask_at, _]) => mask_at,
+        (SYS_pselect6, [.., pointer_at]) if pointer_at != 0 => memory::read_u64(thread.tid, pointer_at)?,
         _ => 0,
     };
     (address != 0).then(|| Some((address, memory::read_u64(thread.tid, address)?)))?
@@ -141,7 +140,8 @@ impl Engine {
             for tid in self.threads_of(process) {
                 let (thread, signals) = (&self.threads[&tid], Signals::of(tid));
                 let is_awaiting = thread.state != State::Held && thread.is_in(&[SYS_rt_sigtimedwait]);
-                let awaited = is_awaiting.then(|| memory::read_u64(tid, thread.call.args[0])).flatten().unwrap_or(0);
+                let [set_at, ..] = thread.call.args;
+                let awaited = is_awaiting.then(|| memory::read_u64(tid, set_at)).flatten().unwrap_or(0);
                 let blocked = temporary_mask(thread).map_or(signals.blocked, |(_, mask)| mask);
                 let accepted = unassigned & signals.shared & (!blocked | awaited);
                 if accepted & TERMINAL_STOPS != 0 {

@@ -19,8 +19,9 @@ const WAITS: [i64; 10] = [
 ];
 
 fn is_wait(call: Call) -> bool {
+    let [_, operation, ..] = call.args;
     let number = i64::from(call.number);
-    let operation = call.args[1] as i32 & FUTEX_CMD_MASK;
+    let operation = operation as i32 & FUTEX_CMD_MASK;
     WAITS.contains(&number) || number == SYS_futex && matches!(operation, FUTEX_WAIT | FUTEX_WAIT_BITSET)
 }
 

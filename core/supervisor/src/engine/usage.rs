@@ -51,18 +51,19 @@ impl Engine {
     pub(super) fn count_growth(&mut self, c: Caller) {
         use libc::*;
         let creates = |flags: u64| flags as i32 & O_CREAT != 0;
-        let is_new_file = match c.number {
-            SYS_open => creates(c.args[1]),
-            SYS_openat => creates(c.args[2]),
-            SYS_creat | SYS_mkdir | SYS_mkdirat | SYS_mknod | SYS_mknodat => true,
-            SYS_link | SYS_linkat | SYS_symlink | SYS_symlinkat => true,
+        let is_new_file = match (c.number, c.args) {
+            (SYS_open, [_, flags, ..]) => creates(flags),
+            (SYS_openat, [_, _, flags, ..]) => creates(flags),
+            (SYS_creat | SYS_mkdir | SYS_mkdirat | SYS_mknod | SYS_mknodat, _) => true,
+            (SYS_link | SYS_linkat | SYS_symlink | SYS_symlinkat, _) => true,
             _ => false,
         };
-        match c.number {
+        match (c.number, c.args) {
             _ if is_new_file => self.growth.entry(c.node).or_default().files += 1,
-            SYS_clone | SYS_clone3 | SYS_fork | SYS_vfork => self.growth.entry(c.node).or_default().threads += 1,
-            SYS_fallocate => self.count_bytes(c.node, c.args[3]),
-            SYS_ftruncate => self.count_bytes(c.node, c.args[1]), // the program may fill it through a mapping
+            (SYS_clone | SYS_clone3 | SYS_fork | SYS_vfork, _) => self.growth.entry(c.node).or_default().threads += 1,
+            (SYS_fallocate, [_, _, _, length, ..]) => self.count_bytes(c.node, length),
+            // The program may fill the file through a mapping.
+            (SYS_ftruncate, [_, length, ..]) => self.count_bytes(c.node, length),
             _ => {}
         }
     }

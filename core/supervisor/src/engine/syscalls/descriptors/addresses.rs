@@ -84,6 +84,7 @@ impl Engine {
     }
 
     pub(crate) fn socket_name(&mut self, c: Caller) -> Answer {
+        let [_, address, length_at, ..] = c.args;
         let object = self.socket_object(c)?;
         let name = match &self.world.object(object).kind {
             _ if c.number == SYS_getsockname => self.world.socket(object).map(|socket| own_address(socket)),
@@ -99,7 +100,7 @@ impl Engine {
             },
             _ => None,
         };
-        self.put_address(c, Some(&name.ok_or(ENOTCONN)?), (c.args[1], c.args[2]))?;
+        self.put_address(c, Some(&name.ok_or(ENOTCONN)?), (address, length_at))?;
         Ok(Return(0))
     }
 }

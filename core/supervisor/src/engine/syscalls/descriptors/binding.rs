@@ -20,8 +20,9 @@ fn identity(file: &File) -> Result<UnixName, i32> {
 
 impl Engine {
     pub(crate) fn bind(&mut self, c: Caller) -> Answer {
+        let [_, address_at, length, ..] = c.args;
         let object = self.socket_object(c)?;
-        match self.address_for(c, object, (c.args[1], c.args[2] as usize)) {
+        match self.address_for(c, object, (address_at, length as usize)) {
             Ok(SocketAddress::Netlink(_)) => {}
             Ok(SocketAddress::Unix(name)) => self.bind_unix(c, object, name)?,
             Ok(SocketAddress::Inet(address, _)) => self.bind_inet(c, object, address)?,

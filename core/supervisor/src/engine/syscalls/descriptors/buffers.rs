@@ -31,15 +31,17 @@ impl Engine {
     }
     /// Returns the buffers of a call in the `read` or `write` family.
     pub(crate) fn call_buffers(&self, c: Caller) -> Vec<Buffer> {
+        let [_, address, count, ..] = c.args;
         match c.number {
-            SYS_readv | SYS_writev => self.buffers(c, c.args[1], c.args[2]),
-            _ => vec![(c.args[1], c.args[2] as usize)],
+            SYS_readv | SYS_writev => self.buffers(c, address, count),
+            _ => vec![(address, count as usize)],
         }
     }
     /// Returns the buffers of a call in the `read` or `write` family. Unlike `call_buffers`, fails if the array of
     /// buffers is too long or unreadable.
     pub(super) fn checked_buffers(&self, c: Caller) -> Result<Vec<Buffer>, i32> {
-        let count = if matches!(c.number, SYS_readv | SYS_writev) { c.args[2] } else { 1 };
+        let [_, _, count, ..] = c.args;
+        let count = if matches!(c.number, SYS_readv | SYS_writev) { count } else { 1 };
         let error = if count > PIECES_MAX { EINVAL } else { EFAULT };
         Some(self.call_buffers(c)).filter(|buffers| buffers.len() as u64 == count).ok_or(error)
     }

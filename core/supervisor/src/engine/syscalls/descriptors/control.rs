@@ -27,11 +27,13 @@ impl Engine {
         }
     }
     pub(crate) fn close(&mut self, c: Caller) -> Answer {
-        self.closed(c, c.args[0] as i32);
+        let [number, ..] = c.args;
+        self.closed(c, number as i32);
         Ok(Kernel)
     }
     pub(crate) fn close_range(&mut self, c: Caller) -> Answer {
-        let (first, last, flags) = (c.args[0] as u32, c.args[1] as u32, c.args[2] as u32);
+        let [first, last, flags, ..] = c.args;
+        let (first, last, flags) = (first as u32, last as u32, flags as u32);
         if first > last {
             return Err(EINVAL);
         }
@@ -76,8 +78,9 @@ impl Engine {
     }
 
     pub(crate) fn fcntl(&mut self, c: Caller) -> Answer {
-        let (number, command, value) = (c.args[0] as i32, c.args[1] as i32, c.args[2] as i32);
-        let Some(object) = self.object(c, c.args[0]) else {
+        let [descriptor, command, value, ..] = c.args;
+        let (number, command, value) = (descriptor as i32, command as i32, value as i32);
+        let Some(object) = self.object(c, descriptor) else {
             return if matches!(command, F_SETLKW | F_OFD_SETLKW) { self.wait_for_record_lock(c) } else { Ok(Kernel) };
         };
         match command {
@@ -134,9 +137,10 @@ impl Engine {
     }
 
     pub(crate) fn ioctl(&mut self, c: Caller) -> Answer {
+        let [descriptor, request, address, ..] = c.args;
         // The kernel ignores the upper half of the request, which some C libraries fill with the sign.
-        let (number, request, address) = (c.args[0] as i32, u64::from(c.args[1] as u32), c.args[2]);
-        let Some(object) = self.object(c, c.args[0]) else {
+        let (number, request) = (descriptor as i32, u64::from(request as u32));
+        let Some(object) = self.object(c, descriptor) else {
             return if EXTENT_REQUESTS.contains(&request) { Err(EOPNOTSUPP) } else { Ok(Kernel) };
         };
         match request {

@@ -13,7 +13,8 @@ const EVENT: usize = 12;
 
 impl Engine {
     pub(crate) fn epoll_create(&mut self, c: Caller) -> Answer {
-        let close_on_exec = match (c.number, c.args[0] as i32) {
+        let [size_or_flags, ..] = c.args;
+        let close_on_exec = match (c.number, size_or_flags as i32) {
             (SYS_epoll_create, 1..) | (SYS_epoll_create1, 0) => false,
             (SYS_epoll_create1, EPOLL_CLOEXEC) => true,
             _ => return Err(EINVAL),

@@ -11,15 +11,17 @@ use libc::*;
 
 impl Engine {
     pub(crate) fn eventfd(&mut self, c: Caller) -> Answer {
-        let flags = if c.number == SYS_eventfd2 { c.args[1] as i32 } else { 0 };
-        let counter = Kind::Counter { value: c.args[0] as u32 as u64, is_semaphore: flags & EFD_SEMAPHORE != 0 };
+        let [initial, flags, ..] = c.args;
+        let flags = if c.number == SYS_eventfd2 { flags as i32 } else { 0 };
+        let counter = Kind::Counter { value: initial as u32 as u64, is_semaphore: flags & EFD_SEMAPHORE != 0 };
         self.answer_with_new(c, counter, flags & EFD_NONBLOCK != 0, flags & EFD_CLOEXEC != 0)
     }
 
     pub(crate) fn signalfd(&mut self, c: Caller) -> Answer {
-        let flags = if c.number == SYS_signalfd4 { c.args[3] as i32 } else { 0 };
-        let mask = memory::read_u64(c.tid, c.args[1]).ok_or(EFAULT)?;
-        if let Some(object) = self.object(c, c.args[0]) {
+        let [number, mask_at, _, flags, ..] = c.args;
+        let flags = if c.number == SYS_signalfd4 { flags as i32 } else { 0 };
+        let mask = memory::read_u64(c.tid, mask_at).ok_or(EFAULT)?;
+        if let Some(object) = self.object(c, number) {
             if let Kind::Signals { mask: old, .. } = &mut self.world.object(object).kind {
                 *old = mask;
                 return Ok(Kernel);
@@ -31,19 +33,22 @@ impl Engine {
     }
 
     pub(crate) fn inotify_init(&mut self, c: Caller) -> Answer {
-        let flags = if c.number == SYS_inotify_init1 { c.args[0] as i32 } else { 0 };
+        let [flags, ..] = c.args;
+        let flags = if c.number == SYS_inotify_init1 { flags as i32 } else { 0 };
         let object = self.world.add(Kind::Files(FileWatch::new()?), flags & IN_NONBLOCK != 0);
         self.world.file_watches.push(object);
         self.answer_with(c, object, None, flags & IN_CLOEXEC != 0)
     }
 
     pub(crate) fn timerfd_create(&mut self, c: Caller) -> Answer {
-        let timer = Timer { is_wall_clock: Self::is_wall_clock(c.args[0]), ..Timer::default() };
-        let flags = c.args[1] as i32;
+        let [clock, flags, ..] = c.args;
+        let timer = Timer { is_wall_clock: Self::is_wall_clock(clock), ..Timer::default() };
+        let flags = flags as i32;
         self.answer_with_new(c, Kind::Timer(timer), flags & TFD_NONBLOCK != 0, flags & TFD_CLOEXEC != 0)
     }
     fn timer(&mut self, c: Caller) -> Result<(usize, Timer), i32> {
-        let object = self.object(c, c.args[0]).ok_or(EBADF)?;
+        let [number, ..] = c.args;
+        let object = self.object(c, number).ok_or(EBADF)?;
         match self.world.object(object).kind {
             Kind::Timer(timer) => Ok((object, timer)),
             _ => Err(EINVAL),
@@ -59,21 +64,22 @@ impl Engine {
         Ok(Return(0))
     }
     pub(crate) fn timerfd_gettime(&mut self, c: Caller) -> Answer {
+        let [_, setting_at, ..] = c.args;
         let (_, timer) = self.timer(c)?;
-        self.put_timer(c, c.args[1], timer)
+        self.put_timer(c, setting_at, timer)
     }
     pub(crate) fn timerfd_settime(&mut self, c: Caller) -> Answer {
+        let [_, flags, new_at, old_at, ..] = c.args;
         let (object, before) = self.timer(c)?;
-        let (interval, first) = (self.duration_at(c, c.args[2])?, self.duration_at(c, c.args[2] + 16)?);
-        let is_absolute = c.args[1] as i32 & TFD_TIMER_ABSTIME != 0;
+        let (interval, first) = (self.duration_at(c, new_at)?, self.duration_at(c, new_at + 16)?);
+        let is_absolute = flags as i32 & TFD_TIMER_ABSTIME != 0;
         let next = match first {
             0 => 0,
             _ if !is_absolute => self.clock.now().saturating_add(first),
             _ if before.is_wall_clock => self.on_monotonic_clock(c, first),
             _ => first,
         };
-        let is_cancelled_by_step =
-            is_absolute && before.is_wall_clock && c.args[1] as i32 & TFD_TIMER_CANCEL_ON_SET != 0;
+        let is_cancelled_by_step = is_absolute && before.is_wall_clock && flags as i32 & TFD_TIMER_CANCEL_ON_SET != 0;
         let generation = before.generation + 1;
         let timer =
             Timer { next, interval, generation, is_absolute, is_cancelled_by_step, is_cancelled: false, ..before };
@@ -85,7 +91,7 @@ impl Engine {
         if before.is_cancelled && is_cancelled_by_step && next > 0 {
             return Err(ECANCELED);
         }
-        self.put_timer(c, c.args[3], before)
+        self.put_timer(c, old_at, before)
     }
 }
 

@@ -25,7 +25,7 @@ fn socket_address(ip: u32) -> [u8; 16] {
 impl Engine {
     /// Handles a network interface `ioctl`. Returns `None` for any other request.
     pub(crate) fn interface_ioctl(&mut self, c: Caller) -> Option<Answer> {
-        let (number, address) = (c.args[1], c.args[2]);
+        let [_, number, address, ..] = c.args;
         if !(SIOCGIFNAME..=SIOCGIFINDEX).contains(&number) {
             return None;
         }
@@ -58,14 +58,15 @@ impl Engine {
     /// Handles `SIOCGIFCONF` by writing the list of interfaces to the caller's buffer. If the buffer's address is null,
     /// reports only the required size.
     fn list_interfaces(&self, c: Caller, all: &[Interface]) -> Answer {
-        let given = memory::read_array::<16>(c.tid, c.args[2]).ok_or(EFAULT)?;
+        let [_, _, address, ..] = c.args;
+        let given = memory::read_array::<16>(c.tid, address).ok_or(EFAULT)?;
         let (room, target) = (memory::u32_at(&given, 0) as usize, memory::u64_at(&given, 8));
         let mut list: Vec<u8> = all.iter().flat_map(|i| request(i, &socket_address(i.ip))).collect();
         if target != 0 {
             list.truncate(room / REQUEST * REQUEST);
             memory::write(c.tid, target, &list);
         }
-        memory::write(c.tid, c.args[2], &(list.len() as u32).to_le_bytes());
+        memory::write(c.tid, address, &(list.len() as u32).to_le_bytes());
         Ok(Return(0))
     }
 }

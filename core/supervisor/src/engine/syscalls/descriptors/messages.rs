@@ -29,8 +29,9 @@ impl Engine {
     }
 
     pub(crate) fn recvmsg(&mut self, c: Caller) -> Answer {
+        let [_, header_at, flags, ..] = c.args;
         let object = self.socket_object(c)?;
-        self.receive_message(c, object, &self.header(c, c.args[1])?, c.args[2] as i32)
+        self.receive_message(c, object, &self.header(c, header_at)?, flags as i32)
     }
     fn receive_message(&mut self, c: Caller, object: usize, header: &Header, flags: i32) -> Answer {
         let field = |offset: usize| header.at + offset as u64;
@@ -46,8 +47,9 @@ impl Engine {
     }
 
     pub(crate) fn sendmsg(&mut self, c: Caller) -> Answer {
+        let [_, header_at, flags, ..] = c.args;
         let object = self.socket_object(c)?;
-        self.send_message(c, object, &self.header(c, c.args[1])?, c.args[2] as i32)
+        self.send_message(c, object, &self.header(c, header_at)?, flags as i32)
     }
     fn send_message(&mut self, c: Caller, object: usize, header: &Header, flags: i32) -> Answer {
         let Header { name: to, control, .. } = *header;
@@ -55,8 +57,9 @@ impl Engine {
     }
 
     pub(crate) fn recvmmsg(&mut self, c: Caller) -> Answer {
+        let [_, _, _, flags, timeout_at, _] = c.args;
         // Linux checks the timeout only when a message arrives, so a call with a timeout may return after the first.
-        let waits_for_one = c.args[3] as i32 & MSG_WAITFORONE != 0 || c.args[4] != 0;
+        let waits_for_one = flags as i32 & MSG_WAITFORONE != 0 || timeout_at != 0;
         self.each_message(c, waits_for_one, Self::receive_message)
     }
     pub(crate) fn sendmmsg(&mut self, c: Caller) -> Answer {
@@ -71,12 +74,14 @@ impl Engine {
         waits_for_one: bool,
         act: fn(&mut Self, Caller, usize, &Header, i32) -> Answer,
     ) -> Answer {
+        let [_, headers_at, header_count, flags, ..] = c.args;
         let object = self.socket_object(c)?;
         let is_stream = self.world.stream(object).is_some();
-        let (first, end) = (if is_stream { 0 } else { self.replace_moved(c, 0) }, (c.args[2] as u32).min(MESSAGES_MAX));
+        let (first, end) =
+            (if is_stream { 0 } else { self.replace_moved(c, 0) }, (header_count as u32).min(MESSAGES_MAX));
         for count in first..end as usize {
-            let header = self.header(c, c.args[1] + (size_of::<mmsghdr>() * count) as u64)?;
-            let flags = c.args[3] as i32 | if count > 0 && (waits_for_one || is_stream) { MSG_DONTWAIT } else { 0 };
+            let header = self.header(c, headers_at + (size_of::<mmsghdr>() * count) as u64)?;
+            let flags = flags as i32 | if count > 0 && (waits_for_one || is_stream) { MSG_DONTWAIT } else { 0 };
             match act(self, c, object, &header, flags) {
                 Ok(Return(length)) => {
                     memory::write(c.tid, header.at + size_of::<msghdr>() as u64, &(length as u32).to_le_bytes());

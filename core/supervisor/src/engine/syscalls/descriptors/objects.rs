@@ -23,9 +23,10 @@ impl Engine {
     }
     /// Returns the socket behind the call's first argument.
     pub(crate) fn socket_object(&mut self, c: Caller) -> Result<usize, i32> {
-        match self.object(c, c.args[0]).filter(|object| self.world.socket(*object).is_some()) {
+        let [number, ..] = c.args;
+        match self.object(c, number).filter(|object| self.world.socket(*object).is_some()) {
             Some(object) => Ok(object),
-            None if self.has_descriptor(c, c.args[0] as i32) => Err(ENOTSOCK),
+            None if self.has_descriptor(c, number as i32) => Err(ENOTSOCK),
             None => Err(EBADF),
         }
     }

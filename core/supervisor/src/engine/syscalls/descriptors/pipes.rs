@@ -12,7 +12,8 @@ const CAPACITY_MAX: usize = 1 << 20;
 
 impl Engine {
     pub(crate) fn pipe(&mut self, c: Caller) -> Answer {
-        let flags = if c.number == SYS_pipe2 { c.args[1] as i32 } else { 0 };
+        let [ends_at, flags, ..] = c.args;
+        let flags = if c.number == SYS_pipe2 { flags as i32 } else { 0 };
         if flags & O_DIRECT != 0 {
             self.refused(c, "pipes in packet mode (O_DIRECT)");
         }
@@ -21,7 +22,7 @@ impl Engine {
         }
         let pipe = self.world.add_pipe(Pipe::new(None));
         let ends = [true, false].map(|reads| self.world.open_pipe(pipe, reads, !reads, flags & O_NONBLOCK != 0));
-        self.answer_with_pair(c, ends, c.args[0], flags & O_CLOEXEC != 0)
+        self.answer_with_pair(c, ends, ends_at, flags & O_CLOEXEC != 0)
     }
     /// Completes a `pipe` or `socketpair` call. Writes a new descriptor for each of the `ends` to the array `target`.
     pub(super) fn answer_with_pair(&mut self, c: Caller, ends: [usize; 2], target: u64, close_on_exec: bool) -> Answer {

@@ -88,7 +88,8 @@ impl Engine {
     }
 
     pub(crate) fn select(&mut self, c: Caller) -> Answer {
-        let count = usize::try_from(c.args[0] as i32).map_err(|_| EINVAL)?.min(DESCRIPTORS_MAX as usize);
+        let [count, _, _, _, timeout_at, _] = c.args;
+        let count = usize::try_from(count as i32).map_err(|_| EINVAL)?.min(DESCRIPTORS_MAX as usize);
         let bytes = count.div_ceil(SET_BITS) * 8;
         let read = |address| if address == 0 { vec![0; bytes] } else { memory::read(c.tid, address, bytes) };
         let sets: Vec<Vec<u8>> = c.args[1..4].iter().map(|address| read(*address)).collect();
@@ -114,7 +115,7 @@ impl Engine {
                 hits += 1;
             }
         }
-        let limit = match (c.args[4], c.number) {
+        let limit = match (timeout_at, c.number) {
             (0, _) => None,
             (address, SYS_select) => Some(self.timeval_at(c, address)?),
             (address, _) => self.timeout_at(c, address)?,

@@ -27,7 +27,8 @@ fn has_level(socket: &Socket, level: i32) -> bool {
 impl Engine {
     /// Returns the socket and the option that are specified by the call's first three arguments.
     fn socket_option(&mut self, c: Caller) -> Result<(usize, Name), i32> {
-        let (object, name) = (self.socket_object(c)?, (c.args[1] as i32, c.args[2] as i32));
+        let [_, level, option, ..] = c.args;
+        let (object, name) = (self.socket_object(c)?, (level as i32, option as i32));
         match self.world.socket(object).ok_or(ENOTSOCK)? {
             socket if has_level(socket, name.0) => Ok((object, name)),
             socket if socket.family == AF_UNIX || c.number == SYS_getsockopt => Err(EOPNOTSUPP),
@@ -89,9 +90,10 @@ impl Engine {
     }
 
     pub(crate) fn setsockopt(&mut self, c: Caller) -> Answer {
+        let [_, _, _, value_at, length, _] = c.args;
         let (object, name) = self.socket_option(c)?;
-        let length = usize::try_from(c.args[4] as i32).map_err(|_| EINVAL)?.min(VALUE_MAX);
-        let value = Some(memory::read(c.tid, c.args[3], length)).filter(|value| value.len() == length).ok_or(EFAULT)?;
+        let length = usize::try_from(length as i32).map_err(|_| EINVAL)?.min(VALUE_MAX);
+        let value = Some(memory::read(c.tid, value_at, length)).filter(|value| value.len() == length).ok_or(EFAULT)?;
         let (first, second) = (memory::u32_at(&value, 0) as i32, memory::u32_at(&value, 4) as i32);
         let options = &mut self.world.socket(object).ok_or(ENOTSOCK)?.options;
         match (name, length) {

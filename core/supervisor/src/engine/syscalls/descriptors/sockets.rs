@@ -16,7 +16,8 @@ const FLAGS: i32 = SOCK_NONBLOCK | SOCK_CLOEXEC;
 
 impl Engine {
     fn new_socket(&mut self, c: Caller) -> Result<Kind, i32> {
-        let (family, kind, protocol) = (c.args[0] as i32, c.args[1] as i32 & !FLAGS, c.args[2] as i32);
+        let [family, kind, protocol, ..] = c.args;
+        let (family, kind, protocol) = (family as i32, kind as i32 & !FLAGS, protocol as i32);
         let socket = Socket::new(c.node, family, kind);
         let datagrams = |socket| Ok(Kind::Datagrams(Box::new(Datagrams::new(socket))));
         match (family, kind, protocol) {
@@ -43,20 +44,23 @@ impl Engine {
         }
     }
     pub(crate) fn socket(&mut self, c: Caller) -> Answer {
-        let (socket, flags) = (self.new_socket(c)?, c.args[1] as i32);
+        let [_, kind, ..] = c.args;
+        let (socket, flags) = (self.new_socket(c)?, kind as i32);
         self.answer_with_new(c, socket, flags & SOCK_NONBLOCK != 0, flags & SOCK_CLOEXEC != 0)
     }
     pub(crate) fn socketpair(&mut self, c: Caller) -> Answer {
-        let (sockets, flags) = ([self.new_socket(c)?, self.new_socket(c)?], c.args[1] as i32);
-        if c.args[0] as i32 != AF_UNIX {
+        let [family, kind, _, ends_at, ..] = c.args;
+        let (sockets, flags) = ([self.new_socket(c)?, self.new_socket(c)?], kind as i32);
+        if family as i32 != AF_UNIX {
             return Err(EOPNOTSUPP);
         }
         let ends = sockets.map(|socket| self.world.add(socket, flags & SOCK_NONBLOCK != 0));
         self.world.join_unix(ends[0], ends[1], [self.credentials(c); 2]);
-        self.answer_with_pair(c, ends, c.args[3], flags & SOCK_CLOEXEC != 0)
+        self.answer_with_pair(c, ends, ends_at, flags & SOCK_CLOEXEC != 0)
     }
 
     pub(crate) fn listen_at(&mut self, c: Caller) -> Answer {
+        let [_, backlog, ..] = c.args;
         let object = self.socket_object(c)?;
         let Stream { socket, stage, .. } = self.world.stream(object).ok_or(EOPNOTSUPP)?;
         if !matches!(stage, Stage::Fresh | Stage::Listening) || !socket.is_inet() && socket.name.is_empty() {
@@ -71,7 +75,7 @@ impl Engine {
         }
         let credentials = self.credentials(c);
         let stream = self.world.stream(object).ok_or(EOPNOTSUPP)?;
-        (stream.stage, stream.backlog_max) = (Stage::Listening, (c.args[1] as u32).min(BACKLOG_MAX) as usize);
+        (stream.stage, stream.backlog_max) = (Stage::Listening, (backlog as u32).min(BACKLOG_MAX) as usize);
         if stream.socket.is_inet() {
             let node = stream.socket.node;
             self.world.note_listening(node);
@@ -82,7 +86,8 @@ impl Engine {
     }
 
     pub(crate) fn accept(&mut self, c: Caller) -> Answer {
-        let (listener, flags) = (self.socket_object(c)?, if c.number == SYS_accept4 { c.args[3] as i32 } else { 0 });
+        let [_, address, length_at, flags, ..] = c.args;
+        let (listener, flags) = (self.socket_object(c)?, if c.number == SYS_accept4 { flags as i32 } else { 0 });
         let stream = self.world.stream(listener).ok_or(EOPNOTSUPP)?;
         if stream.stage != Stage::Listening || flags & !FLAGS != 0 {
             return Err(EINVAL);
@@ -93,7 +98,7 @@ impl Engine {
             self.wake();
         }
         let name = self.world.stream(accepted).map(|stream| stream.remote_address());
-        self.put_address(c, name.as_ref(), (c.args[1], c.args[2]))?;
+        self.put_address(c, name.as_ref(), (address, length_at))?;
         self.world.object(accepted).is_nonblocking = flags & SOCK_NONBLOCK != 0;
         // If the caller has no free descriptor, the connection stays in the queue.
         let answer = self.answer_with(c, accepted, None, flags & SOCK_CLOEXEC != 0)?;
@@ -103,11 +108,12 @@ impl Engine {
     }
 
     pub(crate) fn connect(&mut self, c: Caller) -> Answer {
+        let [_, address, length, ..] = c.args;
         let object = self.socket_object(c)?;
         let Some(stream) = self.world.stream(object) else { return self.connect_datagrams(c, object) };
         let (kind, was_fresh) = (stream.socket.kind, stream.stage == Stage::Fresh);
         if was_fresh {
-            match self.address_for(c, object, (c.args[1], c.args[2] as usize))? {
+            match self.address_for(c, object, (address, length as usize))? {
                 SocketAddress::Unix(name) => return self.connect_unix(c, object, &name, kind),
                 SocketAddress::Inet(to, _) => self.world.connect_tcp(object, to)?,
                 SocketAddress::Netlink(_) => return Err(EAFNOSUPPORT),
@@ -142,11 +148,12 @@ impl Engine {
         }
     }
     fn connect_datagrams(&mut self, c: Caller, object: usize) -> Answer {
-        if memory::read_array(c.tid, c.args[1]) == Some((AF_UNSPEC as u16).to_le_bytes()) {
+        let [_, address, length, ..] = c.args;
+        if memory::read_array(c.tid, address) == Some((AF_UNSPEC as u16).to_le_bytes()) {
             self.world.disconnect_datagrams(object);
             return Ok(Return(0));
         }
-        match self.address_for(c, object, (c.args[1], c.args[2] as usize))? {
+        match self.address_for(c, object, (address, length as usize))? {
             SocketAddress::Inet(to, _) => self.world.connect_udp(object, to)?,
             SocketAddress::Unix(name) => {
                 let peer = self.find_unix_socket(c, &name, SOCK_DGRAM)?;
@@ -158,7 +165,8 @@ impl Engine {
     }
 
     pub(crate) fn shutdown(&mut self, c: Caller) -> Answer {
-        let (object, how) = (self.socket_object(c)?, c.args[1] as i32);
+        let [_, how, ..] = c.args;
+        let (object, how) = (self.socket_object(c)?, how as i32);
         if !(SHUT_RD..=SHUT_RDWR).contains(&how) {
             return Err(EINVAL);
         }

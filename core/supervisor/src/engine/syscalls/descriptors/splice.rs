@@ -58,19 +58,21 @@ impl Engine {
     }
 
     pub(crate) fn sendfile(&mut self, c: Caller) -> Answer {
-        let (from, to) = (self.side(c, c.args[1], c.args[2]), self.side(c, c.args[0], 0));
+        let [output, input, offset_at, count, ..] = c.args;
+        let (from, to) = (self.side(c, input, offset_at), self.side(c, output, 0));
         if from.object.is_some() && (self.is_pipe(from) || !self.is_pipe(to)) {
             return Err(EINVAL);
         }
         match to.object {
-            Some(object) => self.transfer_to(c, object, Transfer { from, to, count: c.args[3] as usize, flags: 0 }),
+            Some(object) => self.transfer_to(c, object, Transfer { from, to, count: count as usize, flags: 0 }),
             None => self.copy_to_file(c),
         }
     }
     pub(crate) fn splice(&mut self, c: Caller) -> Answer {
-        let (from, to) = (self.side(c, c.args[0], c.args[1]), self.side(c, c.args[2], c.args[3]));
-        let flags = if c.args[5] as u32 & SPLICE_F_NONBLOCK != 0 { MSG_DONTWAIT } else { 0 };
-        let transfer = Transfer { from, to, count: c.args[4] as usize, flags };
+        let [input, input_offset_at, output, output_offset_at, count, flags] = c.args;
+        let (from, to) = (self.side(c, input, input_offset_at), self.side(c, output, output_offset_at));
+        let flags = if flags as u32 & SPLICE_F_NONBLOCK != 0 { MSG_DONTWAIT } else { 0 };
+        let transfer = Transfer { from, to, count: count as usize, flags };
         match (from.object, to.object) {
             (None, None) => Ok(Kernel),
             _ if !self.is_pipe(from) && !self.is_pipe(to) => Err(EINVAL),

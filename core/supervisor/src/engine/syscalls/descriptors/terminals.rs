@@ -28,12 +28,13 @@ impl Engine {
     }
     /// Handles `TIOCGPTPEER`. `object` is the master side of a pseudo-terminal, and the request opens the other side.
     pub(super) fn open_terminal_peer(&mut self, c: Caller, object: usize) -> Answer {
+        let [_, _, flags, ..] = c.args;
         let master = self.world.terminal(object).ok_or(ENOTTY)?.kernel.as_raw_fd();
         // SAFETY: the request takes its flags by value.
         match unsafe { ioctl(master, TIOCGPTPEER, FLAGS) } {
             ..0 => Err(sys::errno(Error::last_os_error())),
             // SAFETY: the call has returned a new descriptor.
-            number => self.answer_with_terminal(c, unsafe { File::from_raw_fd(number) }, c.args[2] as i32),
+            number => self.answer_with_terminal(c, unsafe { File::from_raw_fd(number) }, flags as i32),
         }
     }
     fn answer_with_terminal(&mut self, c: Caller, kernel: File, flags: i32) -> Answer {

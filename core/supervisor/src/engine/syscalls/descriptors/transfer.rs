@@ -47,8 +47,9 @@ impl Engine {
     }
 
     pub(crate) fn read(&mut self, c: Caller) -> Answer {
-        let (object, flags, from) = match self.object(c, c.args[0]) {
-            _ if c.number == SYS_recvfrom => (self.socket_object(c)?, c.args[3] as i32, (c.args[4], c.args[5])),
+        let [number, _, _, flags, address, length_at] = c.args;
+        let (object, flags, from) = match self.object(c, number) {
+            _ if c.number == SYS_recvfrom => (self.socket_object(c)?, flags as i32, (address, length_at)),
             Some(object) => (object, 0, (0, 0)),
             None => return self.read_file(c),
         };
@@ -128,8 +129,9 @@ impl Engine {
     }
 
     pub(crate) fn write(&mut self, c: Caller) -> Answer {
-        let (object, flags, to) = match self.object(c, c.args[0]) {
-            _ if c.number == SYS_sendto => (self.socket_object(c)?, c.args[3] as i32, (c.args[4], c.args[5] as usize)),
+        let [number, _, _, flags, address, length] = c.args;
+        let (object, flags, to) = match self.object(c, number) {
+            _ if c.number == SYS_sendto => (self.socket_object(c)?, flags as i32, (address, length as usize)),
             Some(object) => (object, 0, (0, 0)),
             None => return self.write_file(c),
         };

@@ -85,15 +85,16 @@ type Started = (Result<u64, i32>, Option<(Scope, u64)>);
 
 impl Engine {
     pub(crate) fn io_setup(&mut self, c: Caller) -> Answer {
-        let count = c.args[0] as u32;
-        if memory::read_u64(c.tid, c.args[1]).ok_or(EFAULT)? != 0 || count == 0 {
+        let [count, id_at, ..] = c.args;
+        let count = count as u32;
+        if memory::read_u64(c.tid, id_at).ok_or(EFAULT)? != 0 || count == 0 {
             return Err(EINVAL);
         }
         let contexts = &mut self.files.aio.contexts;
         contexts.retain(|(process, _), _| self.processes[*process].is_alive);
         let free = CONTEXT_IDS.step_by(8).find(|id| !contexts.contains_key(&(c.process, *id)));
         let id = free.filter(|_| count <= REQUESTS_MAX).ok_or(EAGAIN)?;
-        if !memory::write(c.tid, c.args[1], &id.to_le_bytes()) {
+        if !memory::write(c.tid, id_at, &id.to_le_bytes()) {
             return Err(EFAULT);
         }
         let capacity = (2 * count).max(CAPACITY_MIN) as usize;
@@ -101,17 +102,19 @@ impl Engine {
         Ok(Return(0))
     }
     fn context(&mut self, c: Caller) -> Result<&mut Context, i32> {
-        self.files.aio.contexts.get_mut(&(c.process, c.args[0])).ok_or(EINVAL)
+        let [id, ..] = c.args;
+        self.files.aio.contexts.get_mut(&(c.process, id)).ok_or(EINVAL)
     }
     /// Handles `io_destroy`, which waits for the requests in flight.
     pub(crate) fn io_destroy(&mut self, c: Caller) -> Answer {
+        let [id, ..] = c.args;
         let context = self.context(c)?;
         if context.in_flight > 0 {
             context.waiters.push((c.tid, c.id));
             return retry_at(None);
         }
-        self.wake_waiters((c.process, c.args[0]));
-        self.files.aio.contexts.remove(&(c.process, c.args[0]));
+        self.wake_waiters((c.process, id));
+        self.files.aio.contexts.remove(&(c.process, id));
         Ok(Return(0))
     }
     /// Handles `io_cancel`. No file system can cancel a request.
@@ -145,10 +148,11 @@ impl Engine {
     }
 
     pub(crate) fn io_submit(&mut self, c: Caller) -> Answer {
+        let [_, count, pointers_at, ..] = c.args;
         self.context(c)?;
-        let count = u64::try_from(c.args[1] as i64).map_err(|_| EINVAL)?;
+        let count = u64::try_from(count as i64).map_err(|_| EINVAL)?;
         for done in 0..count {
-            match self.submit(c, c.args[2].wrapping_add(8 * done)) {
+            match self.submit(c, pointers_at.wrapping_add(8 * done)) {
                 Ok(()) => {}
                 Err(answer) if done == 0 => return answer,
                 Err(_) => return Ok(Return(done as i64)),
@@ -160,6 +164,7 @@ impl Engine {
     ///
     /// If the first request of an `io_submit` call fails, the `Err` value becomes the result of that call.
     fn submit(&mut self, c: Caller, pointer: u64) -> Result<(), Answer> {
+        let [id, ..] = c.args;
         let address = memory::read_u64(c.tid, pointer).ok_or(Err(EFAULT))?;
         let block = memory::read_array::<64>(c.tid, address).ok_or(Err(EFAULT))?;
         let context = self.context(c).map_err(Err)?;
@@ -188,7 +193,7 @@ impl Engine {
             self.world.object(eventfd).references += 1;
         }
         self.context(c).map_err(Err)?.in_flight += 1;
-        let (context, names) = ((c.process, c.args[0]), memory::pair(u64_at(&block, 0), address));
+        let (context, names) = ((c.process, id), memory::pair(u64_at(&block, 0), address));
         let aio = &mut self.files.aio;
         aio.submitted += 1;
         let request = Request { caller: c, context, names, descriptor, result, eventfd, sync: begun };

@@ -14,7 +14,8 @@ use std::os::unix::fs::MetadataExt;
 impl Engine {
     /// Handles `getdents` and `getdents64`. The directory is read once, and again after each rewind.
     pub(crate) fn list_directory(&mut self, c: Caller) -> Answer {
-        let (number, room) = (c.args[0] as i32, (c.args[2] as u32 as usize).min(memory::TRANSFER_MAX));
+        let [number, entries_at, room, ..] = c.args;
+        let (number, room) = (number as i32, (room as u32 as usize).min(memory::TRANSFER_MAX));
         let Some(file) = self.open_file(c, number).filter(|file| file.is_directory && file.flags & O_PATH == 0) else {
             return Ok(Kernel);
         };
@@ -39,7 +40,7 @@ impl Engine {
             bytes.resize(end, 0);
             bytes[if c.number == SYS_getdents64 { start + 18 } else { end - 1 }] = *kind;
         }
-        if !memory::write(c.tid, c.args[1], &bytes) {
+        if !memory::write(c.tid, entries_at, &bytes) {
             return Err(EFAULT);
         }
         *position = next;
@@ -71,8 +72,9 @@ impl Engine {
 
     /// Handles `lseek`, which `rewinddir` and `seekdir` use to move within a directory listing.
     pub(crate) fn seek(&mut self, c: Caller) -> Answer {
-        let (offset, whence) = (c.args[1] as i64, c.args[2] as i32);
-        let file = match self.processes[c.process].files.get(&(c.args[0] as i32)) {
+        let [number, offset, whence, ..] = c.args;
+        let (offset, whence) = (offset as i64, whence as i32);
+        let file = match self.processes[c.process].files.get(&(number as i32)) {
             Some(Some(file)) if file.is_directory => file,
             _ => return Ok(Kernel),
         };

@@ -29,15 +29,18 @@ impl Engine {
     }
     /// Opens the caller's file again, so that the supervisor can test its locks.
     fn file_to_lock(&mut self, c: Caller) -> Option<File> {
-        self.open_file(c, c.args[0] as i32)?;
-        reopen(&descriptor_link(c, c.args[0] as i32), false).ok()
+        let [number, ..] = c.args;
+        self.open_file(c, number as i32)?;
+        reopen(&descriptor_link(c, number as i32), false).ok()
     }
     fn own_locks(c: Caller, kind: &str) -> Vec<Vec<String>> {
-        locks_in(&format!("/proc/{}/fdinfo/{}", c.tid, c.args[0] as i32), kind)
+        let [number, ..] = c.args;
+        locks_in(&format!("/proc/{}/fdinfo/{}", c.tid, number as i32), kind)
     }
 
     pub(crate) fn flock(&mut self, c: Caller) -> Answer {
-        let operation = c.args[1] as i32;
+        let [_, operation, ..] = c.args;
+        let operation = operation as i32;
         let file = matches!(operation, LOCK_SH | LOCK_EX).then(|| self.file_to_lock(c));
         let Some(file) = file.flatten() else { return Ok(Kernel) };
         // SAFETY: `flock` takes no pointers, and `file` is open. Closing the file releases the lock.
@@ -57,19 +60,20 @@ impl Engine {
 
     /// Handles `F_SETLKW` and `F_OFD_SETLKW`.
     pub(crate) fn wait_for_record_lock(&mut self, c: Caller) -> Answer {
+        let [number, command, lock_at, ..] = c.args;
         let Some(file) = self.file_to_lock(c) else { return Ok(Kernel) };
-        let bytes = memory::read_array::<32>(c.tid, c.args[2]).ok_or(EFAULT)?;
+        let bytes = memory::read_array::<32>(c.tid, lock_at).ok_or(EFAULT)?;
         // SAFETY: `struct flock` consists of 32 bytes of integers, so every bit pattern is valid.
         let mut lock: libc::flock = unsafe { std::mem::transmute(bytes) };
         if i32::from(lock.l_whence) == SEEK_CUR {
-            let offset = procfs::descriptor(c.tid, c.args[0] as i32).0;
+            let offset = procfs::descriptor(c.tid, number as i32).0;
             (lock.l_whence, lock.l_start) = (SEEK_SET as i16, lock.l_start.saturating_add(offset as i64));
         }
         // SAFETY: `F_GETLK` reads and writes one `struct flock`, which `lock` is.
         if i32::from(lock.l_type) == F_UNLCK || unsafe { fcntl(file.as_raw_fd(), F_GETLK, &mut lock) } != 0 {
             return Ok(Kernel);
         }
-        let is_own = match c.args[1] as i32 {
+        let is_own = match command as i32 {
             F_SETLKW => lock.l_pid == self.processes[c.process].pid,
             _ => lock.l_pid == -1 && Self::own_locks(c, "OFDLCK").iter().any(|own| own[5] == lock.l_start.to_string()),
         };

@@ -38,8 +38,8 @@ fn mappings(tid: i32) -> Vec<Mapping> {
 /// Returns the caller's memory mappings, clipped to the address and length in the first two arguments of its system
 /// call.
 fn mappings_in_call(c: Caller) -> Result<Vec<Mapping>, i32> {
-    let start = c.args[0];
-    let end = start.checked_add(c.args[1]).and_then(|end| end.checked_next_multiple_of(PAGE)).ok_or(ENOMEM)?;
+    let [start, length, ..] = c.args;
+    let end = start.checked_add(length).and_then(|end| end.checked_next_multiple_of(PAGE)).ok_or(ENOMEM)?;
     let cut = |mapping: Mapping| {
         let addresses = mapping.addresses.start.max(start)..mapping.addresses.end.min(end);
         let offset = mapping.offset + (addresses.start - mapping.addresses.start);
@@ -56,23 +56,25 @@ fn mappings_in_call(c: Caller) -> Result<Vec<Mapping>, i32> {
 impl Engine {
     /// Handles a shared mapping of a file. The seccomp filter passes all other mappings directly to the kernel.
     pub(crate) fn mmap(&mut self, c: Caller) -> Answer {
+        let [_, _, protection, flags, number, _] = c.args;
         // InnoDB probes for persistent memory with these flags.
         const PERSISTENT: i32 = MAP_SHARED_VALIDATE | MAP_SYNC;
-        if c.args[3] as i32 & PERSISTENT == PERSISTENT {
+        if flags as i32 & PERSISTENT == PERSISTENT {
             return Err(EOPNOTSUPP);
         }
-        let number = c.args[4] as i32;
+        let number = number as i32;
         let is_on_disk = self.disks.contains_key(&c.node)
             && self.open_file(c, number).is_some_and(|file| file.is_on_disk && is_writable(&file));
         match self.disks.get_mut(&c.node).filter(|_| is_on_disk) {
-            Some(disk) if c.args[2] as i32 & PROT_WRITE == 0 => disk.has_protected_mapping = true,
+            Some(disk) if protection as i32 & PROT_WRITE == 0 => disk.has_protected_mapping = true,
             Some(_) => self.watch_stores(c.node, &descriptor_link(c, number)),
             None => {}
         }
         Ok(Kernel)
     }
     pub(crate) fn mprotect(&mut self, c: Caller) -> Answer {
-        if c.args[2] as i32 & PROT_WRITE != 0 && self.disks.get(&c.node).is_some_and(|d| d.has_protected_mapping) {
+        let [_, _, protection, ..] = c.args;
+        if protection as i32 & PROT_WRITE != 0 && self.disks.get(&c.node).is_some_and(|d| d.has_protected_mapping) {
             for mapping in mappings_in_call(c).unwrap_or_default() {
                 if let Some(file) = self.mapped_file(c.node, &mapping) {
                     self.watch_stores(c.node, &link_to(&file));

@@ -16,9 +16,9 @@ type Place = (i32, u64);
 
 /// Returns the source and the destination of a call in the `link` or `rename` family.
 pub(super) fn both_places(c: Caller) -> [Place; 2] {
-    match c.number {
-        SYS_link | SYS_rename => [(AT_FDCWD, c.args[0]), (AT_FDCWD, c.args[1])],
-        _ => [(c.args[0] as i32, c.args[1]), (c.args[2] as i32, c.args[3])],
+    match (c.number, c.args) {
+        (SYS_link | SYS_rename, [old, new, ..]) => [(AT_FDCWD, old), (AT_FDCWD, new)],
+        (_, [old_directory, old, new_directory, new, ..]) => [(old_directory as i32, old), (new_directory as i32, new)],
     }
 }
 
@@ -69,22 +69,22 @@ impl Engine {
 
     /// Handles the `mkdir`, `link`, `symlink` and `mknod` families.
     pub(crate) fn create_name(&mut self, c: Caller) -> Answer {
-        let a = c.args;
-        let (source, place) = match c.number {
-            SYS_mkdir | SYS_mknod => (None, (AT_FDCWD, a[0])),
-            SYS_mkdirat | SYS_mknodat => (None, (a[0] as i32, a[1])),
-            SYS_symlink => (None, (AT_FDCWD, a[1])),
-            SYS_symlinkat => (None, (a[1] as i32, a[2])),
+        let [mkdir_path, _, _, _, flags, _] = c.args;
+        let (source, place) = match (c.number, c.args) {
+            (SYS_mkdir | SYS_mknod, [path, ..]) => (None, (AT_FDCWD, path)),
+            (SYS_mkdirat | SYS_mknodat, [directory, path, ..]) => (None, (directory as i32, path)),
+            (SYS_symlink, [_, path, ..]) => (None, (AT_FDCWD, path)),
+            (SYS_symlinkat, [_, directory, path, ..]) => (None, (directory as i32, path)),
             _ => (Some(both_places(c)[0]), both_places(c)[1]),
         };
         if let Some(answer) = source.and_then(|source| self.change_in_shared_memory(c, source, Some(place))) {
             return answer;
         }
         // The JVM works without its directory of performance counters, whose files `host_file` hides.
-        if c.number == SYS_mkdir && read_path(c, a[0])?.starts_with(b"/tmp/hsperfdata_") {
+        if c.number == SYS_mkdir && read_path(c, mkdir_path)?.starts_with(b"/tmp/hsperfdata_") {
             return Err(EACCES);
         }
-        let follows = c.number == SYS_linkat && a[4] as i32 & AT_SYMLINK_FOLLOW != 0;
+        let follows = c.number == SYS_linkat && flags as i32 & AT_SYMLINK_FOLLOW != 0;
         let source = source.and_then(|(directory, address)| {
             let file = self.locate(c, directory, &read_path(c, address).ok()?, if follows { 0 } else { O_NOFOLLOW });
             file.ok()?.metadata().ok()
@@ -131,7 +131,10 @@ impl Engine {
 
     /// Handles `unlink`, `unlinkat` and `rmdir`.
     pub(crate) fn remove_name(&mut self, c: Caller) -> Answer {
-        let place = if c.number == SYS_unlinkat { (c.args[0] as i32, c.args[1]) } else { (AT_FDCWD, c.args[0]) };
+        let place = match (c.number, c.args) {
+            (SYS_unlinkat, [directory, path, ..]) => (directory as i32, path),
+            (_, [path, ..]) => (AT_FDCWD, path),
+        };
         if let Some(answer) = self.change_in_shared_memory(c, place, None) {
             return answer;
         }
@@ -152,6 +155,7 @@ impl Engine {
     }
 
     pub(crate) fn rename(&mut self, c: Caller) -> Answer {
+        let [_, _, _, _, flags, _] = c.args;
         let [first, second] = both_places(c);
         if let Some(answer) = self.change_in_shared_memory(c, first, Some(second)) {
             return answer;
@@ -166,7 +170,7 @@ impl Engine {
             return retry_at(Some(self.clock.now()));
         }
         self.take_from_other_nodes(c.node, moved);
-        let is_exchange = c.number == SYS_renameat2 && c.args[4] as u32 & RENAME_EXCHANGE != 0;
+        let is_exchange = c.number == SYS_renameat2 && flags as u32 & RENAME_EXCHANGE != 0;
         let replaced = to.metadata().and_then(|data| self.preserve(c, &to, &data));
         let now = self.file_time(c.node);
         self.execute_then(move |engine| {

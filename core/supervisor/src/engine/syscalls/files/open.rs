@@ -8,10 +8,10 @@ use libc::*;
 
 impl Engine {
     pub(crate) fn open(&mut self, c: Caller) -> Answer {
-        let (directory, address, flags, mode) = match c.number {
-            SYS_creat => (AT_FDCWD, c.args[0], O_CREAT | O_WRONLY | O_TRUNC, c.args[1]),
-            SYS_open => (AT_FDCWD, c.args[0], c.args[1] as i32, c.args[2]),
-            _ => (c.args[0] as i32, c.args[1], c.args[2] as i32, c.args[3]),
+        let (directory, address, flags, mode) = match (c.number, c.args) {
+            (SYS_creat, [path, mode, ..]) => (AT_FDCWD, path, O_CREAT | O_WRONLY | O_TRUNC, mode),
+            (SYS_open, [path, flags, mode, ..]) => (AT_FDCWD, path, flags as i32, mode),
+            (_, [directory, path, flags, mode, ..]) => (directory as i32, path, flags as i32, mode),
         };
         let path = read_path(c, address)?;
         let text = String::from_utf8_lossy(&path);

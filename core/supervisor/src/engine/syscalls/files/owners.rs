@@ -149,12 +149,13 @@ impl Engine {
         if self.processes[c.process].identity.is_none() {
             return Ok(Kernel);
         }
-        let a = c.args;
-        let (directory, path, ids, flags) = match c.number {
-            SYS_fchown => (a[0] as i32, None, [a[1], a[2]], 0),
-            SYS_fchownat => (a[0] as i32, Some(a[1]), [a[2], a[3]], a[4] as i32),
-            SYS_lchown => (AT_FDCWD, Some(a[0]), [a[1], a[2]], AT_SYMLINK_NOFOLLOW),
-            _ => (AT_FDCWD, Some(a[0]), [a[1], a[2]], 0),
+        let (directory, path, ids, flags) = match (c.number, c.args) {
+            (SYS_fchown, [number, user, group, ..]) => (number as i32, None, [user, group], 0),
+            (SYS_fchownat, [directory, path, user, group, flags, _]) => {
+                (directory as i32, Some(path), [user, group], flags as i32)
+            }
+            (SYS_lchown, [path, user, group, ..]) => (AT_FDCWD, Some(path), [user, group], AT_SYMLINK_NOFOLLOW),
+            (_, [path, user, group, ..]) => (AT_FDCWD, Some(path), [user, group], 0),
         };
         let [user, group] = ids.map(|id| Some(id as u32).filter(|id| *id != UNCHANGED));
         let (file, _) = self.file_at(c, directory, path, flags)?;
@@ -186,22 +187,24 @@ impl Engine {
 
     /// Opens the file that the first argument of a call on extended attributes selects.
     fn file_with_attributes(&mut self, c: Caller) -> Result<File, i32> {
+        let [path_or_number, ..] = c.args;
         let found = match c.number {
-            SYS_fsetxattr | SYS_flistxattr => self.file_at(c, c.args[0] as i32, None, 0),
-            SYS_lsetxattr | SYS_llistxattr => self.file_at(c, AT_FDCWD, Some(c.args[0]), AT_SYMLINK_NOFOLLOW),
-            _ => self.file_at(c, AT_FDCWD, Some(c.args[0]), 0),
+            SYS_fsetxattr | SYS_flistxattr => self.file_at(c, path_or_number as i32, None, 0),
+            SYS_lsetxattr | SYS_llistxattr => self.file_at(c, AT_FDCWD, Some(path_or_number), AT_SYMLINK_NOFOLLOW),
+            _ => self.file_at(c, AT_FDCWD, Some(path_or_number), 0),
         };
         found.map(|(file, _)| file)
     }
 
     /// Handles the `setxattr` family. Access control lists and file capabilities are accepted, but not stored.
     pub(crate) fn set_attribute(&mut self, c: Caller) -> Answer {
-        let (name, file) = (memory::read_text(c.tid, c.args[1]), self.file_with_attributes(c)?);
+        let [_, name_at, value_at, size, ..] = c.args;
+        let (name, file) = (memory::read_text(c.tid, name_at), self.file_with_attributes(c)?);
         match name.as_str() {
             "security.capability" => self.is_capable(c, Capability::Setfcap).then_some(Return(0)).ok_or(EPERM),
             "system.posix_acl_access" | "system.posix_acl_default" => {
                 // Programs such as `cp` set the mode through a list. An entry holds a tag, permissions and an ID.
-                let list = memory::read(c.tid, c.args[2], c.args[3] as usize);
+                let list = memory::read(c.tid, value_at, size as usize);
                 let entries: Vec<&[u8]> = list.get(4..).unwrap_or_default().chunks_exact(8).collect();
                 let rights =
                     |tag: u8| entries.iter().find(|entry| entry[0] == tag).map(|entry| u32::from(entry[2] & 7));
@@ -220,14 +223,15 @@ impl Engine {
 
     /// Handles the `listxattr` family, which lists only the attributes that programs have set.
     pub(crate) fn list_attributes(&mut self, c: Caller) -> Answer {
+        let [_, list_at, size, ..] = c.args;
         let all = sys::attribute_names(&self.file_with_attributes(c)?).unwrap_or_default();
         let mut names: Vec<&[u8]> = all.split_inclusive(|byte| *byte == 0).collect();
         names.retain(|name| name.starts_with(b"user.") && *name != ATTRIBUTE.to_bytes_with_nul());
         names.sort_unstable();
-        match (names.concat(), c.args[2] as usize) {
+        match (names.concat(), size as usize) {
             (names, 0) => Ok(Return(names.len() as i64)),
             (names, room) if room < names.len() => Err(ERANGE),
-            (names, _) => memory::write(c.tid, c.args[1], &names).then_some(Return(names.len() as i64)).ok_or(EFAULT),
+            (names, _) => memory::write(c.tid, list_at, &names).then_some(Return(names.len() as i64)).ok_or(EFAULT),
         }
     }
 }

@@ -158,9 +158,10 @@ impl Engine {
 
     /// Handles the `access` family for a real file.
     pub(crate) fn access_file(&mut self, c: Caller, (directory, address): (i32, u64), rights: i32) -> Answer {
+        let [_, _, _, flags, ..] = c.args;
         let identity = self.processes[c.process].identity.as_ref().filter(|_| self.container(c.node).is_some());
         let Some(identity) = identity.filter(|_| rights & !(R_OK | W_OK | X_OK) == 0) else { return Ok(Kernel) };
-        let flags = if c.number == SYS_faccessat2 { c.args[3] as i32 } else { 0 };
+        let flags = if c.number == SYS_faccessat2 { flags as i32 } else { 0 };
         let identity = if flags & AT_EACCESS == 0 { identity.real() } else { identity.clone() };
         let path = read_path(c, address)?;
         if path.starts_with(UNCHECKED[2]) {
@@ -176,8 +177,10 @@ impl Engine {
     /// Returns the identity that a container's process has once its `execve` call succeeds.
     pub(crate) fn identity_after_loading(&mut self, c: Caller) -> Option<Identity> {
         let identity = self.processes[c.process].identity.clone().filter(|_| self.container(c.node).is_some())?;
-        let (directory, address) =
-            if c.number == SYS_execve { (AT_FDCWD, c.args[0]) } else { (c.args[0] as i32, c.args[1]) };
+        let (directory, address) = match (c.number, c.args) {
+            (SYS_execve, [path, ..]) => (AT_FDCWD, path),
+            (_, [directory, path, ..]) => (directory as i32, path),
+        };
         let file = read_path(c, address).and_then(|path| self.locate(c, directory, &path, 0)).ok();
         let owner = file.as_ref().and_then(|file| self.ownership_of(c, file)).unwrap_or_default();
         // Linux ignores the bits of a script.
@@ -187,7 +190,8 @@ impl Engine {
     }
 
     pub(crate) fn chroot(&mut self, c: Caller) -> Answer {
-        let directory = self.locate(c, AT_FDCWD, &read_path(c, c.args[0])?, O_DIRECTORY)?;
+        let [path_at, ..] = c.args;
+        let directory = self.locate(c, AT_FDCWD, &read_path(c, path_at)?, O_DIRECTORY)?;
         if !self.is_capable(c, Capability::SysChroot) {
             return Err(EPERM);
         }

@@ -105,13 +105,14 @@ impl Engine {
     }
 
     pub(crate) fn stat(&mut self, c: Caller) -> Answer {
-        let a = c.args;
-        let (directory, path, buffer, flags) = match c.number {
-            SYS_fstat if (a[0] as i32) < 0 => return Err(EBADF),
-            SYS_fstat => (a[0] as i32, None, a[1], 0),
-            SYS_newfstatat => (a[0] as i32, Some(a[1]), a[2], a[3] as i32),
-            SYS_lstat => (AT_FDCWD, Some(a[0]), a[1], AT_SYMLINK_NOFOLLOW),
-            _ => (AT_FDCWD, Some(a[0]), a[1], 0),
+        let (directory, path, buffer, flags) = match (c.number, c.args) {
+            (SYS_fstat, [number, ..]) if (number as i32) < 0 => return Err(EBADF),
+            (SYS_fstat, [number, buffer, ..]) => (number as i32, None, buffer, 0),
+            (SYS_newfstatat, [directory, path, buffer, flags, ..]) => {
+                (directory as i32, Some(path), buffer, flags as i32)
+            }
+            (SYS_lstat, [path, buffer, ..]) => (AT_FDCWD, Some(path), buffer, AT_SYMLINK_NOFOLLOW),
+            (_, [path, buffer, ..]) => (AT_FDCWD, Some(path), buffer, 0),
         };
         let file = self.file_at(c, directory, path, flags)?;
         let file = self.attributes(c, file)?;

@@ -28,7 +28,8 @@ impl Engine {
     }
     /// Returns the parts of the simulated disk that the caller's sync makes durable.
     fn scopes(&mut self, c: Caller) -> Result<Vec<Scope>, i32> {
-        let number = c.args[0] as i32;
+        let [number, ..] = c.args;
+        let number = number as i32;
         let scope = match c.number {
             SYS_msync => return self.mapped_scopes(c),
             SYS_syncfs if number < 0 || !descriptor_link(c, number).is_symlink() => return Err(EBADF),
@@ -43,7 +44,8 @@ impl Engine {
     }
 
     pub(crate) fn sync(&mut self, c: Caller) -> Answer {
-        if c.number == SYS_msync && c.args[2] as i32 != MS_SYNC && c.args[2] as i32 != MS_SYNC | MS_INVALIDATE {
+        let [number, _, flags, ..] = c.args;
+        if c.number == SYS_msync && flags as i32 != MS_SYNC && flags as i32 != MS_SYNC | MS_INVALIDATE {
             // `MS_ASYNC` does nothing on Linux, and the kernel rejects other flags.
             return Ok(Kernel);
         }
@@ -61,7 +63,7 @@ impl Engine {
         let delay = match self.disk_effect(c, Access::Sync) {
             Ok(delay) => delay,
             Err(Err(error)) => {
-                scopes.into_iter().for_each(|scope| self.fail_sync(c, c.args[0] as i32, scope, error));
+                scopes.into_iter().for_each(|scope| self.fail_sync(c, number as i32, scope, error));
                 return if c.number == SYS_sync { Ok(Return(0)) } else { Err(error) };
             }
             Err(waiting) => return waiting,
@@ -72,6 +74,7 @@ impl Engine {
     }
 
     fn end_sync(&mut self, c: Caller) -> Answer {
+        let [number, ..] = c.args;
         if let Some(answer) = self.go_on_waiting(c) {
             return answer;
         }
@@ -87,8 +90,7 @@ impl Engine {
             syncs.into_iter().for_each(|sync| self.finish_sync(c.node, sync));
         }
         self.reach(c.node, Moment::AfterSync, &site);
-        let file =
-            if matches!(c.number, SYS_fsync | SYS_fdatasync) { self.open_file(c, c.args[0] as i32) } else { None };
+        let file = if matches!(c.number, SYS_fsync | SYS_fdatasync) { self.open_file(c, number as i32) } else { None };
         file.and_then(|file| file.error.take()).map_or(Ok(Return(0)), Err)
     }
 
@@ -120,11 +122,10 @@ impl Engine {
     /// Handles `sync_file_range`, which sends data to the device. It commits no metadata and does not flush the
     /// device's cache.
     pub(crate) fn sync_file_range(&mut self, c: Caller) -> Answer {
-        let file =
-            self.file_to_sync(c, c.args[0] as i32).map_err(|error| if error == EINVAL { ESPIPE } else { error })?;
+        let [number, offset, length, flags, ..] = c.args;
+        let file = self.file_to_sync(c, number as i32).map_err(|error| if error == EINVAL { ESPIPE } else { error })?;
         let known = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
-        if c.args[3] as u32 & !known != 0
-            || [c.args[1], c.args[2], c.args[1].wrapping_add(c.args[2])].iter().any(|at| (*at as i64) < 0)
+        if flags as u32 & !known != 0 || [offset, length, offset.wrapping_add(length)].iter().any(|at| (*at as i64) < 0)
         {
             return Err(EINVAL);
         }
@@ -132,15 +133,15 @@ impl Engine {
             return answer;
         }
         let Some(disk) = self.disks.get_mut(&c.node) else { return Ok(Return(0)) };
-        let has = |flag: u32| c.args[3] as u32 & flag != 0;
+        let has = |flag: u32| flags as u32 & flag != 0;
         if has(SYNC_FILE_RANGE_WAIT_BEFORE) {
             disk.await_write_backs(file.id);
         }
         if has(SYNC_FILE_RANGE_WRITE) {
-            let size = fs::metadata(descriptor_link(c, c.args[0] as i32)).map_or(0, |data| data.len());
+            let size = fs::metadata(descriptor_link(c, number as i32)).map_or(0, |data| data.len());
             // Whole pages are written, and a length of zero means the rest of the file.
-            let end = if c.args[2] == 0 { WHOLE.end } else { (c.args[1] + c.args[2]).next_multiple_of(PAGE) };
-            disk.start_write_back(file.id, c.args[1]..end, size);
+            let end = if length == 0 { WHOLE.end } else { (offset + length).next_multiple_of(PAGE) };
+            disk.start_write_back(file.id, offset..end, size);
         }
         if has(SYNC_FILE_RANGE_WAIT_AFTER) {
             disk.await_write_backs(file.id);

@@ -25,11 +25,10 @@ impl Engine {
     }
 
     pub(crate) fn set_times(&mut self, c: Caller) -> Answer {
-        let a = c.args;
-        let (directory, path, address, flags) = match c.number {
-            SYS_utimensat => (a[0] as i32, a[1], a[2], a[3] as i32),
-            SYS_futimesat => (a[0] as i32, a[1], a[2], 0),
-            _ => (AT_FDCWD, a[0], a[1], 0),
+        let (directory, path, address, flags) = match (c.number, c.args) {
+            (SYS_utimensat, [directory, path, times_at, flags, ..]) => (directory as i32, path, times_at, flags as i32),
+            (SYS_futimesat, [directory, path, times_at, ..]) => (directory as i32, path, times_at, 0),
+            (_, [path, times_at, ..]) => (AT_FDCWD, path, times_at, 0),
         };
         let now = self.file_time(c.node);
         let [accessed, modified] = if address == 0 { [Some(now); 2] } else { read_times(c, address, now)? };

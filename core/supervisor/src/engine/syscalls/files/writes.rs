@@ -62,20 +62,20 @@ pub(super) fn access_for(bytes: &Range<u64>, data: &Metadata) -> Access {
 impl Engine {
     /// Handles the `write` family on a descriptor that is not a simulated object.
     pub(crate) fn write_file(&mut self, c: Caller) -> Answer {
-        let a = c.args;
-        let Some(file) = self.open_file(c, a[0] as i32).filter(|file| is_writable(file)) else { return Ok(Kernel) };
+        let [number, address, count, offset, _, flags] = c.args;
+        let Some(file) = self.open_file(c, number as i32).filter(|file| is_writable(file)) else { return Ok(Kernel) };
         let offset = match c.number {
-            SYS_pwritev2 if a[3] as i64 == -1 => None,
-            SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 if (a[3] as i64) < 0 => return Ok(Kernel),
-            SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 => Some(a[3]),
+            SYS_pwritev2 if offset as i64 == -1 => None,
+            SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 if (offset as i64) < 0 => return Ok(Kernel),
+            SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 => Some(offset),
             _ => None,
         };
         let buffers = match c.number {
-            SYS_write | SYS_pwrite64 => vec![(a[1], a[2] as usize)],
-            _ => self.buffers(c, a[1], a[2]),
+            SYS_write | SYS_pwrite64 => vec![(address, count as usize)],
+            _ => self.buffers(c, address, count),
         };
-        let flags = if c.number == SYS_pwritev2 { a[5] as i32 } else { 0 };
-        let outcome = self.let_kernel_write(c, &file, Write::of(a[0] as i32, offset, buffers.clone(), flags))?;
+        let flags = if c.number == SYS_pwritev2 { flags as i32 } else { 0 };
+        let outcome = self.let_kernel_write(c, &file, Write::of(number as i32, offset, buffers.clone(), flags))?;
         if matches!(outcome, Kernel) {
             self.log_write(c, &file, &buffers);
         }
@@ -187,22 +187,24 @@ impl Engine {
 
     /// Handles `preadv2` and `pwritev2`. `RWF_NOWAIT` is refused, because its result depends on the host's page cache.
     pub(crate) fn transfer_with_flags(&mut self, c: Caller) -> Answer {
-        let is_plain = c.args[3] as i64 == -1;
+        let [number, _, _, offset, _, flags] = c.args;
+        let is_plain = offset as i64 == -1;
         match c.number {
-            _ if c.args[5] as i32 & !KNOWN_FLAGS != 0 => Err(EOPNOTSUPP),
+            _ if flags as i32 & !KNOWN_FLAGS != 0 => Err(EOPNOTSUPP),
             SYS_preadv2 if is_plain => self.read(Caller { number: SYS_readv, ..c }),
             SYS_preadv2 => Ok(Kernel),
-            _ if is_plain && self.object(c, c.args[0]).is_some() => self.write(Caller { number: SYS_writev, ..c }),
+            _ if is_plain && self.object(c, number).is_some() => self.write(Caller { number: SYS_writev, ..c }),
             _ => self.write_file(c),
         }
     }
 
     /// Handles `copy_file_range`, and `sendfile` to a descriptor that is not a simulated object.
     pub(crate) fn copy_to_file(&mut self, c: Caller) -> Answer {
-        let a = c.args;
-        let (from, from_offset, to, to_offset, length) = match c.number {
-            SYS_sendfile => (a[1] as i32, a[2], a[0] as i32, 0, a[3]),
-            _ => (a[0] as i32, a[1], a[2] as i32, a[3], a[4]),
+        let (from, from_offset, to, to_offset, length) = match (c.number, c.args) {
+            (SYS_sendfile, [to, from, offset_at, count, ..]) => (from as i32, offset_at, to as i32, 0, count),
+            (_, [from, from_offset, to, to_offset, length, _]) => {
+                (from as i32, from_offset, to as i32, to_offset, length)
+            }
         };
         let offset = |address: u64| (address != 0).then(|| memory::read_u64(c.tid, address).ok_or(EFAULT)).transpose();
         let source = self.locate(c, from, b"", 0)?;
@@ -216,17 +218,19 @@ impl Engine {
     }
 
     pub(crate) fn truncate(&mut self, c: Caller) -> Answer {
+        let [path_at, length, ..] = c.args;
         let file = match c.number {
-            SYS_truncate => self.locate(c, AT_FDCWD, &read_path(c, c.args[0])?, 0).ok(),
+            SYS_truncate => self.locate(c, AT_FDCWD, &read_path(c, path_at)?, 0).ok(),
             _ => self.writable_file(c),
         };
         match file {
-            Some(file) if c.args[1] as i64 >= 0 => self.resize(c, file, Some(c.args[1]), 0..0),
+            Some(file) if length as i64 >= 0 => self.resize(c, file, Some(length), 0..0),
             _ => Ok(Kernel),
         }
     }
     pub(crate) fn fallocate(&mut self, c: Caller) -> Answer {
-        let (mode, start, length) = (c.args[1] as i32, c.args[2] as i64, c.args[3] as i64);
+        let [_, mode, start, length, ..] = c.args;
+        let (mode, start, length) = (mode as i32, start as i64, length as i64);
         let end = start.checked_add(length).filter(|_| start >= 0 && length > 0);
         let Some((file, end)) = self.writable_file(c).zip(end) else { return Ok(Kernel) };
         let zeroed = match mode & !FALLOC_FL_KEEP_SIZE {
@@ -240,8 +244,9 @@ impl Engine {
         self.resize(c, file, grown, zeroed)
     }
     fn writable_file(&mut self, c: Caller) -> Option<File> {
-        self.open_file(c, c.args[0] as i32).filter(|file| is_writable(file))?;
-        pin(descriptor_link(c, c.args[0] as i32), 0).ok()
+        let [number, ..] = c.args;
+        self.open_file(c, number as i32).filter(|file| is_writable(file))?;
+        pin(descriptor_link(c, number as i32), 0).ok()
     }
 
     /// Lets the kernel resize `file` to `size`. If `size` is `None`, the call punches a hole in the range `zeroed`.

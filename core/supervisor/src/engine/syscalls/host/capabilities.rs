@@ -133,11 +133,12 @@ impl Capabilities {
 impl Engine {
     /// Handles `capget` and `capset`.
     pub(crate) fn transfer_capabilities(&mut self, c: Caller) -> Answer {
-        let header = memory::read_array::<8>(c.tid, c.args[0]).ok_or(EFAULT)?;
+        let [header_at, data_at, ..] = c.args;
+        let header = memory::read_array::<8>(c.tid, header_at).ok_or(EFAULT)?;
         let (version, id) = (memory::u32_at(&header, 0), memory::u32_at(&header, 4) as i32);
         if !VERSIONS.contains(&version) {
-            memory::write(c.tid, c.args[0], &VERSIONS[2].to_le_bytes());
-            return if c.number == SYS_capget && c.args[1] == 0 { Ok(Return(0)) } else { Err(EINVAL) };
+            memory::write(c.tid, header_at, &VERSIONS[2].to_le_bytes());
+            return if c.number == SYS_capget && data_at == 0 { Ok(Return(0)) } else { Err(EINVAL) };
         }
         let process = if id == 0 { c.process } else { self.process_named(c, &id.to_string()).ok_or(ESRCH)? };
         let Some(identity) = &mut self.processes[process].identity else { return Ok(Kernel) };
@@ -147,10 +148,10 @@ impl Engine {
         if c.number == SYS_capget {
             let sets = [own.effective, own.permitted, own.inheritable];
             let halves = [0, 32].map(|shift| sets.map(|set| ((set >> shift) as u32).to_le_bytes()));
-            let is_written = c.args[1] == 0 || memory::write(c.tid, c.args[1], &halves.concat().concat()[..length]);
+            let is_written = data_at == 0 || memory::write(c.tid, data_at, &halves.concat().concat()[..length]);
             return is_written.then_some(Return(0)).ok_or(EFAULT);
         }
-        let data = Some(memory::read(c.tid, c.args[1], length)).filter(|data| data.len() == length).ok_or(EFAULT)?;
+        let data = Some(memory::read(c.tid, data_at, length)).filter(|data| data.len() == length).ok_or(EFAULT)?;
         let set = |at: usize| u64::from(memory::u32_at(&data, at)) | u64::from(memory::u32_at(&data, at + 12)) << 32;
         if process != c.process {
             return Err(EPERM);
@@ -159,8 +160,9 @@ impl Engine {
     }
 
     pub(crate) fn prctl(&mut self, c: Caller) -> Answer {
+        let [operation, second, third, ..] = c.args;
         let Some(identity) = &mut self.processes[c.process].identity else { return Ok(Kernel) };
-        let result = identity.capabilities.control(c.args[0] as i32, [c.args[1], c.args[2]]);
+        let result = identity.capabilities.control(operation as i32, [second, third]);
         result.map_or(Ok(Kernel), |result| result.map(Return))
     }
 }

@@ -135,22 +135,24 @@ impl Engine {
     }
 
     pub(crate) fn getgroups(&mut self, c: Caller) -> Answer {
+        let [size, list_at, ..] = c.args;
         let Some(Identity { others, .. }) = &self.processes[c.process].identity else { return Ok(Kernel) };
-        let (count, room) = (others.len() as i64, i64::from(c.args[0] as i32));
+        let (count, room) = (others.len() as i64, i64::from(size as i32));
         let bytes: Vec<u8> = others.iter().flat_map(|group| group.to_le_bytes()).collect();
         match room {
             0 => Ok(Return(count)),
             _ if room < count => Err(EINVAL),
-            _ => memory::write(c.tid, c.args[1], &bytes).then_some(Return(count)).ok_or(EFAULT),
+            _ => memory::write(c.tid, list_at, &bytes).then_some(Return(count)).ok_or(EFAULT),
         }
     }
 
     pub(crate) fn setgroups(&mut self, c: Caller) -> Answer {
+        let [size, list_at, ..] = c.args;
         let Some(identity) = &mut self.processes[c.process].identity else { return Ok(Kernel) };
-        let bytes = match u64::from(c.args[0] as u32) {
+        let bytes = match u64::from(size as u32) {
             _ if !identity.has(Capability::Setgid) => return Err(EPERM),
             count if count > GROUPS_MAX => return Err(EINVAL),
-            count => memory::read(c.tid, c.args[1], 4 * count as usize),
+            count => memory::read(c.tid, list_at, 4 * count as usize),
         };
         identity.others = bytes.chunks(4).map(|group| memory::u32_at(group, 0)).collect();
         identity.others.sort_unstable();

@@ -106,11 +106,11 @@ impl Engine {
     /// Handles the `mlock` family. Memory is not really locked, because paging takes no virtual time.
     pub(crate) fn lock_memory(&mut self, c: Caller) -> Answer {
         let Some(limits) = &self.processes[c.process].limits else { return Ok(Kernel) };
-        let wanted = match c.number {
+        let wanted = match (c.number, c.args) {
             // This is the size that `/proc/PID/status` reports for every process.
-            SYS_mlockall if c.args[0] as i32 & MCL_CURRENT != 0 => 100 << 20,
-            SYS_mlockall => 0,
-            _ => c.args[1],
+            (SYS_mlockall, [flags, ..]) if flags as i32 & MCL_CURRENT != 0 => 100 << 20,
+            (SYS_mlockall, _) => 0,
+            (_, [_, length, ..]) => length,
         };
         match limits.0[RLIMIT_MEMLOCK as usize][0] {
             _ if self.is_capable(c, Capability::IpcLock) => Ok(Return(0)),

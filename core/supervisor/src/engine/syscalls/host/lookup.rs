@@ -95,9 +95,9 @@ impl Engine {
 
     /// Handles the `access` family. For a simulated file, the result must be consistent with that of `open`.
     pub(crate) fn access(&mut self, c: Caller) -> Answer {
-        let (directory, name, rights) = match c.number {
-            SYS_access => (AT_FDCWD, c.args[0], c.args[1]),
-            _ => (c.args[0] as i32, c.args[1], c.args[2]),
+        let (directory, name, rights) = match (c.number, c.args) {
+            (SYS_access, [path, mode, ..]) => (AT_FDCWD, path, mode),
+            (_, [directory, path, mode, ..]) => (directory as i32, path, mode),
         };
         let path = memory::read_text(c.tid, name);
         match self.host_file(c, directory, &path, O_PATH, 0) {

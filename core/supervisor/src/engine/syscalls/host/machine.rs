@@ -29,8 +29,9 @@ impl Engine {
         }
     }
     pub(crate) fn sched_setaffinity(&mut self, c: Caller) -> Answer {
-        match memory::read_array::<1>(c.tid, c.args[2]).ok_or(EFAULT)? {
-            _ if (c.args[0] as i32) < 0 => Err(ESRCH),
+        let [id, _, mask_at, ..] = c.args;
+        match memory::read_array::<1>(c.tid, mask_at).ok_or(EFAULT)? {
+            _ if (id as i32) < 0 => Err(ESRCH),
             [mask] if mask & 1 == 0 => Err(EINVAL),
             _ => Ok(Return(0)),
         }
@@ -42,15 +43,17 @@ impl Engine {
         Ok(Return(0))
     }
     pub(crate) fn sysinfo(&mut self, c: Caller) -> Answer {
+        let [info_at, ..] = c.args;
         let mut bytes = [0u8; 112];
         // The fields are uptime, total memory, free memory and the memory unit.
         for (at, word) in [(0, self.clock.now() / SECOND), (32, MEMORY), (40, MEMORY / 2), (104, 1)] {
             bytes[at..at + 8].copy_from_slice(&word.to_le_bytes());
         }
         bytes[80..82].copy_from_slice(&100u16.to_le_bytes());
-        self.put(c, c.args[0], &bytes, 0)
+        self.put(c, info_at, &bytes, 0)
     }
     pub(crate) fn uname(&mut self, c: Caller) -> Answer {
+        let [names_at, ..] = c.args;
         // `struct utsname` consists of six null-terminated strings of 65 bytes.
         let mut names = [[0u8; 65]; 6];
         let texts = ["Linux", self.hostname(c.node), KERNEL_RELEASE, KERNEL_VERSION, "x86_64", "(none)"];
@@ -58,15 +61,16 @@ impl Engine {
             let length = text.len().min(64);
             name[..length].copy_from_slice(&text.as_bytes()[..length]);
         }
-        self.put(c, c.args[0], names.as_flattened(), 0)
+        self.put(c, names_at, names.as_flattened(), 0)
     }
     /// Reports fixed file system statistics, because the real free space depends on other host processes.
     pub(crate) fn statfs(&mut self, c: Caller) -> Answer {
         const EXT4: u64 = 0xef53;
         const ST_VALID: u64 = 0x20;
+        let [path_or_number, buffer, ..] = c.args;
         let (file, _) = match c.number {
-            SYS_statfs => self.file_at(c, AT_FDCWD, Some(c.args[0]), 0)?,
-            _ => self.file_at(c, c.args[0] as i32, None, 0)?,
+            SYS_statfs => self.file_at(c, AT_FDCWD, Some(path_or_number), 0)?,
+            _ => self.file_at(c, path_or_number as i32, None, 0)?,
         };
         let (mut kind, mut blocks, mut flags) = (EXT4, [DISK_BLOCKS, DISK_BLOCKS / 2], 0);
         if self.container(c.node).is_some() {
@@ -86,6 +90,6 @@ impl Engine {
         for (to, field) in bytes.chunks_mut(8).zip(fields) {
             to.copy_from_slice(&field.to_le_bytes());
         }
-        self.put(c, c.args[1], &bytes, 0)
+        self.put(c, buffer, &bytes, 0)
     }
 }

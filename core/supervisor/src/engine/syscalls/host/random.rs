@@ -11,8 +11,9 @@ pub(crate) const RANDOM_FILE: usize = 1 << 16;
 
 impl Engine {
     pub(crate) fn getrandom(&mut self, c: Caller) -> Answer {
-        let bytes = self.processes[c.process].random.bytes((c.args[1] as usize).min(TRANSFER_MAX));
-        if !memory::write(c.tid, c.args[0], &bytes) {
+        let [buffer, length, ..] = c.args;
+        let bytes = self.processes[c.process].random.bytes((length as usize).min(TRANSFER_MAX));
+        if !memory::write(c.tid, buffer, &bytes) {
             return Err(EFAULT);
         }
         self.record.received(&bytes);
@@ -24,7 +25,8 @@ impl Engine {
     /// `/dev/urandom` is replaced by a file of finite size. A read past the end of that file gets newly generated
     /// random bytes.
     pub(crate) fn read_file(&mut self, c: Caller) -> Answer {
-        let number = c.args[0] as i32;
+        let [number, ..] = c.args;
+        let number = number as i32;
         let link = std::fs::read_link(format!("/proc/{}/fd/{number}", c.tid));
         if !link.is_ok_and(|name| name.as_os_str() == "/memfd:random (deleted)") {
             return Ok(Kernel);

@@ -63,9 +63,9 @@ impl Engine {
 
     /// Handles `wait4` and `waitid`. Holds the call until the kernel can complete it without blocking.
     pub(crate) fn wait(&mut self, c: Caller) -> Answer {
-        let (options, usage) = match c.number {
-            SYS_wait4 => (c.args[2] as i32 | WEXITED, c.args[3]),
-            _ => (c.args[3] as i32, c.args[4]),
+        let (options, usage) = match (c.number, c.args) {
+            (SYS_wait4, [_, _, options, usage, ..]) => (options as i32 | WEXITED, usage),
+            (_, [_, _, _, options, usage, _]) => (options as i32, usage),
         };
         let known = WNOHANG | WNOWAIT | WEXITED | WSTOPPED | WCONTINUED | __WNOTHREAD | __WCLONE | __WALL;
         if options & !known != 0 || options & (WEXITED | WSTOPPED | WCONTINUED) == 0 {
@@ -132,14 +132,15 @@ impl Engine {
         Some(status)
     }
     fn report_job_status(&self, c: Caller, child: usize, status: i32, usage: u64) -> Answer {
+        let [_, status_at, info_at, ..] = c.args;
         let id = self.processes[child].inner_id;
         self.store(c, usage, &[0; size_of::<rusage>()])?;
         if c.number == SYS_wait4 {
-            return self.store(c, c.args[1], &status.to_le_bytes()).and(Ok(Return(i64::from(id))));
+            return self.store(c, status_at, &status.to_le_bytes()).and(Ok(Return(i64::from(id))));
         }
         let (code, signal) =
             if WIFSTOPPED(status) { (CLD_STOPPED, WSTOPSIG(status)) } else { (CLD_CONTINUED, SIGCONT) };
         let info = [SIGCHLD, 0, code, 0, id, 0, signal].map(i32::to_le_bytes);
-        self.store(c, c.args[2], info.as_flattened())
+        self.store(c, info_at, info.as_flattened())
     }
 }

@@ -40,8 +40,9 @@ impl Engine {
     /// Returns the key of the futex at `address`. A futex that is shared between processes is identified by inode and
     /// offset.
     fn futex_key(&self, c: Caller, address: u64) -> FutexKey {
+        let [_, operation, ..] = c.args;
         let shared =
-            if c.args[1] as i32 & FUTEX_PRIVATE_FLAG == 0 { procfs::shared_place(c.tid, address) } else { None };
+            if operation as i32 & FUTEX_PRIVATE_FLAG == 0 { procfs::shared_place(c.tid, address) } else { None };
         shared.map_or(FutexKey::Private(c.process, address), |(file, at)| FutexKey::Shared(c.node, file, at))
     }
 
@@ -99,7 +100,8 @@ impl Engine {
     }
 
     fn futex_requeue(&mut self, c: Caller, key: FutexKey, to_wake: u64, to_move: u64) -> Answer {
-        let target = self.futex_key(c, c.args[4]);
+        let [_, _, _, _, address2, _] = c.args;
+        let target = self.futex_key(c, address2);
         let woken = self.futex_wake(key, to_wake, ANY);
         let waiting = self.futexes.get(&key).map_or(0, |queue| queue.len()).min(to_move as usize);
         for _ in 0..if target == key { 0 } else { waiting } {

@@ -9,10 +9,10 @@ use std::sync::atomic::Ordering::SeqCst;
 
 impl Engine {
     pub(crate) fn clone(&mut self, c: Caller) -> Answer {
-        let (flags, child_tid) = match c.number {
-            SYS_clone => (c.args[0], c.args[3]),
-            SYS_clone3 => {
-                let fields = memory::read(c.tid, c.args[0], 24);
+        let (flags, child_tid) = match (c.number, c.args) {
+            (SYS_clone, [flags, _, _, child_tid, ..]) => (flags, child_tid),
+            (SYS_clone3, [fields_at, ..]) => {
+                let fields = memory::read(c.tid, fields_at, 24);
                 (memory::u64_at(&fields, 0), memory::u64_at(&fields, 16))
             }
             _ => (0, 0),
@@ -28,7 +28,8 @@ impl Engine {
                 self.channel.interrupt(c.tid, Action::Repeat { first_argument: flags });
                 return Ok(Return(0));
             }
-            self.store(c, c.args[0], &flags.to_le_bytes())?;
+            let [fields_at, ..] = c.args;
+            self.store(c, fields_at, &flags.to_le_bytes())?;
         }
         let pidfd = (flags & CLONE_PIDFD as u64 != 0).then(|| self.next_descriptor(c)).flatten();
         if let Some(thread) = self.threads.get_mut(&c.tid) {
@@ -56,8 +57,9 @@ impl Engine {
         Ok(Kernel)
     }
     pub(crate) fn set_tid_address(&mut self, c: Caller) -> Answer {
+        let [address, ..] = c.args;
         if let Some(thread) = self.threads.get_mut(&c.tid) {
-            thread.clear_on_exit = c.args[0];
+            thread.clear_on_exit = address;
         }
         Ok(Kernel)
     }

@@ -16,7 +16,8 @@ impl Engine {
         Ok(object)
     }
     pub(crate) fn pidfd_open(&mut self, c: Caller) -> Answer {
-        let (id, flags) = (c.args[0] as i32, c.args[1] as u32);
+        let [id, flags, ..] = c.args;
+        let (id, flags) = (id as i32, flags as u32);
         if id <= 0 || flags & !PIDFD_NONBLOCK != 0 {
             return Err(EINVAL);
         }
@@ -48,16 +49,17 @@ impl Engine {
         }
     }
     pub(crate) fn pidfd_send_signal(&mut self, c: Caller) -> Answer {
+        let [pidfd, signal, _, flags, ..] = c.args;
         // An open directory /proc/PID serves as a pidfd too.
         let of_directory = || {
-            let link = std::fs::read_link(format!("/proc/{}/fd/{}", c.tid, c.args[0] as i32)).ok()?;
+            let link = std::fs::read_link(format!("/proc/{}/fd/{}", c.tid, pidfd as i32)).ok()?;
             self.process_with_id(c.node, link.to_str()?.strip_prefix("/proc/")?.parse().ok()?)
         };
-        let process = self.process_of_pidfd(c, c.args[0]).or_else(of_directory).ok_or(EBADF)?;
-        if c.args[3] as u32 != 0 {
+        let process = self.process_of_pidfd(c, pidfd).or_else(of_directory).ok_or(EBADF)?;
+        if flags as u32 != 0 {
             return Err(EINVAL);
         }
-        self.signal_one(c, process, c.args[1] as i32)
+        self.signal_one(c, process, signal as i32)
     }
 
     /// Marks the pidfds of `process` as readable. Called when the process has exited.

@@ -19,8 +19,9 @@ pub struct Attachment {
 
 impl Engine {
     pub(crate) fn ptrace(&mut self, c: Caller) -> Answer {
-        let (request, parent) = (c.args[0] as c_uint, self.processes[c.process].parent);
-        let thread = self.thread_with_id(c.node, c.args[1] as i32);
+        let [request, id, address, data, ..] = c.args;
+        let (request, parent) = (request as c_uint, self.processes[c.process].parent);
+        let thread = self.thread_with_id(c.node, id as i32);
         let is_known = [PTRACE_ATTACH, PTRACE_GETREGS, PTRACE_GETREGSET, PTRACE_DETACH].contains(&request);
         let Some(thread) = thread.filter(|thread| is_known && thread.process == parent) else {
             self.refused(c, "ptrace");
@@ -32,12 +33,12 @@ impl Engine {
         }
         let registers = &thread.attachment.as_ref().filter(|one| one.tracer == c.process).ok_or(ESRCH)?.registers;
         match request {
-            PTRACE_GETREGS => self.store(c, c.args[3], registers),
-            PTRACE_GETREGSET if c.args[2] == NT_PRSTATUS as u64 => {
-                let buffer = memory::read_array::<16>(c.tid, c.args[3]).ok_or(EFAULT)?;
+            PTRACE_GETREGS => self.store(c, data, registers),
+            PTRACE_GETREGSET if address == NT_PRSTATUS as u64 => {
+                let buffer = memory::read_array::<16>(c.tid, data).ok_or(EFAULT)?;
                 let length = registers.len().min(memory::u64_at(&buffer, 8) as usize);
                 self.store(c, memory::u64_at(&buffer, 0), &registers[..length])?;
-                self.store(c, c.args[3] + 8, &length.to_le_bytes())
+                self.store(c, data + 8, &length.to_le_bytes())
             }
             PTRACE_GETREGSET => Err(EINVAL),
             _ => {
@@ -86,13 +87,14 @@ impl Engine {
 
     /// Handles `wait4`. If the call names a thread that the caller has just stopped, it reports that stop.
     pub(crate) fn wait4(&mut self, c: Caller) -> Answer {
-        let id = c.args[0] as i32;
+        let [id, status_at, ..] = c.args;
+        let id = id as i32;
         let named = self.threads.values_mut().filter(|thread| thread.inner_id == id);
         let mut attachments = named.filter_map(|thread| thread.attachment.as_mut());
         let Some(attachment) = attachments.find(|one| one.tracer == c.process && !one.is_reported) else {
             return self.wait(c);
         };
         attachment.is_reported = true;
-        self.store(c, c.args[1], &W_STOPCODE(SIGSTOP).to_le_bytes()).and(Ok(Return(i64::from(id))))
+        self.store(c, status_at, &W_STOPCODE(SIGSTOP).to_le_bytes()).and(Ok(Return(i64::from(id))))
     }
 }

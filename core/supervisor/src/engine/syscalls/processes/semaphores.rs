@@ -117,7 +117,8 @@ impl Set {
 
 impl Engine {
     pub(crate) fn semget(&mut self, c: Caller) -> Answer {
-        let (key, size, flags) = (c.args[0] as i32, c.args[1] as i32, c.args[2] as i32);
+        let [key, size, flags, ..] = c.args;
+        let (key, size, flags) = (key as i32, size as i32, flags as i32);
         if !(0..=SET_SIZE_MAX).contains(&size) {
             return Err(EINVAL);
         }
@@ -143,8 +144,9 @@ impl Engine {
     }
 
     pub(crate) fn semop(&mut self, c: Caller) -> Answer {
-        let (id, operations) = ((c.node, c.args[0] as i32), read_operations(c)?);
-        let limit = if c.number == SYS_semtimedop { self.timeout_at(c, c.args[3])? } else { None };
+        let [id, _, _, timeout_at, ..] = c.args;
+        let (id, operations) = ((c.node, id as i32), read_operations(c)?);
+        let limit = if c.number == SYS_semtimedop { self.timeout_at(c, timeout_at)? } else { None };
         let (thread, now_s) = (&self.threads[&c.tid], self.wall_clock(c.node) / SECOND);
         let set = self.semaphores.sets.get_mut(&id).ok_or(if thread.has_waited { EIDRM } else { EINVAL })?;
         if operations.iter().any(|operation| operation.semaphore >= set.values.len()) {
@@ -182,7 +184,8 @@ impl Engine {
     }
 
     pub(crate) fn semctl(&mut self, c: Caller) -> Answer {
-        let (id, command, argument) = ((c.node, c.args[0] as i32), c.args[2] as i32, c.args[3]);
+        let [id, semaphore, command, argument, ..] = c.args;
+        let (id, command) = ((c.node, id as i32), command as i32);
         if matches!(command, IPC_INFO | SEM_INFO | SEM_STAT | SEM_STAT_ANY) {
             self.refused(c, format!("semctl command {command}"));
             return Err(EINVAL);
@@ -190,7 +193,7 @@ impl Engine {
         self.serve_waiters(id);
         let (process_id, now_s) = (self.processes[c.process].inner_id, self.wall_clock(c.node) / SECOND);
         let set = self.semaphores.sets.get_mut(&id).ok_or(EINVAL)?;
-        let semaphore = Some(c.args[1] as i32 as usize).filter(|semaphore| *semaphore < set.values.len()).ok_or(EINVAL);
+        let semaphore = Some(semaphore as i32 as usize).filter(|semaphore| *semaphore < set.values.len()).ok_or(EINVAL);
         let write = |bytes: &[u8]| memory::write(c.tid, argument, bytes).then_some(Return(0)).ok_or(EFAULT);
         match command {
             GETVAL => return Ok(Return(i64::from(set.values[semaphore?]))),
@@ -243,7 +246,8 @@ fn read_words(c: Caller, address: u64, count: usize) -> Result<Vec<u16>, i32> {
 }
 
 fn read_operations(c: Caller) -> Result<Vec<Operation>, i32> {
-    let count = match u64::from(c.args[2] as u32) {
+    let [_, operations_at, count, ..] = c.args;
+    let count = match u64::from(count as u32) {
         0 => return Err(EINVAL),
         count @ ..=OPERATIONS_MAX => count as usize,
         _ => return Err(E2BIG),
@@ -253,5 +257,5 @@ fn read_operations(c: Caller) -> Result<Vec<Operation>, i32> {
         change: i32::from(words[1] as i16),
         flags: i32::from(words[2]),
     };
-    Ok(read_words(c, c.args[1], 3 * count)?.chunks_exact(3).map(operation).collect())
+    Ok(read_words(c, operations_at, 3 * count)?.chunks_exact(3).map(operation).collect())
 }

@@ -16,14 +16,16 @@ const CONTINUED: i32 = 0xffff;
 impl Engine {
     /// Handles `pause` and `rt_sigsuspend`, which end only by interruption.
     pub(crate) fn pause(&mut self, c: Caller) -> Answer {
+        let [mask_at, ..] = c.args;
         if c.number == SYS_rt_sigsuspend {
-            memory::read_u64(c.tid, c.args[0]).ok_or(EFAULT)?;
+            memory::read_u64(c.tid, mask_at).ok_or(EFAULT)?;
         }
         Ok(Wait(WaitFor::Objects(vec![]), None))
     }
     pub(crate) fn sigtimedwait(&mut self, c: Caller) -> Answer {
-        let awaited = memory::read_u64(c.tid, c.args[0]).ok_or(EFAULT)?;
-        let limit = self.timeout_at(c, c.args[2])?;
+        let [set_at, _, timeout_at, ..] = c.args;
+        let awaited = memory::read_u64(c.tid, set_at).ok_or(EFAULT)?;
+        let limit = self.timeout_at(c, timeout_at)?;
         if Signals::of(c.tid).pending() & awaited != 0 {
             return Ok(Kernel);
         }
@@ -37,7 +39,8 @@ impl Engine {
 
     /// Handles `kill` and `rt_sigqueueinfo`.
     pub(crate) fn kill(&mut self, c: Caller) -> Answer {
-        let (target, signal) = (c.args[0] as i32, c.args[1] as i32);
+        let [target, signal, ..] = c.args;
+        let (target, signal) = (target as i32, signal as i32);
         let receiver = (target > 0).then(|| self.process_with_id(c.node, target)).flatten();
         if receiver.is_some_and(|receiver| !self.may_signal(c, receiver)) {
             return Err(EPERM);
@@ -83,6 +86,7 @@ impl Engine {
 
     /// Handles `tkill`, `tgkill` and `rt_tgsigqueueinfo`.
     pub(crate) fn kill_thread(&mut self, c: Caller) -> Answer {
+        let [thread_group, ..] = c.args;
         let first = usize::from(c.number != SYS_tkill);
         let (target, signal) = (c.args[first] as i32, c.args[first + 1] as i32);
         if target <= 0 || !(1..=SIGNAL_MAX).contains(&signal) {
@@ -90,7 +94,7 @@ impl Engine {
         }
         let thread = self.thread_with_id(c.node, target).ok_or(ESRCH)?;
         let (tid, process) = (thread.tid, thread.process);
-        if c.number != SYS_tkill && self.processes[process].inner_id != c.args[0] as i32 {
+        if c.number != SYS_tkill && self.processes[process].inner_id != thread_group as i32 {
             return Err(ESRCH);
         }
         self.emulate_signal(c, process, signal).unwrap_or_else(|| {

@@ -120,19 +120,22 @@ impl Engine {
     }
 
     pub(crate) fn clock_gettime(&mut self, c: Caller) -> Answer {
-        let time = match self.time_source(c, c.args[0] as i32)? {
+        let [clock, time_at, ..] = c.args;
+        let time = match self.time_source(c, clock as i32)? {
             TimeSource::Wall => self.wall_clock(c.node),
             source => self.elapsed(source),
         };
-        self.store(c, c.args[1], &pair(time / SECOND, time % SECOND))
+        self.store(c, time_at, &pair(time / SECOND, time % SECOND))
     }
     pub(crate) fn gettimeofday(&mut self, c: Caller) -> Answer {
+        let [time_at, ..] = c.args;
         let time = self.wall_clock(c.node);
-        self.store(c, c.args[0], &pair(time / SECOND, time % SECOND / MICROSECOND))
+        self.store(c, time_at, &pair(time / SECOND, time % SECOND / MICROSECOND))
     }
     pub(crate) fn time(&mut self, c: Caller) -> Answer {
+        let [time_at, ..] = c.args;
         let seconds = self.wall_clock(c.node) / SECOND;
-        self.store(c, c.args[0], &seconds.to_le_bytes())?;
+        self.store(c, time_at, &seconds.to_le_bytes())?;
         Ok(Return(seconds as i64))
     }
 
@@ -142,7 +145,8 @@ impl Engine {
         self.clock.now().saturating_add(duration).saturating_add(self.config.slack_ns)
     }
     pub(crate) fn nanosleep(&mut self, c: Caller) -> Answer {
-        let duration = self.duration_at(c, c.args[0])?;
+        let [duration_at, ..] = c.args;
+        let duration = self.duration_at(c, duration_at)?;
         let thread = &self.threads[&c.tid];
         if let Some(deadline) = thread.deadline {
             return sleep_until(deadline, 0);
@@ -153,10 +157,11 @@ impl Engine {
         sleep_until(self.deadline_after(in_go.unwrap_or(if watches { MONITOR_INTERVAL } else { duration })), 0)
     }
     pub(crate) fn clock_nanosleep(&mut self, c: Caller) -> Answer {
-        let (time, now) = (self.duration_at(c, c.args[2])?, self.clock.now());
-        let until = match c.args[1] as i32 & TIMER_ABSTIME {
+        let [clock, flags, time_at, ..] = c.args;
+        let (time, now) = (self.duration_at(c, time_at)?, self.clock.now());
+        let until = match flags as i32 & TIMER_ABSTIME {
             0 => self.deadline_after(time),
-            _ if Self::is_wall_clock(c.args[0]) => self.wall_clock_deadline(c, time),
+            _ if Self::is_wall_clock(clock) => self.wall_clock_deadline(c, time),
             _ => time,
         };
         let until = self.threads[&c.tid].deadline.unwrap_or(until);
@@ -168,19 +173,19 @@ impl Engine {
     /// Writes the time left until `deadline` to the caller's memory. Only calls such as `nanosleep` and `select` report
     /// this time.
     pub(crate) fn store_time_left(&self, thread: &Thread, deadline: Option<u64>) {
-        let args = thread.call.args;
-        let (address, unit) = match i64::from(thread.call.number) {
-            SYS_nanosleep => (args[1], 1),
-            SYS_clock_nanosleep if args[1] as i32 & TIMER_ABSTIME == 0 => (args[3], 1),
-            SYS_select => (args[4], MICROSECOND),
-            SYS_pselect6 => (args[4], 1),
-            SYS_ppoll => (args[2], 1),
+        let (address, unit) = match (i64::from(thread.call.number), thread.call.args) {
+            (SYS_nanosleep, [_, left_at, ..]) => (left_at, 1),
+            (SYS_clock_nanosleep, [_, flags, _, left_at, ..]) if flags as i32 & TIMER_ABSTIME == 0 => (left_at, 1),
+            (SYS_select, [.., timeout_at, _]) => (timeout_at, MICROSECOND),
+            (SYS_pselect6, [.., timeout_at, _]) => (timeout_at, 1),
+            (SYS_ppoll, [_, _, timeout_at, ..]) => (timeout_at, 1),
             _ => return,
         };
         let Some(deadline) = deadline.filter(|_| address != 0) else { return };
         let (mut left, mut requested) = (deadline.saturating_sub(self.deadline_after(0)), address);
         if thread.is_in(&[SYS_nanosleep, SYS_clock_nanosleep]) {
-            requested = if thread.is_in(&[SYS_nanosleep]) { args[0] } else { args[2] };
+            let [duration_at, _, time_at, ..] = thread.call.args;
+            requested = if thread.is_in(&[SYS_nanosleep]) { duration_at } else { time_at };
         }
         // The supervisor lengthens some waits.
         if let Some(bytes) = memory::read_array::<16>(thread.tid, requested) {
@@ -197,7 +202,8 @@ impl Engine {
         sleep_until(self.clock.now() + YIELD, 0)
     }
     pub(crate) fn sched_rr_get_interval(&mut self, c: Caller) -> Answer {
-        self.store(c, c.args[1], &pair(0, TIME_SLICE))
+        let [_, interval_at, ..] = c.args;
+        self.store(c, interval_at, &pair(0, TIME_SLICE))
     }
     /// Makes programs call the supervisor on an occasional clock read, even if stalls are disabled. Without these
     /// calls, a thread that only reads the clock would overrun its time slice and delay the timeouts of other threads.
@@ -220,13 +226,15 @@ impl Engine {
     }
 
     pub(crate) fn times(&mut self, c: Caller) -> Answer {
-        self.store(c, c.args[0], &[pair(self.processes[c.process].cpu_ns / TICK, 0), [0; 16]].concat())?;
+        let [times_at, ..] = c.args;
+        self.store(c, times_at, &[pair(self.processes[c.process].cpu_ns / TICK, 0), [0; 16]].concat())?;
         Ok(Return((self.clock.now() / TICK) as i64))
     }
     /// Handles `getrusage`, and reports the virtual CPU time as user time. The other fields are zero, because their
     /// real values vary between runs.
     pub(crate) fn getrusage(&mut self, c: Caller) -> Answer {
-        let time = match c.args[0] as i32 {
+        let [who, usage_at, ..] = c.args;
+        let time = match who as i32 {
             RUSAGE_SELF => self.processes[c.process].cpu_ns,
             RUSAGE_THREAD => self.threads[&c.tid].cpu_ns,
             RUSAGE_CHILDREN => 0,
@@ -234,6 +242,6 @@ impl Engine {
         };
         let mut usage = [0; size_of::<rusage>()];
         usage[..16].copy_from_slice(&pair(time / SECOND, time % SECOND / MICROSECOND));
-        self.store(c, c.args[1], &usage)
+        self.store(c, usage_at, &usage)
     }
 }

@@ -106,26 +106,30 @@ impl Engine {
         Ok(before)
     }
     pub(crate) fn alarm(&mut self, c: Caller) -> Answer {
-        let before = self.set_interval_timer(c, ITIMER_REAL, u64::from(c.args[0] as u32) * SECOND, 0)?;
+        let [seconds, ..] = c.args;
+        let before = self.set_interval_timer(c, ITIMER_REAL, u64::from(seconds as u32) * SECOND, 0)?;
         Ok(Return(self.timer_setting(&before).0.div_ceil(SECOND) as i64))
     }
     pub(crate) fn setitimer(&mut self, c: Caller) -> Answer {
-        let (interval, first) = match c.args[1] {
+        let [which, new_at, old_at, ..] = c.args;
+        let (interval, first) = match new_at {
             0 => (0, 0),
             address => (self.timeval_at(c, address)?, self.timeval_at(c, address.wrapping_add(16))?),
         };
-        let before = self.set_interval_timer(c, c.args[0] as i32, first, interval)?;
-        self.store_setting(c, c.args[2], &before, MICROSECOND)
+        let before = self.set_interval_timer(c, which as i32, first, interval)?;
+        self.store_setting(c, old_at, &before, MICROSECOND)
     }
     pub(crate) fn getitimer(&mut self, c: Caller) -> Answer {
-        self.store_setting(c, c.args[1], &self.interval_timer(c, c.args[0] as i32)?, MICROSECOND)
+        let [which, setting_at, ..] = c.args;
+        self.store_setting(c, setting_at, &self.interval_timer(c, which as i32)?, MICROSECOND)
     }
 
     pub(crate) fn timer_create(&mut self, c: Caller) -> Answer {
-        let (source, id) = (self.time_source(c, c.args[0] as i32)?, self.processes[c.process].timers.created);
+        let [clock, event_at, id_at, ..] = c.args;
+        let (source, id) = (self.time_source(c, clock as i32)?, self.processes[c.process].timers.created);
         let mut timer = Timer { source, signal: SIGALRM, value: id as u64, ..Timer::default() };
-        if c.args[1] != 0 {
-            let event = memory::read_array::<20>(c.tid, c.args[1]).ok_or(EFAULT)?;
+        if event_at != 0 {
+            let event = memory::read_array::<20>(c.tid, event_at).ok_or(EFAULT)?;
             let [signal, notify, thread] = [8, 12, 16].map(|at| memory::u32_at(&event, at) as i32);
             (timer.value, timer.signal) = (memory::u64_at(&event, 0), signal);
             match notify {
@@ -139,7 +143,7 @@ impl Engine {
                 _ => return Err(EINVAL),
             }
         }
-        if !memory::write(c.tid, c.args[2], &id.to_le_bytes()) {
+        if !memory::write(c.tid, id_at, &id.to_le_bytes()) {
             return Err(EFAULT);
         }
         self.processes[c.process].timers.created = id.checked_add(1).ok_or(EAGAIN)?;
@@ -147,13 +151,15 @@ impl Engine {
         Ok(Return(0))
     }
     fn posix_timer(&self, c: Caller) -> Result<(TimerId, Timer), i32> {
-        let id = TimerId::Posix(c.args[0] as i32);
+        let [id, ..] = c.args;
+        let id = TimerId::Posix(id as i32);
         Ok((id, *self.processes[c.process].timers.by_id.get(&id).ok_or(EINVAL)?))
     }
     pub(crate) fn timer_settime(&mut self, c: Caller) -> Answer {
+        let [_, flags, new_at, old_at, ..] = c.args;
         let (id, before) = self.posix_timer(c)?;
-        let (interval, first) = (self.duration_at(c, c.args[2])?, self.duration_at(c, c.args[2].wrapping_add(16))?);
-        let is_absolute = c.args[1] as i32 & TIMER_ABSTIME != 0;
+        let (interval, first) = (self.duration_at(c, new_at)?, self.duration_at(c, new_at.wrapping_add(16))?);
+        let is_absolute = flags as i32 & TIMER_ABSTIME != 0;
         let next = match before.source {
             _ if first == 0 || !is_absolute => self.expiration_after(&before, first),
             TimeSource::Wall => self.on_monotonic_clock(c, first),
@@ -161,10 +167,11 @@ impl Engine {
         };
         let interval = if first == 0 { 0 } else { interval };
         self.put_process_timer(c.process, id, Timer { next, interval, is_absolute, overruns: None, ..before });
-        self.store_setting(c, c.args[3], &before, 1)
+        self.store_setting(c, old_at, &before, 1)
     }
     pub(crate) fn timer_gettime(&mut self, c: Caller) -> Answer {
-        self.store_setting(c, c.args[1], &self.posix_timer(c)?.1, 1)
+        let [_, setting_at, ..] = c.args;
+        self.store_setting(c, setting_at, &self.posix_timer(c)?.1, 1)
     }
     pub(crate) fn timer_getoverrun(&mut self, c: Caller) -> Answer {
         Ok(Return(self.posix_timer(c)?.1.overruns.unwrap_or(0).min(i32::MAX as u64) as i64))
