@@ -85,7 +85,7 @@ from splitbrain.harness.cli.repeated_options import CommaList
     "--recovery",
     metavar="DURATION",
     help="Time after the faults within which the system must settle, and every kind of operation must work again; 0 "
-    "turns both off.  [default: 60s, or more for a slow target]",
+    "turns both off.  [default: 90s, or more for a slow target]",
 )
 @bug_option
 @click.option("--from-seed", type=click.IntRange(0), help="First seed.  [default: the last seed used plus 1, or 1]")

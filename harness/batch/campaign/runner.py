@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from splitbrain.harness.batch.campaign._cpu_budget import CpuBudget
+from splitbrain.harness.batch.campaign._deadline import default_recovery_s
 from splitbrain.harness.batch.campaign._observations import Derivation, Observations
 from splitbrain.harness.batch.campaign._search.aims import Aims
 from splitbrain.harness.batch.campaign._search.chooser import Chooser
@@ -31,15 +32,11 @@ from splitbrain.harness.batch.gate.judged_run import Keep, Observe
 from splitbrain.harness.batch.parallel import processors
 from splitbrain.harness.batch.worker_processes import Done, Pool, WorkerPool
 from splitbrain.harness.contracts.errors import HarnessError
-from splitbrain.harness.contracts.observations import RECOVERY_S
 from splitbrain.harness.contracts.verdict import Verdict
 from splitbrain.harness.running.planning.plan import Plan
 
 ERRORS_MAX = 5
 """The number of consecutive harness failures after which a campaign stops, since later runs would also fail."""
-
-_RECOVERIES = 10
-"""A target gets at least this many times its usual recovery time to recover from all faults."""
 
 _MEASURING = "measuring"
 """What the record calls the schedule of a measuring run, and the variant of its faults."""
@@ -249,7 +246,7 @@ class Runner:
 
     def _recovery_s(self, plan: Plan) -> float:
         declared_s = max((one.recovery_s or 0 for one in self._menus if one.target.name == plan.target.name), default=0)
-        return plan.recovery or max(RECOVERY_S, _RECOVERIES * declared_s, 2 * plan.settle)
+        return plan.recovery or max(default_recovery_s(declared_s), 2 * plan.settle)
 
     def _results(self, begin_next: Callable[[], bool]) -> Iterator[Done]:
         def waits() -> None:

@@ -8,6 +8,7 @@ from random import Random
 from typing import Any
 
 from splitbrain.harness.batch.campaign._costs.sizing import Allowance, fitted
+from splitbrain.harness.batch.campaign._deadline import default_recovery_s
 from splitbrain.harness.batch.campaign._search.drafting import Draft
 from splitbrain.harness.batch.campaign._search.schedule import (
     PACES,
@@ -18,7 +19,6 @@ from splitbrain.harness.batch.campaign._search.schedule import (
 )
 from splitbrain.harness.batch.campaign.profile import Profile
 from splitbrain.harness.batch.campaign.search_space import SearchSpace, measures_time
-from splitbrain.harness.contracts import observations
 from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.randomness import Streams
 from splitbrain.harness.contracts.target import Trial
@@ -40,9 +40,6 @@ RECOVERIES_S = (1.0, 2.0, 4.0)
 `RECOVERY_S` is the least time that is allowed for a recovery. Faults are paced by one of `RECOVERIES_S` if no failover
 was measured.
 """
-
-_RECOVERIES = 10
-"""A target gets this many times its declared recovery time to work again after a schedule's wait."""
 
 TIME_S_MIN, TIME_S = 12.0, 30.0
 """The shortest and the longest load, unless the system recovers slowly or the schedule has a script."""
@@ -251,7 +248,7 @@ def _waits(space: SearchSpace, profile: Profile, draft: Draft, schedule: _Genera
 def _recovery_bound_s(space: SearchSpace, schedule: _Generated) -> float:
     """Returns the plan's `recovery` if the schedule waits after its faults, or else 0, which leaves the usual one."""
     wait_s = schedule.conditions.quiet_s + (schedule.afterwards_s if isinstance(schedule, ScriptedSchedule) else 0)
-    return wait_s + max(observations.RECOVERY_S, _RECOVERIES * (space.recovery_s or 0)) if wait_s else 0
+    return wait_s + default_recovery_s(space.recovery_s) if wait_s else 0
 
 
 def _timeout_s(

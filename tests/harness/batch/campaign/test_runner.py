@@ -92,7 +92,7 @@ def test_a_run_that_would_overshoot_the_cpu_budget_is_abandoned(tmp_path: Path) 
     assert [(run.seed, run.is_measuring) for run in record.runs] == [(0, True), (0, False)]
     assert (len(pool.plans), next(record.seeds(0))) == (3, 1)
     assert 25 < pool.cpu_s < 27.5
-    assert {plan.recovery for plan in pool.plans} == {60}
+    assert {plan.recovery for plan in pool.plans} == {90}
 
 
 @pytest.mark.parametrize(("given_s", "expected"), [(30, [30, 660]), (0, [0, 0])])
