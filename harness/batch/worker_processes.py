@@ -47,6 +47,13 @@ CLEANUP_S = 60.0
 GRACE_S = 2.0
 """The extra time that a worker gets to exit after the cleanup timeout. The controller then kills the worker."""
 
+_WAKE, _WAKE_INTERVAL_S = signal.SIGURG, 0.5
+"""A signal without an effect of its own, and how often an interrupted worker gets it.
+
+Python misses a SIGINT that arrives just before a blocking system call, until another signal ends that call. A second
+SIGINT would interrupt the cleanup instead.
+"""
+
 
 class WorkerDied(HarnessError):
     """The error for a worker process that exited during a task. The message gives the exit code or signal."""
@@ -272,6 +279,7 @@ def serve(number: int, folder: str | None, cleanup_s: float) -> NoReturn:
     logging.disable(logging.WARNING)  # warnings from hundreds of tasks would be noise
     signal.signal(signal.SIGINT, signal.default_int_handler)
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    signal.signal(_WAKE, lambda _number, _frame: None)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})  # the mask is inherited, and Ray blocks SIGINT
     repeat_lost_interrupts()
     collect_rarely()
@@ -301,7 +309,11 @@ def _listen(connection: Connection, calls: SimpleQueue[bytes], folder: str | Non
             calls.put(connection.recv_bytes())
     except (EOFError, OSError):
         # Signal the main thread directly, because a signal to another thread would not interrupt its system call.
-        signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGINT)
-        time.sleep(cleanup_s)
+        main_thread = threading.main_thread().ident or 0
+        signal.pthread_kill(main_thread, signal.SIGINT)
+        deadline = time.monotonic() + cleanup_s
+        while (left_s := deadline - time.monotonic()) > 0:
+            time.sleep(min(left_s, _WAKE_INTERVAL_S))
+            signal.pthread_kill(main_thread, _WAKE)
         _remove(folder)
         os._exit(1)

@@ -50,6 +50,17 @@ def linger(began: str, ended: str) -> None:
         Path(ended).touch()
 
 
+def miss_the_interrupt(began: str, ended: str) -> None:
+    """Like `linger`, but SIGINT does not end the system call, as if it had arrived just before the call."""
+    signal.siginterrupt(signal.SIGINT, False)
+    silent, _ = os.pipe()
+    try:
+        Path(began).touch()
+        os.read(silent, 1)
+    finally:
+        Path(ended).touch()
+
+
 def until(path: Path) -> bool:
     deadline = time.monotonic() + WAIT_S
     while not path.exists() and time.monotonic() < deadline:
@@ -119,6 +130,14 @@ def test_a_worker_that_is_not_wanted_as_soon_as_it_starts_ends_in_silence(capfd:
         with WorkerPool(1) as workers:
             workers.begin("never", time.sleep, 30)
     assert capfd.readouterr().err == ""
+
+
+def test_a_worker_that_missed_its_interrupt_still_cleans_up(tmp_path: Path) -> None:
+    began, ended = tmp_path / "began", tmp_path / "ended"
+    with WorkerPool(1) as workers:
+        workers.begin("deaf", miss_the_interrupt, str(began), str(ended))
+        assert until(began)
+    assert ended.exists()
 
 
 def test_waiting_ends_in_time() -> None:
