@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 
 from splitbrain.harness.batch.campaign._schedules import links
@@ -35,7 +36,7 @@ def schedules(subject: Subject) -> list[Schedule]:
             "dependencies", [[fault("dependency")]], paces=(1, 2), conditions=Conditions(is_harsh=True)
         )
         return [*_crashes_and_slow_replicas(subject), unknown]
-    return [*_crashes_and_slow_replicas(subject), *_connections(subject), *_stalls(subject)]
+    return [*_crashes_and_slow_replicas(subject), *_slow_calls(subject), *_connections(subject), *_stalls(subject)]
 
 
 def _crashes_and_slow_replicas(subject: Subject) -> list[Schedule]:
@@ -90,29 +91,42 @@ def _shortening(subject: Subject) -> float:
     return subject.first_or_any((1, 1, 0.6, 0.3))
 
 
-def _connections(subject: Subject) -> list[Schedule]:
-    """Slows and breaks each connection, and makes each callee vanish: expired locks, and no reconnection.
-
-    The broken connections come last, and no caller restarts in these runs, which would revive a stuck one.
-    """
-    callees = dict.fromkeys(link.callee for link in subject.dependencies)
-    behaviours = ("reset", "vanish-caller")
-    broken: list[Block] = [[links.breakage(link, subject.first_or_any(behaviours))] for link in subject.dependencies]
-    broken += [links.vanishing(subject.system, callee) for callee in callees if callee not in _suspects(subject)]
-    # The sweep holds replies too, but only in a simulation of programs.
-    late = [] if subject.space.runs_programs else [[links.late_replies(link)] for link in subject.dependencies]
-    usual_s = duration_s([*_slow_calls(subject, 1), *late, *broken])
-    return _in_runs(subject, "connections", [*_slow_calls(subject, _shortening(subject)), *late, *broken], usual_s)
+def _slow_calls(subject: Subject) -> list[Schedule]:
+    """Makes one caller's calls take long without timing out, so that its locks and leases expire."""
+    usual_s = duration_s(_delays(subject, shortening=1))
+    return _in_runs(subject, "slow-calls", _delays(subject, _shortening(subject)), usual_s)
 
 
-def _slow_calls(subject: Subject, shortening: float) -> list[Block]:
-    """Returns delays that make one caller's calls take long without timing out, so that its leases expire."""
+def _delays(subject: Subject, shortening: float) -> list[Block]:
     blocks: list[Block] = []
     for link in subject.dependencies:
         replica = subject.random.choice(subject.system.roles[link.caller])
         round_trips_s = [shortening * seconds for seconds in links.tolerated_s(link)]
         blocks += [[links.delay(replica, link.callee, seconds, "delay below the timeout")] for seconds in round_trips_s]
     return blocks
+
+
+def _connections(subject: Subject) -> list[Schedule]:
+    """Breaks each connection, and makes each callee vanish: callers that do not reconnect.
+
+    No caller restarts in these runs, which would revive a stuck one.
+    """
+    callees = _least_called_first(subject)
+    behaviours = ("reset", "vanish-caller")
+    # The sweep holds replies too, but only in a simulation of programs.
+    late = [] if subject.space.runs_programs else [[links.late_replies(link)] for link in subject.dependencies]
+    broken = [[links.breakage(link, subject.first_or_any(behaviours))] for link in subject.dependencies]
+    vanishing = [links.vanishing(subject.system, callee) for callee in callees if callee not in _suspects(subject)]
+    blocks: list[Block] = [*late, *broken, *vanishing]
+    return _in_runs(subject, "connections", blocks, duration_s(blocks))
+
+
+def _least_called_first(subject: Subject) -> list[str]:
+    """Returns the callees. Callers that still wait for a busy one would send no request to the one that follows it."""
+    calls: Counter[str] = Counter()
+    for link in subject.dependencies:
+        calls[link.callee] += link.calls
+    return sorted(calls, key=calls.__getitem__)
 
 
 def _stalls(subject: Subject) -> list[Schedule]:

@@ -152,6 +152,17 @@ def test_a_callee_vanishes_after_the_crashes_if_its_caller_has_no_timeout(tmp_pa
 
 
 @needs_supervisor
+def test_the_least_called_callee_vanishes_first(tmp_path: Path) -> None:
+    roles = {role: {"command": ["sleep", "1"], "count": 1} for role in ("api", "db", "pay")}
+    client = {"command": ["cat"], "workloads": ["register"]}
+    offered = described(tmp_path, roles=roles, client=client, claims=["linearizable"])
+    calls = tuple(RoleDependency(caller="api", callee=role, calls=count) for role, count in (("db", 900), ("pay", 30)))
+    plans = plans_named("connections", offered, Profile(dependencies=calls, groups=()))
+    vanishing = [options for options in faults(plans, "dependency") if options.get("behaviours") == "vanish"]
+    assert [options["callees"] for options in vanishing] == ["pay", "db"]
+
+
+@needs_supervisor
 def test_the_first_round_has_crashes_under_high_load(tmp_path: Path) -> None:
     client = {"command": ["cat"], "workloads": ["set"]}
     offered = described(tmp_path, count=3, command=["sleep", "1"], port=80, client=client, claims=["set-final"])
