@@ -17,7 +17,7 @@ from splitbrain.harness.batch.campaign._search.schedule import (
 )
 from splitbrain.harness.contracts.command_suite import WORKLOAD as COMMANDS
 from splitbrain.harness.contracts.units import format_duration
-from splitbrain.harness.contracts.workload import LOST_WRITES
+from splitbrain.harness.contracts.workload import LOST_WRITES, STALE_READS
 from splitbrain.harness.running.planning.swarm import LATENCY, STALLS
 
 _LEASES_S = (1.5, 6.0, 3.0, 11.0)
@@ -54,17 +54,19 @@ def schedules(subject: Subject) -> list[Schedule]:
 
 
 def _contention(subject: Subject) -> Schedule:
-    """Has many clients race for few, fresh keys. Races need no fault, and faults would only lower the throughput."""
-    sizes = (1, 3) if subject.space.is_standalone else (3,)
+    """Has many clients race for few, fresh keys. Races need no fault, and faults would only lower the throughput.
+
+    The workloads that detect stale reads go first, because they check each read against the concurrent writes.
+    """
+    # Requests race on the node that takes the writes, so replicas would mostly add to the cost.
+    nodes = 1 if subject.space.is_standalone else 3
     # Test commands keep their own pace, so they need more time, and stalled threads to widen their races.
     has_commands = COMMANDS in subject.space.regimes
     return RandomSchedule(
         "contention",
         time_s=None if has_commands else subject.first_or_any((4, 7)),
-        load=Load(rates=(400,), crowds=1, crowded_rates=(400,), operations=2800, reveals=1),
-        conditions=Conditions(
-            nodes=(subject.first_or_any(sizes),), variants=0, slow=[STALLS] if has_commands else [], is_harsh=True
-        ),
+        load=Load(rates=(400,), crowds=1, crowded_rates=(400,), operations=2800, symptom=STALE_READS, reveals=1),
+        conditions=Conditions(nodes=(nodes,), variants=0, slow=[STALLS] if has_commands else [], is_harsh=True),
     )
 
 

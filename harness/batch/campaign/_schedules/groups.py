@@ -60,7 +60,7 @@ OF_A_GROUP = (
         others=0.1,
         likely=["clock"],
         paces=(0.5, 1, 2),
-        load=Load(crowds=0.75),
+        load=Load(crowds=0.75, symptom=STALE_READS),
     ),
     # Snapshots and compactions replace files in several steps.
     RandomSchedule(
@@ -89,7 +89,7 @@ OF_A_GROUP = (
         "rotation",
         [[fault("kill", when="rotation"), fault("power", when="rotation")]],
         paces=(0.25,),
-        load=Load(rates=(20, 50), crowds=0),
+        load=Load(rates=(20, 50), crowds=0, symptom=LOST_WRITES),
     ),
     # Each deposed leader returns with clients that still wait, and with a log that must be repaired or replaced.
     RandomSchedule(
@@ -150,7 +150,7 @@ OF_A_GROUP = (
         "handover",
         [[fault("partition", when="handover")]],
         paces=(0.5,),
-        load=Load(rates=(50, 100), crowds=0.5),
+        load=Load(rates=(50, 100), crowds=0.5, symptom=LOST_WRITES),
         conditions=Conditions(nodes=(3,), variants=0, slow=[SYNC]),
     ),
     # At a random instant a node is almost always idle, so these faults wait for an event.

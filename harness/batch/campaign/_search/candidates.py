@@ -49,7 +49,8 @@ class Candidate:
 
     Attributes:
         depth: The number of earlier runs of its schedule.
-        promise: The likelihood of finding something per unit of cost, if all of its experiments are untried.
+        likelihood: The likelihood of finding something, if all of its experiments are untried.
+        promise: That likelihood per unit of cost, with some jitter.
         own_families: The families of its faults, without those that were added at random.
     """
 
@@ -57,6 +58,7 @@ class Candidate:
     depth: int
     draft: Draft
     aims: Aims
+    likelihood: float
     promise: float
     own_families: frozenset[str]
 
@@ -78,6 +80,7 @@ class Candidates:
         self._streams = Streams(profile.first_seed)
         self._kind = priors.kind_of(space, profile)
         self._schedules_at = lru_cache(maxsize=_CATALOGUES_KEPT)(self._schedules)
+        self._costs: dict[Part, float] = {}
         self.schedules = self._schedules_at(0)
         self.first = {part: self._candidates(part, schedule, 0) for part, schedule in self.schedules.items()}
         """The candidates for the first run of each schedule. A schedule without any does not suit the target."""
@@ -111,19 +114,26 @@ class Candidates:
         drafted = drafts(self.space, schedule, random)
         if not drafted:
             return []
-        cost = self._cost(drafted, depth, random)
+        if part not in self._costs:
+            self._costs[part] = self._first_cost(drafted, random)
+        cost = self._costs[part]
         candidates = []
         for draft in drafted:
-            likelihood = priors.likelihood(self.space, self._kind, draft) * random.uniform(1 - _JITTER, 1 + _JITTER)
+            likelihood = priors.likelihood(self.space, self._kind, draft)
+            promise = likelihood / cost * random.uniform(1 - _JITTER, 1 + _JITTER)
             aims = aims_of(self.space, self.profile, draft)
             own_families = frozenset(draft.families).difference(draft.added)
-            candidates.append(Candidate(part, depth, draft, aims, likelihood / cost, own_families))
+            candidates.append(Candidate(part, depth, draft, aims, likelihood, promise, own_families))
         return candidates
 
-    def _cost(self, drafted: Sequence[Draft], depth: int, random: Random) -> float:
-        """Returns the cost of a run of a schedule. Its cheapest draft would merely be the one that leaves out most."""
+    def _first_cost(self, drafted: Sequence[Draft], random: Random) -> float:
+        """Returns the cost of a schedule's first run, to which its prior refers.
+
+        A later run that happens to cost more has as many more chances, and must not hold up its schedule. The cheapest
+        draft is not used, because it would merely be the one that leaves out most.
+        """
         fullest = max(drafted, key=lambda draft: len(draft.faults))
-        plans = [plan_of(self.space, self.profile, fullest, random.getrandbits(32), depth) for _ in range(_SAMPLES)]
+        plans = [plan_of(self.space, self.profile, fullest, random.getrandbits(32), 0) for _ in range(_SAMPLES)]
         return _RUN_COST + sum(cost_s(plan, self.profile) for plan in plans) / _SAMPLES
 
 

@@ -9,11 +9,10 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from math import sqrt
 from typing import Any
 
 from splitbrain.harness.batch.campaign._search import sweeping
-from splitbrain.harness.batch.campaign._search.candidates import Candidate, Candidates
+from splitbrain.harness.batch.campaign._search.candidates import Candidate, Candidates, Part
 from splitbrain.harness.batch.campaign._search.effects import Effects
 from splitbrain.harness.batch.campaign._search.known_failures import KnownFailures
 from splitbrain.harness.batch.campaign._search.ledger import Ledger
@@ -31,6 +30,9 @@ _LAG_MIN, _LAG_MAX = 8, 256
 
 _NEW_FAMILY = 2.0
 """The factor for a run with a fault family that no run has had. It reaches code that none has reached."""
+
+_OUT_OF_TURN = 0.75
+"""The factor for a candidate whose workload is not next in turn. It outweighs the jitter, but not a greater novelty."""
 
 _KNOWN_FAILURE = 0.1
 """The share of its value that a run keeps if it is expected to repeat a failure. It may still hold another one."""
@@ -62,17 +64,29 @@ class _Target:
         if owed:
             candidates = [candidate for candidate in candidates if candidate.checks_any(owed)] or candidates
         best, best_value = candidates[0], 0.0
-        for candidate in candidates:
-            ceiling = self._value_if_untried(candidate)
+        for candidate, is_in_turn in zip(candidates, self._are_in_turn(candidates), strict=True):
+            ceiling = self._value_if_untried(candidate) * (1 if is_in_turn else _OUT_OF_TURN)
             if ceiling > best_value:  # most candidates cannot win, and their novelty takes long to compute
                 value = ceiling * self._novelty(candidate)
                 if value > best_value:
                     best, best_value = candidate, value
         return best
 
+    def _are_in_turn(self, candidates: Sequence[Candidate]) -> list[bool]:
+        """Returns for each candidate whether its workload has met its fault families least often.
+
+        It competes only with the equally likely candidates of its schedule, which leaves the order of schedules alone.
+        """
+        exposures = [self.ledger.exposure(candidate.draft.workload, candidate.own_families) for candidate in candidates]
+        contests = [(candidate.part, candidate.likelihood) for candidate in candidates]
+        lowest: dict[tuple[Part, float], int] = {}
+        for contest, exposure in zip(contests, exposures, strict=True):
+            lowest[contest] = min(exposure, lowest.get(contest, exposure))
+        return [exposure == lowest[contest] for contest, exposure in zip(contests, exposures, strict=True)]
+
     def _value_if_untried(self, candidate: Candidate) -> float:
         # Each run of a schedule is evidence against its prior, whichever experiments the run made.
-        value = candidate.promise / sqrt(1 + self.ledger.runs_of_schedule[candidate.part[0]])
+        value = candidate.promise / (1 + self.ledger.runs_of_schedule[candidate.part[0]])
         if not candidate.own_families <= self.ledger.families:
             value *= _NEW_FAMILY
         return value

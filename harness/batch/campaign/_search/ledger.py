@@ -33,6 +33,7 @@ class Ledger:
         self.runs_of_part: Counter[tuple[str, int]] = Counter()
         self.families: set[str] = set()
         """The fault families at which a run has aimed."""
+        self._runs_with_family: Counter[tuple[str, str]] = Counter()
         self.request_hits: Counter[Disturbance] = Counter()
         """How often a sweep has hit each kind of request with each action, including the pairs that it has missed."""
         self._of_experiment: dict[Experiment, float] = {}
@@ -42,7 +43,9 @@ class Ledger:
         """Counts a run whose result must not be used yet."""
         self.runs_of_schedule[schedule] += 1
         self.runs_of_part[schedule, attempt.part] += 1
-        self.families |= {count.family for count in attempt.faults if count.is_aimed}
+        families = {count.family for count in attempt.faults if count.is_aimed}
+        self.families |= families
+        self._runs_with_family.update((workload, family) for family in families)
         self._add(_presumed(workload, attempt, 1.0))
 
     def settle(self, run: Run) -> None:
@@ -53,6 +56,10 @@ class Ledger:
         for count in run.attempt.faults:
             if count.disturbance.place.kind is PlaceKind.REQUEST:
                 self.request_hits[count.disturbance] += count.times
+
+    def exposure(self, workload: str, families: Iterable[str]) -> int:
+        """Returns how many runs of a workload have aimed at the one of these fault families that it has met least."""
+        return min((self._runs_with_family[workload, family] for family in families), default=0)
 
     def novelty(self, workload: str, claims: Sequence[str], aims: Collection[Disturbance]) -> float:
         """Returns how new the experiments of a run would be: 1 if all are untried, and 1/(n+1) after n tries of each.

@@ -125,6 +125,15 @@ def test_a_replicated_group_gets_its_consensus_schedules_first(first: int) -> No
     assert {"rotation", "failover", "returning-leader", "unsynced-acknowledgement"} <= consensus.keys()
 
 
+@pytest.mark.parametrize("first", [1, 1001, 77_777])
+def test_each_workload_meets_a_fault_family_before_another_meets_it_again(first: int) -> None:
+    space = menu(PluginSpec(name="etcd"), Bounds())
+    profiles = {"etcd": Profile(first_seed=first)}
+    chooser = Chooser([space], profiles, only="returning-leader")
+    workloads = [chooser.plan(first + place)[0].workload.name for place in range(len(space.regimes))]
+    assert sorted(workloads) == sorted(space.regimes)
+
+
 def test_a_benchmark_can_ask_for_one_schedule() -> None:
     spaces = [space_claiming(linearizable="partition kill")]
     assert set(schedules(played(spaces, range(5), only="rotation"))) == {"rotation"}
