@@ -25,6 +25,12 @@ from splitbrain.harness.running.planning.plan import Plan
 
 _RESTARTS = ("kill", "power", "corruption")
 
+_LOST_APPEND = ("G-single-item-realtime",)
+"""A transaction does not see an append that was acknowledged before it began."""
+
+_NEW_LOG = ("inconsistent-offset",)
+"""A log that has vanished begins again, and gives its offsets to other messages."""
+
 BUDGET_S = 300
 """Twice the usual budget, because whole databases cost more per run than the libraries do."""
 
@@ -35,25 +41,39 @@ class Circumstances:
 
     The run must have applied one fault family from each element of `needs`, and none from `without`. `logged` is a
     regular expression for its logs. `is_single` tells whether it must have one node or several, if that matters.
+    With `only_blackouts`, each of its faults must have hit all nodes at once. `also_shows_as` lists the names that
+    workloads other than the written plan's have for the symptom.
     """
 
     needs: Sequence[Collection[str]] = ()
     without: Collection[str] = ()
     logged: str = ""
     is_single: bool | None = False
+    only_blackouts: bool = False
+    also_shows_as: Collection[str] = ()
 
     def fit(self, runs: Path, run: Run) -> bool:
         applied = set(run.applied)
         has_faults = not any(map(applied.isdisjoint, self.needs)) and applied.isdisjoint(self.without)
-        return has_faults and self.is_single in (None, run.nodes == 1) and is_logged(self.logged, runs, run)
+        if not has_faults or self.is_single not in (None, run.nodes == 1):
+            return False
+        if self.only_blackouts and not _has_only_blackouts(runs, run):
+            return False
+        return is_logged(self.logged, runs, run)
+
+
+def _has_only_blackouts(runs: Path, run: Run) -> bool:
+    faults = map(json.loads, (runs / run.folder / "faults.jsonl").read_text().splitlines())
+    applied = [fault for fault in faults if fault["status"] == "applied"]
+    return all(fault["family"] in _RESTARTS and len(fault["nodes"]) == run.nodes for fault in applied)
 
 
 CIRCUMSTANCES = {
     "etcd-crash-in-defragmentation": Circumstances([["operator"], _RESTARTS], logged="defragmenting"),
     "etcd-members-disagree": Circumstances([_RESTARTS], without=["operator"]),
-    "etcd-single-member": Circumstances([_RESTARTS], is_single=True),
+    "etcd-single-member": Circumstances([_RESTARTS], is_single=True, also_shows_as=_LOST_APPEND),
     "etcd-watch-back-in-time": Circumstances(logged="(?i)applying snapshot"),
-    "nats-stream-vanishes": Circumstances([_RESTARTS], logged="Detected orphaned stream"),
+    "nats-stream-vanishes": Circumstances([["kill"]], only_blackouts=True, also_shows_as=_NEW_LOG),
     "postgresql-unseen-insert": Circumstances(is_single=None),
     "pysyncobj-restart": Circumstances([_RESTARTS]),
     "zookeeper-hole-in-log": Circumstances([_RESTARTS], without=["power"]),
@@ -106,4 +126,4 @@ def has_symptom(bug: catalog.PublishedBug, folder: Path) -> bool:
     failed = [one for one in json.loads((folder / "verdict.json").read_text())["claims"] if one["verdict"] == "fail"]
     checkers = {one["expect"] if isinstance(one["expect"], str) else next(iter(one["expect"])) for one in failed}
     anomalies = {anomaly["type"] for one in failed for anomaly in one["anomalies"]}
-    return not (checkers | anomalies).isdisjoint(bug.shows_as)
+    return not (checkers | anomalies).isdisjoint([*bug.shows_as, *CIRCUMSTANCES[bug.name].also_shows_as])
