@@ -2,8 +2,8 @@
 
 A NAME is a bug, a control or a group: `shop`, `queues`, `ledger`, `clocks`, `mutants`, `held-out`, `defects` or
 `controls`. Each bug gets one campaign for each of `--repeat` first seeds. The campaign ends when a run shows that bug,
-or when it has used its budget. A bug is found if most of its campaigns find it. A control has no known bug, and its
-campaign goes on after a failure.
+or when it has used its budget. A bug is found if most of its campaigns find it, and gets no further campaign once
+that is decided. A control has no known bug, and its campaign goes on after a failure.
 
 Each run becomes a row of `--results`. A campaign is not repeated if the file has its rows for this version of the
 source, so an interrupted benchmark resumes. The figures at the end come from all rows in the file, by version.
@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import argparse
 import tempfile
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import product
@@ -34,7 +35,7 @@ CASES = (*systems.cases(), *mutants.cases(), *defects.cases())
 RESULTS = Path(__file__).parent / "results" / "search.csv"
 SMOKE_BUG = "hashicorp-raft/local-reads"
 
-FRESH_SEED = 11_001
+FRESH_SEED = 21_001
 """The search was tuned with lower seeds. To tune it, use seeds below 1000 and another file of results."""
 
 
@@ -87,6 +88,17 @@ def measure_schedules(case: Case, version: Installation, first_seed: int, workpl
     print(f"{case.name:42} {first_seed:6} {version.version:16} {len(made):3} runs; hits: {hits or 'none'}", flush=True)
 
 
+def is_decided(case: Case, version: Installation, first_seed: int, first_seeds: range, results: Path) -> bool:
+    """Returns whether most of a bug's campaigns, all before the one of `first_seed`, have the same result."""
+    if case.is_control:
+        return False
+    stored = rows.read(results)
+    keys = [campaigns.key_of(case, version, seed) for seed in first_seeds if seed < first_seed]
+    earlier = [campaign for key in keys if (campaign := tuple(row for row in stored if row.key == key))]
+    results_so_far = Counter(Outcome(campaign).is_found for campaign in earlier)
+    return 2 * max(results_so_far.values(), default=0) > len(first_seeds)
+
+
 def measure(cases: Sequence[Case], options: argparse.Namespace, workplace: Workplace, results: Path) -> None:
     """Gives every case its first seed before any case gets a second one."""
     versions = [installation.this(), *([installation.other(options.against)] if options.against else [])]
@@ -94,7 +106,9 @@ def measure(cases: Sequence[Case], options: argparse.Namespace, workplace: Workp
     stored = {(row.bug, row.first_seed) for row in rows.read(results) if row.kind == CAMPAIGN}
     first_seeds = range(options.seed, options.seed + APART * options.repeat, APART)
     for first_seed, case, version in product(first_seeds, cases, versions):
-        if not options.missing or (case.name, first_seed) not in stored:
+        if options.missing and (case.name, first_seed) in stored:
+            continue
+        if options.schedules or not is_decided(case, version, first_seed, first_seeds, results):
             measure_case(case, version, first_seed, workplace, results)
 
 
