@@ -50,8 +50,10 @@ SMOKE = [
     smoke("cost", r"idle, 4 nodes, 1 h: # s, nodes #%, # calls, pass, # MB"),
     smoke("engines", "1 of 1 seeds: pass as objects, pass as processes"),
     smoke("faults process", *FAULTS, marks=(pytest.mark.process,)),
-    smoke("faults docker", *FAULTS, "datagrams per second, 100 ms delay #", marks=(pytest.mark.docker,)),
-    smoke("faults ssh", *FAULTS, f"agent call over SSH {LATENCY}", marks=(pytest.mark.ssh,)),
+    smoke(
+        "faults docker", *FAULTS, "datagrams per second, 100 ms delay #", marks=(pytest.mark.docker, pytest.mark.slow)
+    ),
+    smoke("faults ssh", *FAULTS, f"agent call over SSH {LATENCY}", marks=(pytest.mark.ssh, pytest.mark.slow)),
     smoke("gate", "pass multi-leader-loses", "claims: 1, runs: #, wall time: # s"),
     smoke("interpreter", "One repeated read 100 # #", "with four nemeses 1,024 # #"),
     smoke("killed", "runs: 1, nothing left behind", marks=(pytest.mark.alone,)),  # it examines all of /dev/shm
@@ -74,7 +76,7 @@ SMOKE = [
     smoke("timeline", "2,000 log lines: # MB", "opened in # s", marks=(pytest.mark.browser,)),
     smoke("report", "5,000 operations: # MB", "generated in # s", "opened in # s", marks=(pytest.mark.browser,)),
     smoke(
-        "search", r"local-reads 11001 \S+ (found|missed) # runs # s", "mutants: [01] of 1 bugs", marks=(needs("go"),)
+        "search", r"local-reads 21001 \S+ (found|missed) # runs # s", "mutants: [01] of 1 bugs", marks=(needs("go"),)
     ),
     smoke(
         "search --schedules",

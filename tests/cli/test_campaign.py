@@ -56,6 +56,7 @@ def results(record: Path) -> dict[int, dict[str, Any]]:
     return {run["seed"]: {name: value for name, value in run.items() if name not in left_out} for run in runs}
 
 
+@pytest.mark.system
 def test_a_planted_bug_is_told_once_kept_and_repeated(splitbrain: Any, folder: Path) -> None:
     done = splitbrain(*FORGETFUL, "--seeds", "3")
     assert done.returncode == 1, done.stdout + done.stderr
@@ -145,6 +146,7 @@ def test_many_targets_need_no_name(splitbrain: Any) -> None:
     assert found["name"].startswith("raft+primary-backup+") and len(found["name"]) <= 100
 
 
+@pytest.mark.system
 def test_only_the_smallest_run_of_a_failure_is_replayed_for_its_messages(splitbrain: Any) -> None:
     options = ("--workload", "cart", "--nemesis", "partition", "--nodes", "3", "--time", "3s", "--interval", "1s")
     found = splitbrain.json("campaign", "crdt", "--bug", "forgets-removals", *options, "--seeds", "3", "--blind")

@@ -85,6 +85,7 @@ def test_writes_that_a_wrong_clock_discards_are_lost(splitbrain: Splitbrain) -> 
 
 @pytest.mark.system
 @needs_supervisor
+@pytest.mark.slow
 def test_target_files_with_one_name_are_told_apart(splitbrain: Splitbrain, tmp_path: Path) -> None:
     assert splitbrain("new", "target", "kv").returncode == 0
     (tmp_path / "kv" / "plan.yaml").write_text(

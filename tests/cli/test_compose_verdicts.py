@@ -112,6 +112,7 @@ def test_mounted_templates_run(splitbrain: Splitbrain) -> None:
 
 
 @pytest.mark.parametrize("cluster", [CLUSTERS[0], pytest.param("docker", marks=[pytest.mark.docker, pytest.mark.slow])])
+@pytest.mark.system
 def test_without_checks_a_run_reports_services_that_do_not_recover(splitbrain: Splitbrain, cluster: str) -> None:
     again = "test -e /tmp/started && {}; : >/tmp/started; exec sleep 999"
     check = {"test": "test ! -e /tmp/broken", "interval": "100ms", "retries": 100}

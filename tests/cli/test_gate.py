@@ -41,6 +41,7 @@ def test_claims_that_hold_are_a_zero_and_leave_no_run(splitbrain: Any, folder: P
     assert "linearizable was violated, as expected" in done.stdout
 
 
+@pytest.mark.system
 def test_a_broken_claim_is_a_one_with_its_line_its_proof_and_its_command(splitbrain: Any, folder: Path) -> None:
     done = splitbrain("gate", claims(folder, HOLDS, BROKEN), "--jobs", "1")
     assert done.returncode == 1
@@ -119,6 +120,7 @@ def test_only_leaves_the_baseline_entries_of_other_claims_alone(splitbrain: Any,
     ],
     ids=["strict baseline", "warning", "lost output"],
 )
+@pytest.mark.system
 def test_every_output_gives_the_verdict_of_the_exit_code(
     splitbrain: Any, folder: Path, entries: list[str], flags: tuple[str, ...], verdict: str, code: int, named: str
 ) -> None:

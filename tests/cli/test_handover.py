@@ -73,6 +73,7 @@ def recorded(original: Recorded) -> Recorded:
 
 
 @needs_namespaces
+@pytest.mark.system
 def test_an_export_with_programs_needs_none_of_the_senders_files(recorded: Recorded, splitbrain: Splitbrain) -> None:
     shutil.rmtree(recorded.home)
     replayed = splitbrain.json("replay", str(recorded.home.with_name("full.zip")))

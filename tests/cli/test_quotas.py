@@ -57,6 +57,7 @@ def assert_exceeded(found: dict[str, Any], case: str) -> None:
 @pytest.mark.parametrize(
     "case", [one if one in ("log", "deleted") else pytest.param(one, marks=pytest.mark.slow) for one in SCRIPTS]
 )
+@pytest.mark.system
 def test_a_simulated_program_exceeds_a_quota(splitbrain: Splitbrain, case: str) -> None:
     write_target(splitbrain.folder, SCRIPTS[case][1])
     found = splitbrain.json("run", "db.yaml", "--seed", "1", "--quota", SCRIPTS[case][0])
@@ -77,6 +78,7 @@ def test_a_real_node_exceeds_a_quota(splitbrain: Splitbrain, cluster: str, case:
     assert_exceeded(found, case)
 
 
+@pytest.mark.system
 def test_a_campaign_continues_and_a_gate_does_not_pass(splitbrain: Splitbrain) -> None:
     small = ("--quota", "disk=1B", "--jobs", "1")
     done = splitbrain(

@@ -77,6 +77,7 @@ def test_a_wiped_volume_is_filled_from_the_image(project: Project, cluster: str)
 
 
 @pytest.mark.parametrize("cluster", [CLUSTERS[0], pytest.param("docker", marks=[pytest.mark.docker, pytest.mark.slow])])
+@pytest.mark.system
 def test_a_real_time_signal_can_stop_a_service(project: Project, cluster: str) -> None:
     script = 'trap "echo bye; exit" RTMIN+3; while :; do sleep 0.1; done'
     app = {"image": project.image(), "command": ["bash", "-c", script], "stop_signal": "SIGRTMIN+3"}

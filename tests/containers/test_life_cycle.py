@@ -29,6 +29,7 @@ def tools(*more: images.Entry) -> list[bytes]:
 
 
 @needs_namespaces
+@pytest.mark.system
 def test_each_start_has_the_same_process_ids_and_empty_memory(tmp_path: Path) -> None:
     script = (
         "echo $$ $(ls /scratch /dev/shm /dev/log 2>&-) $(grep -c added /etc/hosts) $(stat -c %u /data/owned);"

@@ -31,10 +31,10 @@ README = ROOT / "README.md"
 
 
 def commands_of(file: Path) -> Iterator[Any]:
-    """Returns the commands of a page as test parameters. Only those of the README can be quick."""
+    """Returns the commands of a page as test parameters. The wheel's check also runs the README's."""
     for command in (command for command in pages.read(file).commands if command.run):
-        usual = needs_supervisor if file == README else pytest.mark.slow
-        marks = [getattr(pytest.mark, command.needs) if command.needs else usual]
+        usual = [pytest.mark.slow, needs_supervisor] if file == README else [pytest.mark.slow]
+        marks = [getattr(pytest.mark, command.needs)] if command.needs else usual
         yield pytest.param(command, id=f"{file.name}:{command.line}", marks=marks)
 
 

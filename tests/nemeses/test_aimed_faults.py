@@ -40,6 +40,7 @@ def test_unknown_values_are_refused(option: dict[str, Any], message: str) -> Non
 
 
 @needs_supervisor
+@pytest.mark.system
 def test_faults_strike_at_their_events(tmp_path: Path) -> None:
     plan = Plan.build(
         {

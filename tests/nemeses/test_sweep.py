@@ -200,6 +200,7 @@ def test_bad_options_are_refused(options: dict[str, Any], message: str) -> None:
 
 
 @pytest.mark.parametrize("name", FAMILIES)
+@pytest.mark.system
 def test_a_cluster_that_does_not_see_requests_is_refused(tmp_path: Path, name: str) -> None:
     with pytest.raises(Unsupported, match=f"does not support {name}"):
         splitbrain.run("raft", runs=tmp_path, nemeses=[name])

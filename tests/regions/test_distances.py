@@ -116,6 +116,7 @@ def test_real_nodes_keep_their_distance_through_a_packet_fault(name: Any) -> Non
 @pytest.mark.parametrize(
     "cluster", [pytest.param("local", marks=pytest.mark.system), pytest.param("sim", marks=needs_supervisor)]
 )
+@pytest.mark.system
 def test_a_message_between_maelstrom_programs_takes_half_the_round_trip(tmp_path: Path, cluster: str) -> None:
     forwarder = {"name": "maelstrom", "bin": str(Path(__file__).parents[1] / "targets/maelstrom_nodes/forwarder.py")}
     regions = {"east": {"nodes": ["n1"], "round_trip": {"west": "200ms"}}, "west": {"nodes": ["n2"]}}

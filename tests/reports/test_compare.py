@@ -217,6 +217,7 @@ def many() -> list[ComparisonRow]:
     return [*consistent, *available, lost]
 
 
+@pytest.mark.system
 def test_many_targets_have_a_row_each_and_are_told_by_what_they_chose() -> None:
     page = parse(comparison(many()))
     roster = page.one("table", class_="roster")

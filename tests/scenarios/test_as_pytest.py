@@ -195,6 +195,7 @@ def test_other_tests_and_fixtures_named_system_are_left_alone(project: Project) 
     assert project.pytest().outcomes == {"test_own": "passed"}
 
 
+@pytest.mark.system
 def test_a_mistake_in_the_marker_gets_one_message(project: Project) -> None:
     mistakes = {
         "": "`system` needs a target",

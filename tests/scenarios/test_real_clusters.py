@@ -101,6 +101,7 @@ def test_a_scenario_runs_on_real_processes(project: Project) -> None:
 
 
 @needs_supervisor
+@pytest.mark.system
 def test_the_cluster_fixture_points_to_system_for_simulated_programs(project: Project) -> None:
     project.write_tests("def test_cluster(cluster):\n    cluster(None)\n")
     assert "use the `system` fixture" in project.pytest().cases["test_cluster"].text

@@ -115,6 +115,7 @@ def test_right_programs_pass(tmp_path: Path, workload: str, options: dict[str, A
         ),
     ],
 )
+@pytest.mark.system
 def test_mistakes_are_found(
     tmp_path: Path, workload: str, mistake: str, options: dict[str, Any], expected: str
 ) -> None:

@@ -83,6 +83,7 @@ def test_a_poll_that_fails_half_way_is_repeated_from_its_start() -> None:
 
 
 @needs_supervisor
+@pytest.mark.system
 def test_a_refused_commit_loses_no_messages(tmp_path: Path) -> None:
     outcome = run_kafka(tmp_path, "refuses")
     assert outcome.verdict.value == "pass", outcome.claims
@@ -91,6 +92,7 @@ def test_a_refused_commit_loses_no_messages(tmp_path: Path) -> None:
 
 
 @needs_supervisor
+@pytest.mark.system
 def test_an_offset_that_was_never_committed_fails(tmp_path: Path) -> None:
     outcome = run_kafka(tmp_path, "ahead")
     assert outcome.verdict.value == "fail"

@@ -152,6 +152,7 @@ def test_a_program_that_exits_by_itself_fails_the_run(tmp_path: Path, cluster: s
 
 
 @needs_supervisor
+@pytest.mark.system
 def test_a_program_that_cannot_restart_fails_the_run(tmp_path: Path) -> None:
     scripts = {"db": "mkdir lock && exec sleep 1000"}
     outcome = run(tmp_path, system("true", db="./db"), scripts, **fault("kill", 0.2, 0.3), time=1)
@@ -192,6 +193,7 @@ def test_mistakes_are_reported_before_the_run(tmp_path: Path, more: dict[str, An
 
 @needs_supervisor
 @pytest.mark.parametrize(("status", "verdict"), [(200, "pass"), (502, "inconclusive")])
+@pytest.mark.system
 def test_a_pass_needs_a_request_that_was_served_after_the_fault(tmp_path: Path, status: int, verdict: str) -> None:
     (tmp_path / "server.py").write_text(
         "import os, socket\n"

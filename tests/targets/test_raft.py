@@ -144,6 +144,7 @@ LOSSY = [Partition(interval=2, grudges="primaries"), Packet(interval=2, behaviou
         ("AppliesTwice", [], Register(keys=2), {"duplicate": 0.5, "reorder": 0.5}),
     ],
 )
+@pytest.mark.slow
 def test_what_is_wrong_with_it_is_found(
     server: str, nemeses: Sequence[Nemesis], workload: Register | None, options: dict[str, Any]
 ) -> None:

@@ -60,6 +60,7 @@ def test_a_wrong_hint_is_explained(tmp_path: Path, fields: dict[str, Any], messa
         ]
     ),
 )
+@pytest.mark.system
 def test_replicas_are_compared_in_any_order(tmp_path: Path, replica: Any, verdict: str) -> None:
     target = {"command": [sys.executable, "-IS", str(SERVER), "{address}", "{port}"], "replica": replica}
     scripts = {"dump": f"[ $1 = 1 ] && printf 'a 1\\nb 2\\n' || echo '{json.dumps({'b': 2, 'a': 1})}'"}

@@ -36,6 +36,7 @@ def written(folder: Path, text: str = BUG) -> Path:
     return file
 
 
+@pytest.mark.system
 def test_the_search_ends_at_the_seed_that_shows_the_bug_and_the_repaired_version_holds(tmp_path: Path) -> None:
     bug = catalog.load(str(written(tmp_path)))
     *runs, result = reproduce(bug, seeds_max=20, clean_seeds=2, jobs=1, runs=tmp_path / "runs")

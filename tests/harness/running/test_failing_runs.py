@@ -133,6 +133,7 @@ def test_supervised_programs(workload: str, explained: Any) -> None:
 
 
 @pytest.mark.parametrize("workload", cases(maelstrom.WORKLOADS, {"kafka"}))
+@pytest.mark.slow
 def test_maelstrom_in_the_simulator(workload: str, explained: Any) -> None:
     require_simulator()
     explained(maelstrom_plan(workload, "sim"))

@@ -55,6 +55,7 @@ def run(tmp_path: Path, **fields: Any) -> Outcome:
 
 
 @needs_namespaces
+@pytest.mark.system
 def test_equal_seeds_give_equal_histories(tmp_path: Path) -> None:
     nemeses = [{"name": "partition", "interval": "1s"}, {"name": "kill", "interval": "1500ms"}]
     first, again = (run(tmp_path, nemeses=nemeses) for _ in range(2))

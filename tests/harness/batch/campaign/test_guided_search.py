@@ -74,6 +74,7 @@ def plain(value: Any) -> Any:
 
 
 @pytest.mark.parametrize("target", ["paxos", "outbox", "etcd"])
+@pytest.mark.slow
 def test_what_is_varied_can_be_run_and_is_judged_on_nothing_new(target: str) -> None:
     offered = of(target)
     guided = Guided([offered], 1, (), {})
@@ -93,6 +94,7 @@ def test_what_is_varied_can_be_run_and_is_judged_on_nothing_new(target: str) -> 
     assert varied > (RUNS - UNGUIDED) * derived_share / 2
 
 
+@pytest.mark.slow
 def test_a_blind_search_draws_every_plan_by_its_seed() -> None:
     menus = [of("outbox"), of("paxos", workloads=("register",))]
     blind = Blind(menus)

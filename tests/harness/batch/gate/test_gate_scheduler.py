@@ -57,6 +57,7 @@ def test_claims_on_the_same_runs_share_them_and_clean_runs_leave_nothing(tmp_pat
     assert max(watched) == 1
 
 
+@pytest.mark.system
 def test_what_broke_a_claim_last_time_is_tried_first(tmp_path: Path) -> None:
     found = conducted(tmp_path, BROKEN, remembered={"broken": 77})["broken"]
     assert found.shown is not None
@@ -70,6 +71,7 @@ def test_a_spent_budget_leaves_claims_open_and_says_so(tmp_path: Path) -> None:
     assert "the budget of 0 s ended" in found.why
 
 
+@pytest.mark.system
 def test_an_accepted_violation_lets_the_other_seeds_be_tried(tmp_path: Path) -> None:
     accepted = [Accepted("broken", "stale-read", "last write wins")]
     few = BROKEN.replace("seeds: 20", "seeds: 2")
