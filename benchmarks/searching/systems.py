@@ -15,10 +15,11 @@ _SHOP_RUNS, _SHOP_BUDGET_S = 17, 1000
 
 _FIXED_BUDGET_S = 100
 
-_PATIENT = {"PATIENCE_S": "1000"}
+_PATIENT = {"PATIENCE_S": "3000"}
 """How long the test of the fixed rq waits for its jobs.
 
-That version notices a vanished Redis after 415 s, and looks for abandoned jobs every ten minutes, between two waits.
+That version notices a vanished Redis after 415 s. It retries a job that a worker took but did not register only at
+the second maintenance that sees it, and an idle worker does one about every 15 minutes.
 """
 
 
