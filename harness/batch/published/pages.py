@@ -21,9 +21,8 @@ splitbrain bugs                          # list all bugs
 splitbrain bugs reproduce {example}
 ```
 
-`seeds` and `seconds` give the cost of finding the bug on two cores, excluding the download. `control` is the number \
-of runs of the fixed version or setting that passed (`--clean-seeds`). The rest were inconclusive, and none \
-failed. An empty cell means that the control was run only a few times.
+The command prints how many runs and seconds it needed. `--clean-seeds` sets the number of runs of the fixed version \
+or setting. Several bugs need more than one seed, and the large servers need minutes.
 """
 
 
@@ -43,9 +42,8 @@ plan:                                    # as in a plan file, without a seed
 shows_as: [linearizable]                 # checks, or types of anomalies, that report it
 broken: {version: 0.3.14, package: {pypi: pysyncobj, version: 0.3.14, sha256: ..., modules: pysyncobj-0.3.14}}
 repaired: {version: 0.3.17, package: ...} # or `plan:` with the setting that avoids it
-seeds: 1                                 # cost of finding the bug
-seconds: 10
-control: {passed: 28, unanswered: 2}     # optional: runs of the fixed version
+seeds: 1                                 # about how many it takes; ten times as many are tried
+seconds: 10                              # about how long that takes
 ```
 
 [Packages](install.md#other-versions) are written as in a plan, with `sha256` for single-file packages. Without a package, the installed version is used.
@@ -64,16 +62,13 @@ def page(bugs: Sequence[PublishedBug]) -> str:
 
 
 def _table(bugs: Sequence[PublishedBug]) -> str:
-    lines = ["| bug | system | symptom | found by | seeds | seconds | control |", "| --- " * 7 + "|"]
+    lines = ["| bug | system | symptom | found by |", "| --- " * 4 + "|"]
     for bug in bugs:
         cells = (
             f"[{bug.name}](#{bug.name})",
             f"{bug.system} {bug.broken.version}",
             bug.title,
             bug.found_by if bug.status is None else f"{bug.found_by}, {bug.status}",
-            f"{bug.seeds}",
-            f"{bug.seconds:g}",
-            "" if bug.control is None else f"{bug.control.passed} of {bug.control.runs}",
         )
         lines.append(f"| {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"

@@ -103,8 +103,7 @@ def test_every_finding_is_linked_and_has_a_valid_plan() -> None:
         assert Plan.build(yaml.safe_load(text)).nemeses
 
 
-def test_the_page_shows_a_control_only_where_one_was_made(tmp_path: Path) -> None:
-    plain = catalog.load(str(written(tmp_path)))
+def test_a_bug_may_record_its_control_runs(tmp_path: Path) -> None:
     controlled = catalog.load(str(written(tmp_path, BUG + "control: {passed: 18, unanswered: 12}\n")))
-    assert "| its users, 2020 | 2 | 1 |  |\n" in pages.page([plain])
-    assert "| its users, 2020 | 2 | 1 | 18 of 30 |\n" in pages.page([controlled])
+    assert controlled.control and (controlled.control.passed, controlled.control.runs) == (18, 30)
+    assert "| its users, 2020 |\n" in pages.page([controlled])
