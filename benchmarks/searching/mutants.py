@@ -10,7 +10,7 @@ from benchmarks.mutation import catalog, held_out
 from benchmarks.mutation.building import build
 from benchmarks.mutation.catalog import PYSYNCOBJ, Mutant
 from benchmarks.searching.case import CONTROLS, HELD_OUT, MUTANTS, Case, Subject, Workplace, digest
-from splitbrain.harness.batch.campaign.record import Run
+from splitbrain.harness.batch.campaign.record import Failure, Run
 
 
 def cases() -> list[Case]:
@@ -37,6 +37,11 @@ def _install(mutant: Mutant, workplace: Workplace) -> Subject:
 def _is_shown(mutant: Mutant, _runs: Path, run: Run) -> bool:
     """Returns whether a run has a violation that the unmutated library is not known to cause.
 
-    The released PySyncObj can fail to repair a follower's log, so replicas that differ do not count for that library.
+    The released PySyncObj can fail to repair a follower's log. That follower then differs and serves no request, so
+    neither symptom counts for that library.
     """
-    return any(mutant.system != PYSYNCOBJ or failure.anomaly != "different-replicas" for failure in run.failures)
+    return any(mutant.system != PYSYNCOBJ or not _is_stuck_follower(failure) for failure in run.failures)
+
+
+def _is_stuck_follower(failure: Failure) -> bool:
+    return failure.anomaly == "different-replicas" or failure.claim == "works-again"
