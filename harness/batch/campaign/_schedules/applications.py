@@ -40,23 +40,13 @@ def schedules(subject: Subject) -> list[Schedule]:
 
 
 def _crashes_and_slow_replicas(subject: Subject) -> list[Schedule]:
-    """Crashes each role in turn while one replica lags: work that is acknowledged too early, and lost updates.
-
-    If a caller was seen to wait without a timeout, its callee vanishes at the end, which saves a run of its own.
-    """
+    """Crashes each role in turn while one replica lags: work that is acknowledged too early, and lost updates."""
     crashes = [[_crash(subject, role)] for role in subject.crashing_roles]
     total_s = len(crashes) * (_WORKING_S + subject.restart_s + _OUTAGES_S[1])
     run_s = subject.script_s(RATES[0], _SCRIPT_S_MAX, restarts=len(crashes))
-    vanishing = [step for callee in _suspects(subject) for step in links.vanishing(subject.system, callee, after_s=4)]
     runs = divided(crashes, total_s, run_s) or [[]]
-    scripts = [[*_lags(subject, duration_s([steps])), *in_turn(steps)] for steps in runs[:-1]]
-    scripts.append([*_lags(subject, duration_s(runs[-1:])), *in_turn([*runs[-1], *vanishing])])
+    scripts = [[*_lags(subject, duration_s([steps])), *in_turn(steps)] for steps in runs]
     return [ScriptedSchedule("crashes-and-slow-replicas", script) for script in scripts if script]
-
-
-def _suspects(subject: Subject) -> list[str]:
-    """Returns the callees for which a caller was seen to wait without a timeout."""
-    return list(dict.fromkeys(link.callee for link in subject.dependencies if link.is_unbounded))
 
 
 def _crash(subject: Subject, role: str) -> Step:
@@ -111,12 +101,11 @@ def _connections(subject: Subject) -> list[Schedule]:
 
     No caller restarts in these runs, which would revive a stuck one.
     """
-    callees = _least_called_first(subject)
     behaviours = ("reset", "vanish-caller")
     # The sweep holds replies too, but only in a simulation of programs.
     late = [] if subject.space.runs_programs else [[links.late_replies(link)] for link in subject.dependencies]
     broken = [[links.breakage(link, subject.first_or_any(behaviours))] for link in subject.dependencies]
-    vanishing = [links.vanishing(subject.system, callee) for callee in callees if callee not in _suspects(subject)]
+    vanishing = [links.vanishing(subject.system, callee) for callee in _least_called_first(subject)]
     blocks: list[Block] = [*late, *broken, *vanishing]
     return _in_runs(subject, "connections", blocks, duration_s(blocks))
 

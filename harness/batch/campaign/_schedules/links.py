@@ -72,10 +72,10 @@ def breakage(link: RoleDependency, behaviour: str) -> Step:
     return Step(broken, 0.5, "broken connections")
 
 
-def vanishing(system: System, callee: str, after_s: float = 2.0) -> Block:
+def vanishing(system: System, callee: str) -> Block:
     """Returns a pause in which a callee vanishes. Its kernel has acknowledged the requests, so nobody retransmits."""
     vanish = fault("dependency", callees=callee, behaviours="vanish", callers=system.names)
     return [
-        Step(fault("pause", targets=system.roles[callee]), 2.0, "pause before vanishing", after_s),
+        Step(fault("pause", targets=system.roles[callee]), 2.0, "pause before vanishing", after_s=2),
         Step(vanish, 1, "vanishing", after_s=-0.5),
     ]

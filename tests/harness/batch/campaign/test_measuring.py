@@ -139,7 +139,7 @@ def first_runs_of_an_application(folder: Path, claim: object) -> list[Plan]:
 
 @needs_supervisor
 @pytest.mark.parametrize("is_unbounded", [False, True])
-def test_a_callee_vanishes_after_the_crashes_if_its_caller_has_no_timeout(tmp_path: Path, is_unbounded: bool) -> None:
+def test_a_callee_vanishes_in_a_run_without_crashes(tmp_path: Path, is_unbounded: bool) -> None:
     roles = {role: {"command": ["sleep", "1"], "count": 1} for role in ("api", "pay")}
     client = {"command": ["cat"], "workloads": ["register"]}
     offered = described(tmp_path, roles=roles, client=client, claims=["linearizable"])
@@ -148,7 +148,7 @@ def test_a_callee_vanishes_after_the_crashes_if_its_caller_has_no_timeout(tmp_pa
     vanishing = [
         name for name, plan in plans if any(entry.options.get("behaviours") == "vanish" for entry in plan.script)
     ]
-    assert vanishing == ["crashes-and-slow-replicas" if is_unbounded else "connections"]
+    assert vanishing == ["connections"]
 
 
 @needs_supervisor
