@@ -83,6 +83,7 @@ def counter(splitbrain: Splitbrain, tmp_path: Path, monkeypatch: pytest.MonkeyPa
     return Counter(splitbrain)
 
 
+@pytest.mark.slow
 def test_a_failure_follows_its_node_and_says_when_that_is_gone(counter: Counter, refused) -> None:
     counter.write("forgets")
     counter.fail()
