@@ -112,7 +112,7 @@ def test_test_commands_keep_their_own_rate_and_are_not_waited_for() -> None:
 
 def test_workloads_take_turns() -> None:
     drawn = [plan.workload.name for plan in plans(space())]
-    assert len(set(drawn[:6])) == 3 and min(Counter(drawn).values()) > len(drawn) / 6  # `lock` detects no symptom
+    assert len(set(drawn[:6])) == 3 and min(Counter(drawn).values()) >= len(drawn) / 5
 
 
 @pytest.mark.parametrize("size", [1, 2, 7])
