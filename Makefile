@@ -4,7 +4,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 CORE := $(shell find core -path core/target -prune -o \( -name '*.rs' -o -name 'Cargo.*' \) -print)
 PACKAGES := src harness checkers workloads nemeses targets reports
-SOURCES := $(PACKAGES) tests benchmarks examples
+SOURCES := $(PACKAGES) tests tools/suite benchmarks examples
 CARGO_TEST := cargo test --quiet --manifest-path core/Cargo.toml --workspace --exclude splitbrain-python
 
 # Tests start Python hundreds of times; without cached bytecode, each process would compile its modules again.

@@ -1,8 +1,7 @@
-"""A pytest plugin that assigns every test to one of three tiers by its markers, and runs the tiers in `--tier`.
+"""A pytest plugin that assigns every test to a tier, runs the tier in `--tier`, and checks prerequisites.
 
-- `long`: tests marked `slow` or `network`.
-- `system`: other tests that need more than the checkout, or several seconds: a marker in `SYSTEM`.
-- `quick`: all the rest. This is the default.
+Markers state prerequisites, and `tests/durations` states cost. A test runs in the tier that lists it, or else in the
+fastest tier that provides its prerequisites.
 """
 
 from __future__ import annotations
@@ -10,35 +9,35 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-from collections.abc import Iterable
+from collections.abc import Iterator
 from functools import cache
 from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import NoReturn
 
 import pytest
 
-TIERS = ("quick", "system", "long")
-LONG = frozenset({"slow", "network"})
-SYSTEM = frozenset({"system", "process", "docker", "ssh", "browser", "ray"})
+from tools.suite.durations import TIERS, Durations, slower
+
+CLUSTERS = ("docker", "process", "ssh")
+"""The markers of tests on real nodes."""
+
+SYSTEM = frozenset({*CLUSTERS, "programs", "modules", "privileged", "download", "browser", "ray", "alone"})
+"""The prerequisites that the system tier provides. The long tier also provides `network`."""
+
+DURATIONS = pytest.StashKey[Durations]()
+
+COLLECTED = pytest.StashKey[dict[str, str]]()
+"""The tier of each case, selected or not, in the files that were collected whole."""
 
 STRICT = bool(os.environ.get("SPLITBRAIN_TEST_STRICT"))
 """Whether a missing prerequisite fails a test instead of skipping it. `.ci/run` sets this, having installed them."""
 
 
 def needs(*programs: str) -> pytest.MarkDecorator:
-    """Marks a system test that needs these programs on `PATH`, or these files if they are absolute paths."""
-    return pytest.mark.system(*programs)
-
-
-def sampled(values: Iterable[Any], *quick: Any) -> list[Any]:
-    """Returns `values` as test parameters, all marked `slow` except those in `quick`, or except the first."""
-    values = list(values)
-    assert all(value in values for value in quick), f"not all of {quick} are among the values"
-    marks = [() if value in (quick or values[:1]) else pytest.mark.slow for value in values]
-    rows = [value if isinstance(value, tuple) else (value,) for value in values]
-    return [pytest.param(*row, marks=mark) for row, mark in zip(rows, marks, strict=True)]
+    """Marks a test that needs these programs on `PATH`, or these files if they are absolute paths."""
+    return pytest.mark.programs(*programs)
 
 
 def examples(quick: int, long: int) -> int:
@@ -55,23 +54,47 @@ def unavailable(reason: str) -> NoReturn:
 
 def tier_of(item: pytest.Item) -> str:
     markers = {marker.name for marker in item.iter_markers()}
-    return "long" if markers & LONG else "system" if markers & SYSTEM else "quick"
+    listed = item.config.stash[DURATIONS].listed_tier(item.nodeid) or "quick"
+    if "network" in markers:
+        return "long"
+    if markers & SYSTEM:
+        return slower("system", listed)
+    return listed
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=(*TIERS, "all"), default="quick", help="the tier of tests to run (quick)")
 
 
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    tier = config.getoption("tier")
-    if tier != "all":
-        config.hook.pytest_deselected(items=[item for item in items if tier_of(item) != tier])
-        items[:] = [item for item in items if tier_of(item) == tier]
+def pytest_configure(config: pytest.Config) -> None:
+    config.stash[DURATIONS] = Durations.load(config.rootpath)
+    config.stash[COLLECTED] = {}
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Iterator[None]:
+    """Selects the tier. As a wrapper, it runs before `-k` removes cases and before xdist changes their IDs."""
+    tiers = {item.nodeid: tier_of(item) for item in items}
+    is_partial = config.getoption("lf", False) or any("::" in argument for argument in config.args)
+    if not is_partial:
+        config.stash[COLLECTED] = tiers
+    selected, deselected = [], []
+    for item in items:
+        if config.getoption("tier") in ("all", tiers[item.nodeid]):
+            selected.append(item)
+        else:
+            deselected.append(item)
+    config.hook.pytest_deselected(items=deselected)
+    items[:] = selected
+    return (yield)
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    needed = [name for marker in item.iter_markers("system") for name in marker.args]
+    needed = [name for marker in item.iter_markers("programs") for name in marker.args]
     if missing := [name for name in needed if not (shutil.which(name) or Path("/", name).is_file())]:
+        unavailable(f"not installed: {', '.join(missing)}")
+    modules = [name for marker in item.iter_markers("modules") for name in marker.args]
+    if missing := [name for name in modules if not find_spec(name)]:
         unavailable(f"not installed: {', '.join(missing)}")
     for marker in item.iter_markers():
         if reason := _obstacle(marker.name):

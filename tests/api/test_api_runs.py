@@ -19,7 +19,6 @@ VARIABLE = "Hn3vBc85yTq1Ks9d"
 KILLS = ("--nemesis", "kill", "--interval", "1s", "--rate", "60")
 
 
-@pytest.mark.system
 def test_requests_stay_with_the_service_and_the_token_stays_secret(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -52,7 +51,6 @@ def test_requests_stay_with_the_service_and_the_token_stays_secret(
         assert any(mask in data for data in packed.values())
 
 
-@pytest.mark.system
 def test_a_run_replays_without_the_file_and_notices_a_changed_description(tmp_path: Path) -> None:
     project = Project(tmp_path)
     description = tmp_path / "openapi.json"
@@ -66,7 +64,6 @@ def test_a_run_replays_without_the_file_and_notices_a_changed_description(tmp_pa
     assert not project.learned.exists()
 
 
-@pytest.mark.system
 def test_the_workers_of_a_gate_do_not_learn(tmp_path: Path) -> None:
     project = Project(tmp_path, is_learned=False)
     project.describe(api={"openapi": "./openapi.json", "skip": "/tasks"})
@@ -76,7 +73,6 @@ def test_the_workers_of_a_gate_do_not_learn(tmp_path: Path) -> None:
     assert answer["exit_code"] == 0 and answer["stderr"].count("learned 1 of 2 resources") == 1
 
 
-@pytest.mark.system
 def test_a_gate_states_its_share_of_the_api_and_a_changed_description(tmp_path: Path) -> None:
     project, description = Project(tmp_path), tmp_path / "openapi.json"
     description.write_text(description.read_text().replace("assignee", "helper"))
@@ -87,7 +83,6 @@ def test_a_gate_states_its_share_of_the_api_and_a_changed_description(tmp_path: 
     assert "the description has changed" in told
 
 
-@pytest.mark.system
 def test_a_reference_to_another_host_is_a_usage_error(tmp_path: Path) -> None:
     project, description = Project(tmp_path, is_learned=False), tmp_path / "openapi.json"
     description.write_text(description.read_text().replace("#/components", "http://other:8080/a.json#/components"))
@@ -95,7 +90,6 @@ def test_a_reference_to_another_host_is_a_usage_error(tmp_path: Path) -> None:
     assert done.returncode == 2 and "/openapi.json: " in done.stderr and "is not followed" in done.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "anomaly", "needs_fault"),
     [
@@ -116,7 +110,6 @@ def test_each_planted_bug_is_found(tmp_path: Path, bug: str, anomaly: str, needs
     assert f"{anomaly} in /projects" in subjects(answer)
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_the_correct_tracker_passes_50_runs(tmp_path: Path) -> None:
     project = Project(tmp_path)
@@ -126,7 +119,6 @@ def test_the_correct_tracker_passes_50_runs(tmp_path: Path) -> None:
     assert answer["exit_code"] == 0, answer
 
 
-@pytest.mark.slow
 def test_a_failure_is_shrunk_explained_and_verified(tmp_path: Path) -> None:
     project = Project(tmp_path)
     project.describe("overwrite")

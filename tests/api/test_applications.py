@@ -20,7 +20,7 @@ from tests.api.project import EXAMPLE
 from tests.supervised import needs_supervisor
 from tests.tiers import needs
 
-pytestmark = [pytest.mark.slow, pytest.mark.network, pytest.mark.timeout(3600), needs_supervisor, needs("psql")]
+pytestmark = [pytest.mark.network, pytest.mark.timeout(3600), needs_supervisor, needs("psql")]
 
 CPU_S_MAX = 300
 """The CPU time for learning and the campaign together."""

@@ -27,7 +27,7 @@ FAULTS = [f"{step} {LATENCY}" for step in ("partition: heal", "clock: later chan
 
 def smoke(command: str, *lines: str, marks: tuple[pytest.MarkDecorator, ...] = ()) -> Any:
     """Describes a smoke test: the command, and patterns that its output must contain, in which `#` is any number."""
-    return pytest.param(command, lines, id=command.replace(" ", "-"), marks=(pytest.mark.system, *marks))
+    return pytest.param(command, lines, id=command.replace(" ", "-"), marks=marks)
 
 
 SMOKE = [
@@ -40,11 +40,7 @@ SMOKE = [
     ),
     smoke("checkers", r"valid 10,000 # s # s # s # MB # MB \| # s # s # MB #x", marks=(needs("go"),)),
     smoke("compose_files", r"(\d+) of \1 files load and agree with Compose", marks=(needs("docker-compose"),)),
-    smoke(
-        "compose",
-        *(f"1 1 MB {cache} # s # s # s # s # MB" for cache in ("empty", "filled", "rebuilt")),
-        marks=(pytest.mark.slow,),
-    ),
+    smoke("compose", *(f"1 1 MB {cache} # s # s # s # s # MB" for cache in ("empty", "filled", "rebuilt"))),
     smoke(
         "conformance",
         "3 of 3 tests that pass natively pass simulated; 0 hang",
@@ -54,10 +50,8 @@ SMOKE = [
     smoke("cost", r"idle, 4 nodes, 1 h: # s, nodes #%, # calls, pass, # MB"),
     smoke("engines", "1 of 1 seeds: pass as objects, pass as processes"),
     smoke("faults process", *FAULTS, marks=(pytest.mark.process,)),
-    smoke(
-        "faults docker", *FAULTS, "datagrams per second, 100 ms delay #", marks=(pytest.mark.docker, pytest.mark.slow)
-    ),
-    smoke("faults ssh", *FAULTS, f"agent call over SSH {LATENCY}", marks=(pytest.mark.ssh, pytest.mark.slow)),
+    smoke("faults docker", *FAULTS, "datagrams per second, 100 ms delay #", marks=(pytest.mark.docker,)),
+    smoke("faults ssh", *FAULTS, f"agent call over SSH {LATENCY}", marks=(pytest.mark.ssh,)),
     smoke("gate", "pass multi-leader-loses", "claims: 1, runs: #, wall time: # s"),
     smoke("interpreter", "One repeated read 100 # #", "with four nemeses 1,024 # #"),
     smoke("killed", "runs: 1, nothing left behind", marks=(pytest.mark.alone,)),  # it examines all of /dev/shm
@@ -66,7 +60,7 @@ SMOKE = [
         "many_machines",
         "with Ray # s, without # s",
         "the records are equal",
-        marks=(pytest.mark.ray, pytest.mark.alone, pytest.mark.slow),
+        marks=(pytest.mark.ray, pytest.mark.alone),
     ),
     smoke("overhead", "etcd 10 # # #%", "redis 10 # # #%", marks=(pytest.mark.process, needs("etcd", "redis-server"))),
     smoke(
@@ -74,7 +68,7 @@ SMOKE = [
         r"busy: # ms native \(# puts\), # ms simulated \(#\); ratio #",
         "idle: 5 virtual s in # s",
         "harness: # ms per operation",
-        marks=(needs("etcd"), pytest.mark.slow),
+        marks=(needs("etcd"),),
     ),
     smoke("recorder", "memory # # # 0", "file # # # [1-9]", "read # # # [1-9]"),
     smoke("timeline", "2,000 log lines: # MB", "opened in # s", marks=(pytest.mark.browser,)),
@@ -86,7 +80,7 @@ SMOKE = [
         "search --schedules",
         "local-reads 2 samples #% # s",
         "fitted / priors: 1.00",
-        marks=(needs("go"), pytest.mark.slow),
+        marks=(needs("go"),),
     ),
     smoke("search nsq-1", "ledger: [01] of 1 bugs found", marks=(pytest.mark.network,)),
     smoke("search pysyncobj-restart", "defects: [01] of 1 bugs found", marks=(pytest.mark.network,)),
@@ -94,7 +88,7 @@ SMOKE = [
         "scenarios",
         "each further empty test: # s",
         "a lease of 1 minutes: # s, # calls, # virtual s, pass",
-        marks=(needs("redis-server", "redis-cli"), pytest.mark.slow),
+        marks=(needs("redis-server", "redis-cli"),),
     ),
     smoke("seeds", "verdicts: {'pass': 1}", "wall: median # s"),
     smoke("serve", f"before indexing {LATENCY}", f"two concurrent searches {LATENCY}"),

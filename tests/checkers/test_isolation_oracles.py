@@ -98,7 +98,7 @@ def random_txns(random: Random, *, lists: bool) -> list[Txn]:
 
 
 @pytest.mark.parametrize("lists", [True, False], ids=["lists", "registers"])
-@pytest.mark.parametrize("histories", [400, pytest.param(50_000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("histories", [400, 50_000])
 def test_verdicts_agree_with_every_order(histories: int, lists: bool) -> None:
     random = Random(7)
     checkers = {level: (ListAppend if lists else RwRegister)(level=level) for level in ORACLES}

@@ -11,13 +11,12 @@ from splitbrain.harness.contracts.history import History
 from splitbrain.harness.contracts.verdict import Verdict
 from tests.checkers import databases
 from tests.checkers.transactions import Txn, recorded
-from tests.tiers import sampled
 
 BUDGET = Budget(seconds=60.0, memory_bytes=1 << 30)
 TXNS = 10_000
 
 
-@pytest.fixture(scope="module", params=sampled([1, 2]))
+@pytest.fixture(scope="module", params=[1, 2])
 def seed(request: pytest.FixtureRequest) -> int:
     return int(request.param)
 

@@ -163,7 +163,6 @@ def test_types_that_only_a_search_decides_need_the_whole_history() -> None:
     assert Linearizable(model="queue").stream(lambda: recorded([])) is not None
 
 
-@pytest.mark.slow
 def test_memory_is_bounded_by_what_can_matter() -> None:
     def memory(crashed: int, open_since: int | None) -> int:
         ops = [Op("write", -1 - i, i, i + 1, "info") for i in range(crashed)]

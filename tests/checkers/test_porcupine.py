@@ -114,7 +114,7 @@ FAMILIES = [
 ]
 
 
-@pytest.mark.parametrize(("seed", "histories"), [(0, 500), pytest.param(1, 5000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("seed", "histories"), [(0, 500), (1, 5000)])
 @pytest.mark.parametrize(("model", "failed_cas", "make"), FAMILIES)
 def test_verdicts_are_those_of_porcupine(
     peer: tuple[str, ...], tmp_path: Path, model: str, failed_cas: str, make: Make, seed: int, histories: int

@@ -12,8 +12,6 @@ from pathlib import Path
 import pytest
 from cli.conftest import Splitbrain, wait_until
 
-from tests.tiers import sampled
-
 Refused = Callable[["subprocess.CompletedProcess[str]", int], str]
 
 STORES = Path(__file__).parent / "stores.py"
@@ -222,7 +220,6 @@ def test_a_client_that_raises_the_unforeseen_is_indeterminate(
     assert json.loads(done.stdout)["stats"]["info"] > 10
 
 
-@pytest.mark.slow
 def test_a_full_disk_ends_the_run_and_keeps_what_was_recorded(splitbrain: Splitbrain, tmp_path: Path) -> None:
     """The limit on file size stands for the disk: writing past it fails just as on a full one."""
     script = (
@@ -248,7 +245,7 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_recorded(splitbrain: Splitb
     assert splitbrain.json("check", f"{verdict['run']}/history.arrow", "--model", "cas-register")["ops"] > 100
 
 
-@pytest.mark.parametrize("number", sampled([signal.SIGINT, signal.SIGTERM], signal.SIGTERM))
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_an_interrupted_run_ends_at_once_and_keeps_its_history(
     splitbrain: Splitbrain, tmp_path: Path, number: signal.Signals
 ) -> None:

@@ -36,7 +36,6 @@ MARKS = {
 """Each is shown by a downloaded release or by the installed one."""
 
 
-@pytest.mark.slow
 @needs_supervisor
 @pytest.mark.parametrize("name", [pytest.param(name, marks=MARKS[name]) for name in CLEAN_SEEDS])
 def test_a_published_bug_shows_and_its_repair_holds(splitbrain: Splitbrain, name: str) -> None:

@@ -11,8 +11,6 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.tiers import sampled
-
 ROOT = Path(__file__).parents[2]
 
 
@@ -42,8 +40,7 @@ def test_the_action_allows_namespaces_or_warns(tmp_path: Path, action: Any, stat
     assert ("::warning::" in printed) == bool(status)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("claims, code", sampled([("linearizable", 1), ("converges", 0)]))
+@pytest.mark.parametrize("claims, code", [("linearizable", 1), ("converges", 0)])
 def test_the_actions_gate_runs_as_it_stands(
     tmp_path: Path, action: Any, splitbrain: Any, claims: str, code: int
 ) -> None:

@@ -18,7 +18,6 @@ from splitbrain.harness.contracts import plugins
 BRIEF_PARTITIONS = ("--nemesis", "partition", "--interval", "1s", "--time", "3s", "--nodes", "3", "--jobs", "1")
 
 
-@pytest.mark.slow
 def test_compare_tells_cp_from_ap(splitbrain: Splitbrain, tmp_path: Path) -> None:
     words = ("compare", "raft", "multi-leader", "--nemesis", "partition", "--time", "60s", "--seed", "7")
     compared = splitbrain.json(*words)
@@ -41,7 +40,6 @@ def test_compare_tells_cp_from_ap(splitbrain: Splitbrain, tmp_path: Path) -> Non
         assert (tmp_path / column["run"] / "report.html").is_file()
 
 
-@pytest.mark.slow
 def test_compare_asks_what_is_worse_to_refuse_customers_or_to_oversell(splitbrain: Splitbrain) -> None:
     words = ("compare", "raft", "multi-leader", "--workload", "checkout", "--nemesis", "partition", "--time", "10s")
     compared = splitbrain.json(*words, "--seed", "7")["targets"]
@@ -116,7 +114,6 @@ def test_clean_lists_what_each_cluster_removed(
     assert printed == ["mock: removed network a", "nothing to remove", '{"removed": {"mock": []}}']
 
 
-@pytest.mark.system
 @pytest.mark.alone
 def test_clean_on_a_clean_machine_says_so(splitbrain: Splitbrain) -> None:
     splitbrain("clean")
@@ -187,7 +184,6 @@ def test_help_loads_no_plugin_and_nothing_heavy(splitbrain: Splitbrain) -> None:
         assert f"'{module}'" not in loaded
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("no_color", [False, True])
 def test_colour_and_progress_are_for_terminals_that_want_them(splitbrain: Splitbrain, no_color: bool) -> None:
     colour = {"NO_COLOR": "1"} if no_color else {}

@@ -16,7 +16,6 @@ from splitbrain.harness.contracts.errors import UsageError
 FAULTS = ("--nemesis", "partition", "--interval", "2s", "--time", "6s", "--settle", "2s", "--seed", "7")
 
 
-@pytest.mark.slow
 def test_every_store_is_measured_in_every_cell(splitbrain: Splitbrain, tmp_path: Path) -> None:
     compared = splitbrain.json("compare", "--all", *FAULTS, "--markdown", "table.md")
     found = compared["targets"]
@@ -43,7 +42,6 @@ def test_every_store_is_measured_in_every_cell(splitbrain: Splitbrain, tmp_path:
     assert "stores behaved under partitions" in page
 
 
-@pytest.mark.slow
 def test_the_answers_do_not_depend_on_how_many_run_at_once(splitbrain: Splitbrain) -> None:
     words = ("compare", "cache", "dynamo", "quorum", "--nemesis", "partition", "--time", "4s", "--seed", "3")
 
@@ -75,7 +73,6 @@ def test_a_mistake_is_told(splitbrain: Splitbrain, refused: Callable[..., str], 
     assert message in refused(splitbrain("compare", *words), 2)
 
 
-@pytest.mark.slow
 def test_progress_is_told_on_a_terminal(splitbrain: Splitbrain) -> None:
     """Only the last line is certain to be drawn."""
     words = ("compare", "raft", "cache", "--nemesis", "partition", "--time", "4s", "--seed", "1", "--jobs", "2")

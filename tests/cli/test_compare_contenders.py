@@ -83,9 +83,7 @@ def test_writes_that_a_wrong_clock_discards_are_lost(splitbrain: Splitbrain) -> 
     assert targets["quorum"]["lost_writes"] == 0
 
 
-@pytest.mark.system
 @needs_supervisor
-@pytest.mark.slow
 def test_target_files_with_one_name_are_told_apart(splitbrain: Splitbrain, tmp_path: Path) -> None:
     assert splitbrain("new", "target", "kv").returncode == 0
     (tmp_path / "kv" / "plan.yaml").write_text(
@@ -97,7 +95,6 @@ def test_target_files_with_one_name_are_told_apart(splitbrain: Splitbrain, tmp_p
     assert all(target["latency_ms_by_f"]["read"]["p50"] > 0 for target in targets.values())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("strong", "weak"),
     [

@@ -100,7 +100,6 @@ def test_services_start_in_order_and_share_only_their_volumes(splitbrain: Splitb
 
 
 @needs_namespaces
-@pytest.mark.slow
 def test_the_writable_layer_survives_a_kill_and_the_run_replays_without_the_file(splitbrain: Splitbrain) -> None:
     found = splitbrain.json("run", "compose.yaml", *KILLS)
     assert [claim["id"] for claim in found["claims"] if claim["verdict"] == "fail"] == ["exit-codes"], found
@@ -112,7 +111,7 @@ def test_the_writable_layer_survives_a_kill_and_the_run_replays_without_the_file
 
 
 @needs_namespaces
-@pytest.mark.system
+@pytest.mark.privileged
 @pytest.mark.skipif(os.geteuid() != 0, reason="the other tests already run without root")
 def test_the_simulator_needs_no_root_for_an_image_and_its_disk_faults(tmp_path: Path) -> None:
     with tempfile.TemporaryDirectory() as name:
@@ -126,7 +125,6 @@ def test_the_simulator_needs_no_root_for_an_image_and_its_disk_faults(tmp_path: 
 
 
 @needs_namespaces
-@pytest.mark.slow
 def test_the_commands_that_execute_many_runs_accept_it(splitbrain: Splitbrain) -> None:
     claim = {"id": "once", "nemeses": [{"name": "kill", "interval": "500ms"}], "expect": "exit-codes"}
     claims = {"defaults": {"target": "compose.yaml", "time": "2s", "seeds": 1}, "claims": [claim]}
@@ -155,7 +153,7 @@ int main(void) {
 @needs("cc")
 @pytest.mark.parametrize(
     "cluster",
-    [pytest.param("sim", marks=needs_namespaces), pytest.param("docker", marks=[pytest.mark.docker, pytest.mark.slow])],
+    [pytest.param("sim", marks=needs_namespaces), pytest.param("docker", marks=pytest.mark.docker)],
 )
 def test_a_program_that_is_linked_with_the_vendors_stub_reports_assertions(
     splitbrain: Splitbrain, cluster: str
@@ -176,7 +174,6 @@ def test_a_program_that_is_linked_with_the_vendors_stub_reports_assertions(
 
 
 @needs_namespaces
-@pytest.mark.slow
 def test_a_run_that_crashes_can_be_shrunk(splitbrain: Splitbrain) -> None:
     script = "test ! -e /tmp/lock && : >/tmp/lock && exec sleep 1000"
     services = {"db": {"image": "oci-archive:image.tar", "command": ["sh", "-c", script]}}
@@ -189,7 +186,6 @@ def test_a_run_that_crashes_can_be_shrunk(splitbrain: Splitbrain) -> None:
 
 
 @needs_namespaces
-@pytest.mark.slow
 def test_a_file_without_settings_gets_a_starting_point(
     splitbrain: Splitbrain, refused: Callable[[subprocess.CompletedProcess[str], int], str]
 ) -> None:

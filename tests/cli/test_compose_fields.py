@@ -86,7 +86,7 @@ exit $failed
 """
 
 CLUSTERS = [
-    pytest.param("sim", marks=[needs_namespaces, pytest.mark.system]),
+    pytest.param("sim", marks=needs_namespaces),
     pytest.param("docker", marks=pytest.mark.docker),
 ]
 

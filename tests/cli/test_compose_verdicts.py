@@ -98,7 +98,6 @@ def test_no_assertion_of_a_program_on_the_host_is_lost(splitbrain: Splitbrain) -
 
 
 @needs_namespaces
-@pytest.mark.slow
 def test_mounted_templates_run(splitbrain: Splitbrain) -> None:
     (main := splitbrain.folder / "v1" / "main").mkdir(parents=True)
     for name, status in (("singleton_driver_write", 0), ("finally_count", 1)):
@@ -111,8 +110,7 @@ def test_mounted_templates_run(splitbrain: Splitbrain) -> None:
     assert subjects(found["claims"]["exit-codes"], "command") == {"main/finally_count"}
 
 
-@pytest.mark.parametrize("cluster", [CLUSTERS[0], pytest.param("docker", marks=[pytest.mark.docker, pytest.mark.slow])])
-@pytest.mark.system
+@pytest.mark.parametrize("cluster", [CLUSTERS[0], pytest.param("docker", marks=pytest.mark.docker)])
 def test_without_checks_a_run_reports_services_that_do_not_recover(splitbrain: Splitbrain, cluster: str) -> None:
     again = "test -e /tmp/started && {}; : >/tmp/started; exec sleep 999"
     check = {"test": "test ! -e /tmp/broken", "interval": "100ms", "retries": 100}

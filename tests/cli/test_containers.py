@@ -98,7 +98,6 @@ def histories(folder: Path) -> list[Path]:
 
 @pytest.mark.alone
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@pytest.mark.slow
 def test_an_interrupted_run_leaves_nothing(splitbrain: Splitbrain, number: signal.Signals) -> None:
     before = machine()
     with started(splitbrain) as running:

@@ -21,7 +21,6 @@ REQUESTS = {"read": {"request": "GET /{key}", "done": {404: None}}, "write": {"r
         ("availability", 4, "kill-1 could not be healed"),
     ],
 )
-@pytest.mark.system
 def test_a_node_that_cannot_restart(splitbrain: Splitbrain, expect: str, code: int, message: str) -> None:
     target = {"command": ["sh", "-c", SERVER], "count": 1, "client": {"http": {"read-write": REQUESTS}}}
     plan = {

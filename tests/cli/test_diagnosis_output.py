@@ -7,7 +7,6 @@ import re
 import sys
 from pathlib import Path
 
-import pytest
 from cli.conftest import Splitbrain
 
 from tests.reports.markup import parse
@@ -79,7 +78,6 @@ def test_each_way_of_waiting_for_a_vanished_server_is_named(splitbrain: Splitbra
     assert f"On forever, {waits['forever']['text']}." in done.stdout
 
 
-@pytest.mark.system
 def test_a_wait_for_an_address_that_no_node_has_names_the_address(splitbrain: Splitbrain, tmp_path: Path) -> None:
     connect = [sys.executable, "-ISc", "import socket; socket.create_connection(('10.0.0.99', 7000))"]
     target = {"roles": {"app": {"idle": True}}, "test": [{"command": connect, "node": "app"}]}
@@ -89,7 +87,6 @@ def test_a_wait_for_an_address_that_no_node_has_names_the_address(splitbrain: Sp
     assert "waited for a connection to 10.0.0.99:7000" in splitbrain("logs", str(run), "--kind", "wait").stdout
 
 
-@pytest.mark.system
 def test_a_lost_write_is_explained_and_its_messages_are_drawn(splitbrain: Splitbrain, tmp_path: Path) -> None:
     splitbrain("new", "target", "kv")
     server = tmp_path / "kv" / "server.py"
@@ -126,7 +123,6 @@ def test_a_lost_write_is_explained_and_its_messages_are_drawn(splitbrain: Splitb
     ]
 
 
-@pytest.mark.system
 def test_the_exchanges_continue_until_the_violation(splitbrain: Splitbrain, tmp_path: Path) -> None:
     """The replay is ended long before the run, when these few messages are still in the supervisor's buffer."""
     (tmp_path / "echo.py").write_text(ECHO)

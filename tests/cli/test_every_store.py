@@ -22,12 +22,9 @@ STORES = subjects()
 RATE_MAX = 60
 """Operations per second: more says little more."""
 
-SYSTEM_TIER = {"process": ("paxos", "raft"), "docker": ("quorum",)}
-"""The stores outside the long tier. Raft runs on containers in test_containers.py."""
-
 CASES = [
-    pytest.param(store, cluster, marks=[getattr(pytest.mark, cluster), *([] if store in few else [pytest.mark.slow])])
-    for cluster, few in SYSTEM_TIER.items()
+    pytest.param(store, cluster, marks=getattr(pytest.mark, cluster))
+    for cluster in ("process", "docker")
     for store in STORES
 ]
 

@@ -54,7 +54,6 @@ def checkout(tmp_path: Path) -> Checkout:
 
 
 @pytest.mark.parametrize("example", [EXAMPLE, RELEASED], ids=["today", "released"])
-@pytest.mark.slow
 def test_its_readme_passes_then_fails_with_line_counterexample_and_command(tmp_path: Path, example: Path) -> None:
     checkout = Checkout(tmp_path, example)
     whole, broken = re.findall(r"```sh\n(.*?)```", (example / "README.md").read_text(), re.DOTALL)
@@ -70,7 +69,6 @@ def test_its_readme_passes_then_fails_with_line_counterexample_and_command(tmp_p
     assert checkout.sh(again[1]).returncode == 1
 
 
-@pytest.mark.slow
 def test_its_files_for_ci_systems_are_yaml_that_names_what_there_is(checkout: Checkout) -> None:
     import yaml
 
@@ -83,7 +81,6 @@ def test_its_files_for_ci_systems_are_yaml_that_names_what_there_is(checkout: Ch
     assert checkout.sh("pip install . && " + words.replace("gate", "lint", 1).split(" --")[0]).returncode == 0
 
 
-@pytest.mark.slow
 def test_its_hook_knows_the_store_of_the_project(checkout: Checkout) -> None:
     """So it runs where the project is installed: pre-commit installs into environments of its own, but never that."""
     import yaml

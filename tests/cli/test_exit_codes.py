@@ -11,8 +11,6 @@ from pathlib import Path
 import pytest
 from cli.conftest import ROOT, Splitbrain, wait_until
 
-from tests.tiers import sampled
-
 EVENT = '{{"process": 0, "type": "{}", "f": "{}", "value": {}}}\n'
 WRITTEN = EVENT.format("invoke", "write", 1) + EVENT.format("ok", "write", 1)
 HISTORIES = {
@@ -52,7 +50,7 @@ def shell(splitbrain: Splitbrain, script: str, *words: str, **environment: str) 
     )
 
 
-@pytest.mark.parametrize("how", sampled(SURROUNDINGS, "a reader of one line", "a full disk below both", "nothing open"))
+@pytest.mark.parametrize("how", SURROUNDINGS)
 def test_a_verdict_survives(splitbrain: Splitbrain, how: str) -> None:
     script, *codes = SURROUNDINGS[how]
     for history, code in zip(("broken", "holds"), codes, strict=True):
@@ -73,11 +71,9 @@ def test_a_verdict_survives(splitbrain: Splitbrain, how: str) -> None:
         (("history", "holds.jsonl"), '"$@" > /dev/full', 4),
         (("--help",), '"$@" | true', 0),
         (("check", "nowhere"), '"$@" 2>&-', 2),
-        pytest.param(
-            ("selftest", "raft", "--repeat", "0", "--clean-seeds", "0"), '"$@" | true', 3, marks=pytest.mark.slow
-        ),
-        pytest.param(("campaign", "raft", "--budget", "0s"), '"$@" >&- 2>&-', 3, marks=pytest.mark.slow),
-        pytest.param(("compare", "raft", "--timeout", "1ms", "--time", "2s"), '"$@" | true', 3, marks=pytest.mark.slow),
+        (("selftest", "raft", "--repeat", "0", "--clean-seeds", "0"), '"$@" | true', 3),
+        (("campaign", "raft", "--budget", "0s"), '"$@" >&- 2>&-', 3),
+        (("compare", "raft", "--timeout", "1ms", "--time", "2s"), '"$@" | true', 3),
     ],
 )
 def test_other_commands_keep_theirs(splitbrain: Splitbrain, words: tuple[str, ...], script: str, code: int) -> None:
@@ -86,7 +82,6 @@ def test_other_commands_keep_theirs(splitbrain: Splitbrain, words: tuple[str, ..
     assert "Traceback" not in done.stderr
 
 
-@pytest.mark.slow
 def test_runs_and_gates_keep_theirs(splitbrain: Splitbrain) -> None:
     """Both start themselves again, and the gate starts workers: each meets the same streams."""
     (splitbrain.folder / "claims.yaml").write_text(
@@ -120,7 +115,6 @@ def test_a_report_that_cannot_be_written_is_named_and_costs_no_verdict(
         assert "2 ops, " in done.stdout, "the answer is there"
 
 
-@pytest.mark.slow
 def test_a_run_whose_folder_takes_no_report_is_no_pass(splitbrain: Splitbrain) -> None:
     """No file may grow beyond 50 KB: the history fits, its report does not."""
     words = ("run", "raft", "--time", "2s", "--rate", "20", "--seed", "1", "--nemesis", "none", "--json")

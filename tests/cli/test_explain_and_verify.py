@@ -43,7 +43,6 @@ def run(splitbrain: Splitbrain) -> str:
     return str(verdict["run"])
 
 
-@pytest.mark.system
 def test_explain_names_the_necessary_faults_and_the_reports_open_with_them(splitbrain: Splitbrain, run: str) -> None:
     history = Path(splitbrain.folder, run, "history.arrow").read_bytes()
     found = splitbrain.json("explain", run, "--budget", "1h")
@@ -61,7 +60,6 @@ def test_explain_names_the_necessary_faults_and_the_reports_open_with_them(split
     assert splitbrain.json("verify", run, "--budget", "1h")["conclusion"] == "fixed", "explain stored the old rate"
 
 
-@pytest.mark.system
 def test_verify_tells_a_fix_from_another_change_and_the_gate_keeps_watching(splitbrain: Splitbrain, run: str) -> None:
     before = splitbrain.json("verify", run, "--budget", "1h")
     assert (before["conclusion"], before["exit_code"], before["old"]["failed"]) == ("still failing", 1, 12)
@@ -86,7 +84,6 @@ def test_verify_tells_a_fix_from_another_change_and_the_gate_keeps_watching(spli
     assert splitbrain(*gate).returncode == 1
 
 
-@pytest.mark.slow
 def test_without_the_old_build_or_its_rate_nothing_is_called_fixed(splitbrain: Splitbrain, run: str) -> None:
     build(splitbrain, "")
     told = splitbrain("verify", run, "--budget", "20s")
@@ -94,7 +91,6 @@ def test_without_the_old_build_or_its_rate_nothing_is_called_fixed(splitbrain: S
     assert "the rate of the old build is unknown" in told.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("command", "kept"), [("explain", "failure-rate.json"), ("shrink", "shrunk.yaml")])
 def test_an_interrupt_keeps_the_best_result(splitbrain: Splitbrain, run: str, command: str, kept: str) -> None:
     folder = splitbrain.folder / run

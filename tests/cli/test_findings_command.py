@@ -19,7 +19,6 @@ STORED = Path(__file__).parents[1] / "stored" / "format1"
 LOSSY = ("crdt", "--bug", "forgets-removals", "--workload", "cart", "--nemesis", "partition", "--time", "3s")
 
 
-@pytest.mark.system
 def test_a_failure_is_shrunk_and_its_report_alone_reproduces_it(splitbrain: Any) -> None:
     [failure] = splitbrain.json("campaign", *LOSSY, "--nodes", "3", "--seeds", "2", "--blind")["failures"]
     [finding] = splitbrain.json("findings", "--tries", "4")["findings"]

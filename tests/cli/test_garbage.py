@@ -15,7 +15,6 @@ from cli.conftest import Splitbrain
 from splitbrain.harness.cli.main import cli
 from splitbrain.harness.contracts.errors import HistoryError, SplitbrainError
 from splitbrain.harness.contracts.history import History
-from tests.tiers import sampled
 
 Event = dict[str, Any]
 
@@ -173,7 +172,7 @@ def lines(rows: list[Event]) -> bytes:
 
 
 @pytest.mark.parametrize("model", MODELS)
-@pytest.mark.parametrize("rounds", sampled([30, 150]))
+@pytest.mark.parametrize("rounds", [30, 150])
 def test_events_that_no_checker_expects(
     model: str, rounds: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -211,7 +210,7 @@ MODEL = {"sessions": "rw-register"}
 
 
 @pytest.mark.parametrize("format", FORMATS)
-@pytest.mark.parametrize("rounds", sampled([80, 400]))
+@pytest.mark.parametrize("rounds", [80, 400])
 def test_damaged_files(
     format: str, rounds: int, files: Callable[[str], bytes], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

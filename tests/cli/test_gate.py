@@ -13,8 +13,6 @@ from xml.etree import ElementTree
 import pytest
 from cli.conftest import wait_until
 
-from tests.tiers import sampled
-
 DEFAULTS = "defaults: {time: 3s, settle: 1s, nodes: 3, seeds: 2, nemeses: [{name: partition, interval: 1s}]}\nclaims:\n"
 HOLDS = "  - {id: holds, target: multi-leader, expect: {converges: {within: 5s}}}\n"
 BROKEN = "  - {id: broken, target: multi-leader, expect: linearizable, seeds: 9}\n"
@@ -33,7 +31,6 @@ def claims(folder: Path, *each: str) -> str:
     return "claims.yaml"
 
 
-@pytest.mark.slow
 def test_claims_that_hold_are_a_zero_and_leave_no_run(splitbrain: Any, folder: Path) -> None:
     done = splitbrain("gate", claims(folder, HOLDS, LIMIT))
     assert done.returncode == 0, done.stdout + done.stderr
@@ -41,7 +38,6 @@ def test_claims_that_hold_are_a_zero_and_leave_no_run(splitbrain: Any, folder: P
     assert "linearizable was violated, as expected" in done.stdout
 
 
-@pytest.mark.system
 def test_a_broken_claim_is_a_one_with_its_line_its_proof_and_its_command(splitbrain: Any, folder: Path) -> None:
     done = splitbrain("gate", claims(folder, HOLDS, BROKEN), "--jobs", "1")
     assert done.returncode == 1
@@ -51,7 +47,6 @@ def test_a_broken_claim_is_a_one_with_its_line_its_proof_and_its_command(splitbr
     assert splitbrain(*shlex.split(again)).returncode == 1
 
 
-@pytest.mark.slow
 def test_a_failure_wins_over_what_has_no_answer_and_that_over_a_pass(splitbrain: Any, folder: Path) -> None:
     assert splitbrain("gate", claims(folder, HOLDS, NEVER)).returncode == 3
     assert splitbrain("gate", "claims.yaml", "--inconclusive", "warn").returncode == 0
@@ -82,7 +77,6 @@ def test_the_answer_is_one_json_document_and_is_kept(splitbrain: Any, folder: Pa
     assert again["cases"][0]["runs"] == 1  # the seed that broke it came first
 
 
-@pytest.mark.slow
 def test_a_baseline_accepts_what_is_known_and_tells_what_is_gone(splitbrain: Any, folder: Path) -> None:
     claims(folder, HOLDS, BROKEN.replace("seeds: 9", "seeds: 2"))
     for _ in range(4):  # one kind of anomaly is accepted at a time
@@ -120,7 +114,6 @@ def test_only_leaves_the_baseline_entries_of_other_claims_alone(splitbrain: Any,
     ],
     ids=["strict baseline", "warning", "lost output"],
 )
-@pytest.mark.system
 def test_every_output_gives_the_verdict_of_the_exit_code(
     splitbrain: Any, folder: Path, entries: list[str], flags: tuple[str, ...], verdict: str, code: int, named: str
 ) -> None:
@@ -148,8 +141,7 @@ def test_a_placeholder_is_no_reason(splitbrain: Any, folder: Path) -> None:
     assert "without a reason" in found["objections"][0]["why"]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("how", sampled([signal.SIGINT, signal.SIGTERM]))
+@pytest.mark.parametrize("how", [signal.SIGINT, signal.SIGTERM])
 def test_an_interrupted_gate_leaves_nothing_running(splitbrain: Any, folder: Path, how: signal.Signals) -> None:
     claims(folder, "  - {id: long, target: raft, expect: linearizable, time: 600s, seeds: 50}\n")
     with splitbrain.started("gate", "claims.yaml", "--jobs", "2") as gate:

@@ -73,7 +73,6 @@ def recorded(original: Recorded) -> Recorded:
 
 
 @needs_namespaces
-@pytest.mark.system
 def test_an_export_with_programs_needs_none_of_the_senders_files(recorded: Recorded, splitbrain: Splitbrain) -> None:
     shutil.rmtree(recorded.home)
     replayed = splitbrain.json("replay", str(recorded.home.with_name("full.zip")))
@@ -109,7 +108,6 @@ def test_a_differing_replay_names_the_event_and_the_library(recorded: Recorded, 
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_a_run_moves_with_its_project(recorded: Recorded, splitbrain: Splitbrain) -> None:
     run = recorded.run.relative_to(recorded.home)
     shutil.move(recorded.home / "project", splitbrain.folder)
@@ -126,7 +124,6 @@ def test_a_changed_program_is_not_exported(
 
 
 @needs_supervisor
-@pytest.mark.slow
 def test_two_executions_make_the_same_calls_until_a_library_changes(recorded: Recorded, splitbrain: Splitbrain) -> None:
     assert splitbrain.json("replay", str(recorded.run), "--trace")["identical"]
     recorded.compile_library(5)
@@ -239,7 +236,6 @@ x-splitbrain:
 
 
 @needs_namespaces
-@pytest.mark.slow
 def test_a_compose_run_travels_with_its_files_and_image_ids(splitbrain: Splitbrain, tmp_path: Path) -> None:
     sender = Splitbrain(tmp_path / "sender")
     (sender.folder / "checks").mkdir(parents=True)
@@ -259,7 +255,6 @@ def test_a_compose_run_travels_with_its_files_and_image_ids(splitbrain: Splitbra
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_a_run_of_the_earlier_simulator_opens_and_its_replay_says_why_it_differs(splitbrain: Splitbrain) -> None:
     shutil.copytree(STORED / "earlier-simulator", splitbrain.folder / "old")
     assert splitbrain.json("check", "old")["verdict"] == "pass"

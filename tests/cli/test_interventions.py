@@ -23,7 +23,6 @@ def events(splitbrain: Splitbrain, plan: str) -> list[dict]:
 
 
 @pytest.mark.parametrize("target", ["raft", pytest.param("counter.yaml", marks=needs_supervisor)])
-@pytest.mark.system
 def test_a_branch_shares_its_start_with_the_run_and_then_differs(splitbrain: Splitbrain, target: str) -> None:
     (splitbrain.folder / "counter.yaml").write_text(COUNTER)
     plan = f"target: {target}\nnodes: 1\nconcurrency: 1\ntime: 2s\nsettle: 0s\nseed: 1\n"

@@ -41,7 +41,6 @@ def entries(splitbrain: Splitbrain, *arguments: str) -> list[dict[str, Any]]:
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_a_run_of_programs_has_one_clock_and_no_secrets(tmp_path: Path) -> None:
     env = {"DB_PASSWORD": SECRET}
     (tmp_path / "server.py").write_text(SERVER)

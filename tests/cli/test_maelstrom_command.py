@@ -167,7 +167,6 @@ def test_results_are_stored_and_logs_are_escaped(
     assert "started" in (latest / "node-logs" / "n1.log").read_text()
 
 
-@pytest.mark.slow
 @needs_supervisor
 def test_the_latest_of_several_runs_is_invalid_if_one_is(splitbrain: Splitbrain, tmp_path: Path) -> None:
     assert splitbrain("maelstrom", "test", *KAFKA, "--test-count", "2", "--", "ahead").returncode == 1

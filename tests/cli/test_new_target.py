@@ -16,17 +16,12 @@ from tests.tiers import needs
 
 COMPILERS = {"go": "go", "rust": "rustc", "java": "javac", "node": "node", "python": "python3"}
 BOTH = [(language, "http") for language in SERVERS] + [(language, "json-lines") for language in CLIENTS]
-FAST = [("python", "json-lines")]
-SLOW = pytest.mark.slow
 
 
 @needs_supervisor
 @pytest.mark.parametrize(
     ("language", "client"),
-    [
-        pytest.param(*both, marks=[needs(COMPILERS[both[0]]), *([] if both in FAST else [SLOW])], id="-".join(both))
-        for both in [*BOTH, ("go", "python")]
-    ],
+    [pytest.param(*both, marks=needs(COMPILERS[both[0]]), id="-".join(both)) for both in [*BOTH, ("go", "python")]],
 )
 def test_a_template_builds_runs_and_gets_a_verdict(splitbrain: Splitbrain, language: str, client: str) -> None:
     made = splitbrain("new", "target", "kv", "--language", language, "--client", client)
@@ -43,7 +38,6 @@ def test_a_template_builds_runs_and_gets_a_verdict(splitbrain: Splitbrain, langu
     assert splitbrain("lint", "claims.yaml").returncode == 0
 
 
-@SLOW
 @needs("go")
 @pytest.mark.parametrize(
     "cluster", [pytest.param(name, marks=getattr(pytest.mark, name)) for name in ("process", "docker")]

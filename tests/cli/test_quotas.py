@@ -54,10 +54,7 @@ def assert_exceeded(found: dict[str, Any], case: str) -> None:
 
 
 @needs_supervisor
-@pytest.mark.parametrize(
-    "case", [one if one in ("log", "deleted") else pytest.param(one, marks=pytest.mark.slow) for one in SCRIPTS]
-)
-@pytest.mark.system
+@pytest.mark.parametrize("case", SCRIPTS)
 def test_a_simulated_program_exceeds_a_quota(splitbrain: Splitbrain, case: str) -> None:
     write_target(splitbrain.folder, SCRIPTS[case][1])
     found = splitbrain.json("run", "db.yaml", "--seed", "1", "--quota", SCRIPTS[case][0])
@@ -69,7 +66,7 @@ def test_a_simulated_program_exceeds_a_quota(splitbrain: Splitbrain, case: str) 
     ("cluster", "case"),
     [
         *(pytest.param("process", case, marks=pytest.mark.process) for case in ("log", "disk", "processes")),
-        *(pytest.param("docker", case, marks=[pytest.mark.docker, pytest.mark.slow]) for case in ("log", "tmpfs")),
+        *(pytest.param("docker", case, marks=pytest.mark.docker) for case in ("log", "tmpfs")),
     ],
 )
 def test_a_real_node_exceeds_a_quota(splitbrain: Splitbrain, cluster: str, case: str) -> None:
@@ -78,7 +75,6 @@ def test_a_real_node_exceeds_a_quota(splitbrain: Splitbrain, cluster: str, case:
     assert_exceeded(found, case)
 
 
-@pytest.mark.system
 def test_a_campaign_continues_and_a_gate_does_not_pass(splitbrain: Splitbrain) -> None:
     small = ("--quota", "disk=1B", "--jobs", "1")
     done = splitbrain(

@@ -19,7 +19,6 @@ sys.exit(ctypes.CDLL(None).msgget(0, 0o600) < 0)
 
 
 @pytest.mark.parametrize("when", ["at-once", "later"])
-@pytest.mark.system
 def test_a_failure_names_the_refused_call(splitbrain: Splitbrain, when: str) -> None:
     (splitbrain.folder / "server.py").write_text(SERVER)
     (splitbrain.folder / "kv.yaml").write_text(f"command: {sys.executable} -IS server.py {when}\n")
@@ -29,7 +28,6 @@ def test_a_failure_names_the_refused_call(splitbrain: Splitbrain, when: str) -> 
     assert output.count("the simulator does not support msgget (used by n1.kv)") == 1, output
 
 
-@pytest.mark.slow
 def test_a_refusal_that_the_program_survives_is_not_blamed_for_a_violation(splitbrain: Splitbrain) -> None:
     script = "import ctypes, time; ctypes.CDLL(None).msgget(0, 0o600); time.sleep(1000)"
     (splitbrain.folder / "server.py").write_text(script)

@@ -71,7 +71,6 @@ def test_a_run_is_judged_again_from_its_folder(raft: tuple[Path, Any]) -> None:
     assert [claim["verdict"] for claim in again["claims"]] == [claim["verdict"] for claim in verdict["claims"]]
 
 
-@pytest.mark.slow
 def test_equal_seeds_print_equal_bytes_whatever_the_hash_seed(splitbrain: Splitbrain) -> None:
     words = ("run", "raft", "--nemesis", "partition,kill", "--interval", "1s", "--time", "3s", "--seed", "11", "--json")
     printed = []

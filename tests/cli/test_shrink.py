@@ -32,7 +32,6 @@ def test_a_few_tries_give_a_smaller_run_that_replays(splitbrain: Splitbrain) -> 
     assert "the history is identical" in splitbrain("replay", shrunk["run"]).stdout
 
 
-@pytest.mark.slow
 def test_what_is_left_fails_by_itself_and_says_what_it_takes(splitbrain: Splitbrain) -> None:
     run = failed(splitbrain, "linearizable", "{lost_writes: 0}")
     shrunk = splitbrain.json("shrink", run, "--claim", "lost_writes")
@@ -99,7 +98,6 @@ def test_on_a_real_cluster_it_says_how_often_the_smallest_plan_fails(splitbrain:
 
 
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
-@pytest.mark.slow
 def test_one_that_is_ended_leaves_no_process_and_no_file(
     splitbrain: Splitbrain, tmp_path: Path, how: signal.Signals
 ) -> None:

@@ -11,7 +11,6 @@ from cli.conftest import Splitbrain
 WORDS = ("run", "multi-leader", "--nemesis", "partition", "--time", "60s", "--seed", "7", "--expect", "linearizable")
 
 
-@pytest.mark.slow
 def test_the_load_ends_at_the_first_violation_and_the_verdict_is_that_of_the_shorter_history(
     splitbrain: Splitbrain,
 ) -> None:
@@ -46,7 +45,6 @@ def test_a_run_without_a_violation_goes_on_to_its_end(splitbrain: Splitbrain) ->
         ("lock", "linearizable", ("mutex",)),
     ],
 )
-@pytest.mark.slow
 def test_other_workloads_end_at_a_violation_that_the_whole_run_has_as_well(
     splitbrain: Splitbrain, workload: str, expect: str, model: tuple[str, ...]
 ) -> None:

@@ -57,7 +57,6 @@ def test_its_history_is_whole_and_its_report_is_written(splitbrain: Any, folder:
 
 
 @of_each_release
-@pytest.mark.system
 def test_a_campaign_goes_on_from_its_record(splitbrain: Any, folder: Path) -> None:
     record = folder / "campaigns" / "raft" / "campaign.jsonl"
     before = record.read_text()
@@ -73,7 +72,6 @@ def test_a_campaign_goes_on_from_its_record(splitbrain: Any, folder: Path) -> No
 
 
 @of_each_release
-@pytest.mark.system
 def test_a_gate_knows_its_baseline_and_its_record(splitbrain: Any, folder: Path) -> None:
     done = splitbrain("gate", "claims.yaml", "--baseline", "known.yaml", "--jobs", "1", "--json")
     assert "lww-linearizable" in done.stdout, done.stderr

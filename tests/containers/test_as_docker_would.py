@@ -76,8 +76,7 @@ def test_a_wiped_volume_is_filled_from_the_image(project: Project, cluster: str)
     assert log_of(outcome) == ["70:750 71:640 seedmounted deep link mounted /uncopied/*"] * 2, outcome.problem
 
 
-@pytest.mark.parametrize("cluster", [CLUSTERS[0], pytest.param("docker", marks=[pytest.mark.docker, pytest.mark.slow])])
-@pytest.mark.system
+@pytest.mark.parametrize("cluster", [CLUSTERS[0], pytest.param("docker", marks=pytest.mark.docker)])
 def test_a_real_time_signal_can_stop_a_service(project: Project, cluster: str) -> None:
     script = 'trap "echo bye; exit" RTMIN+3; while :; do sleep 0.1; done'
     app = {"image": project.image(), "command": ["bash", "-c", script], "stop_signal": "SIGRTMIN+3"}
@@ -87,10 +86,7 @@ def test_a_real_time_signal_can_stop_a_service(project: Project, cluster: str) -
 
 
 @needs_namespaces
-@pytest.mark.system
-@pytest.mark.parametrize(
-    ("new_check", "verdict"), [("/new", Verdict.PASS), pytest.param("/missing", Verdict.FAIL, marks=pytest.mark.slow)]
-)
+@pytest.mark.parametrize(("new_check", "verdict"), [("/new", Verdict.PASS), ("/missing", Verdict.FAIL)])
 def test_an_upgraded_service_has_the_health_check_of_its_new_image(
     project: Project, new_check: str, verdict: Verdict
 ) -> None:

@@ -29,7 +29,6 @@ def tools(*more: images.Entry) -> list[bytes]:
 
 
 @needs_namespaces
-@pytest.mark.system
 def test_each_start_has_the_same_process_ids_and_empty_memory(tmp_path: Path) -> None:
     script = (
         "echo $$ $(ls /scratch /dev/shm /dev/log 2>&-) $(grep -c added /etc/hosts) $(stat -c %u /data/owned);"
@@ -57,7 +56,6 @@ def test_a_file_that_a_power_loss_restores_keeps_its_owner(tmp_path: Path) -> No
 
 
 @needs_namespaces
-@pytest.mark.slow
 def test_a_stale_pid_file_stops_a_restart(tmp_path: Path) -> None:
     script = 'read -r old </pid && kill -0 "$old" && echo "running as $old" && exit 1; echo $$ >/pid; exec sleep 1000'
     services = {"db": {"command": shell(script), "init": True}}
@@ -76,7 +74,6 @@ def test_a_crash_of_pid_1_ends_its_container(tmp_path: Path) -> None:
 
 
 @needs_namespaces
-@pytest.mark.slow
 def test_limits_may_exceed_those_of_the_host(tmp_path: Path) -> None:
     command = shell("ulimit -Hn; ulimit -n; ulimit -l; ulimit -c unlimited; grep -c . /sys/fs/cgroup/cpu.max")
     services = {

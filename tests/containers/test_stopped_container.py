@@ -47,8 +47,7 @@ def _fault(name: str) -> dict[str, Any]:
 
 
 @needs_namespaces
-@pytest.mark.parametrize("fault", ["kill", pytest.param("power", marks=pytest.mark.slow)])
-@pytest.mark.system
+@pytest.mark.parametrize("fault", ["kill", "power"])
 def test_a_killed_container_has_no_name_and_drops_packets_until_it_restarts(tmp_path: Path, fault: str) -> None:
     seen = _watch(tmp_path, ["sleep", "1000"], **_fault(fault))
     assert [seen[0], seen[-1]] == ["resolves refused"] * 2
@@ -57,7 +56,6 @@ def test_a_killed_container_has_no_name_and_drops_packets_until_it_restarts(tmp_
 
 
 @needs_namespaces
-@pytest.mark.system
 def test_a_container_that_exits_by_itself_is_gone_too(tmp_path: Path) -> None:
     seen = _watch(tmp_path, ["sleep", "2"], time="4s")
     assert [seen[0], seen[-1]] == ["resolves refused", "unknown hangs"]

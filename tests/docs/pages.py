@@ -3,8 +3,7 @@
 - A block of `sh` is a command. Its exit code is 0, unless a comment before the block says otherwise, which no reader
   sees: `<!-- exits 1 -->`. One that takes long, or needs more than the simulator, is left out: `<!-- not run: why -->`.
 - A block of `text` is what the command before it printed, shortened.
-- A command that takes real nodes says of which kind: `<!-- needs process -->`. `<!-- needs system -->` only moves a
-  command to the system tier.
+- A command that takes real nodes says of which kind: `<!-- needs process -->`.
 - A block of `yaml`, `toml` or `python` whose first line is a comment with a file's name, `# cuts.yaml`, is that file.
 """
 

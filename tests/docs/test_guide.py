@@ -36,7 +36,6 @@ def test_the_example_passes_its_first_run_and_loses_an_order_without_its_databas
     assert "accepted but never shipped" in done.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.alone  # the commands have budgets of wall time
 @pytest.mark.timeout(3600)
 @needs(*guide_example.PROGRAMS, "patch")

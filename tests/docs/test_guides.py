@@ -39,7 +39,6 @@ def first_run(printed: str) -> str:
     return found[1] if found else ""
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(1800)
 @needs_namespaces
 @pytest.mark.parametrize("page", PREPARATIONS)

@@ -18,6 +18,7 @@ from splitbrain.harness.reference import pages as reference_pages
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.targets.toy import Toy
 from tests.supervised import needs_supervisor
+from tests.tiers import CLUSTERS
 
 ROOT = Path(__file__).parents[2]
 CHAPTERS = sorted((ROOT / "docs" / "tutorial").glob("*.md"))
@@ -32,10 +33,15 @@ README = ROOT / "README.md"
 
 def commands_of(file: Path) -> Iterator[Any]:
     """Returns the commands of a page as test parameters. The wheel's check also runs the README's."""
-    for command in (command for command in pages.read(file).commands if command.run):
-        usual = [pytest.mark.slow, needs_supervisor] if file == README else [pytest.mark.slow]
-        marks = [getattr(pytest.mark, command.needs)] if command.needs else usual
-        yield pytest.param(command, id=f"{file.name}:{command.line}", marks=marks)
+    commands = [command for command in pages.read(file).commands if command.run]
+    for number, command in enumerate(commands, 1):
+        marks = []
+        if command.needs in CLUSTERS:
+            marks.append(getattr(pytest.mark, command.needs))
+        elif file == README:
+            marks.append(needs_supervisor)
+        # tests/durations lists the ID, so it must not change when the prose does.
+        yield pytest.param(command, id=f"{file.name}-{number}", marks=marks)
 
 
 RUN = [README, ROOT / "docs" / "plan.md", ROOT / "docs" / "gossip-glomers.md", *CHAPTERS]
@@ -52,7 +58,6 @@ def test_a_command_ends_and_prints_as_told(command: pages.Command, tmp_path: Pat
     "kind", ["", pytest.param("process", marks=pytest.mark.process), pytest.param("docker", marks=pytest.mark.docker)]
 )
 @pytest.mark.parametrize("page", ["your-store.md", "python-store.md"])
-@pytest.mark.slow
 def test_a_page_about_stores_works_from_its_first_step_to_its_last(page: str, kind: str, tmp_path: Path) -> None:
     """Step by step in one folder, on simulated nodes or on real ones of one kind."""
     for step in pages.read(ROOT / "docs" / page).steps:
@@ -66,7 +71,6 @@ def test_a_page_about_stores_works_from_its_first_step_to_its_last(page: str, ki
             shell.holds(step, tmp_path)
 
 
-@pytest.mark.slow
 def test_the_table_of_what_stores_give_up_is_what_the_command_above_it_writes(tmp_path: Path) -> None:
     """Every cell but the words round it: a store that changed makes another table, to be written with that command."""
     page = ROOT / "docs" / "cap-table.md"

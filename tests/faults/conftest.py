@@ -18,10 +18,3 @@ def stage(request: pytest.FixtureRequest) -> Iterator[Stage]:
         yield made
     finally:
         made.close()
-
-
-def pytest_itemcollected(item: pytest.Item) -> None:
-    """Moves slow rows to the long tier, except in the simulator, where every row is cheap."""
-    cell = item.callspec.params if hasattr(item, "callspec") else {}
-    if cell.get("stage", "sim") != "sim" and cell["fault"].slow:
-        item.add_marker(pytest.mark.slow)

@@ -8,7 +8,7 @@ cluster cannot do is what its `probe` gives a reason for, and nothing else.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -53,17 +53,9 @@ class Fault:
     during: Seen
     heal: Act
     after: Seen | None = None
-    slow: bool = False
 
     def __str__(self) -> str:
         return self.name
-
-
-def rows(faults: Sequence[Fault], *in_system_tier: str) -> pytest.MarkDecorator:
-    """Parametrizes a test with the faults. On real clusters, all but the named ones are slow (see conftest.py)."""
-    assert set(in_system_tier) <= {fault.name for fault in faults}
-    marked = [replace(fault, slow=fault.name not in in_system_tier) for fault in faults]
-    return pytest.mark.parametrize("fault", marked, ids=str)
 
 
 def play(stage: Stage, fault: Fault) -> None:

@@ -66,7 +66,7 @@ def near(seen: Mapping[str, float], wanted_s: float) -> bool:
 
 @pytest.mark.parametrize(
     "name",
-    [pytest.param(name, marks=[getattr(pytest.mark, name), pytest.mark.slow]) for name in STAGES if name != "sim"],
+    [pytest.param(name, marks=getattr(pytest.mark, name)) for name in STAGES if name != "sim"],
 )
 def test_programs_in_go_and_c_believe_a_wrong_clock(name: str) -> None:
     with options(name, 2) as given:

@@ -26,7 +26,7 @@ LOG_BYTES_MAX = 64 << 20
     [
         "sim",
         pytest.param("process", marks=pytest.mark.process),
-        *(pytest.param(name, marks=[getattr(pytest.mark, name), pytest.mark.slow]) for name in ("docker", "ssh")),
+        *(pytest.param(name, marks=getattr(pytest.mark, name)) for name in ("docker", "ssh")),
     ],
 )
 def test_a_hostile_target_commands_nobody(

@@ -9,7 +9,8 @@ from functools import partial
 from statistics import median
 from typing import Any
 
-from matrix import Fault, ask, play, rows
+import pytest
+from matrix import Fault, ask, play
 from stages import Stage
 
 from splitbrain.harness.contracts.faults import Evidence
@@ -136,6 +137,6 @@ FAULTS = [
 ]
 
 
-@rows(FAULTS, "bump forwards")
+@pytest.mark.parametrize("fault", FAULTS, ids=str)
 def test_clocks(stage: Stage, fault: Fault) -> None:
     play(stage, fault)

@@ -6,7 +6,8 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Any
 
-from matrix import ANSWER_S, Fault, ask, play, rows
+import pytest
+from matrix import ANSWER_S, Fault, ask, play
 from stages import Stage
 from waiting import fastest
 
@@ -144,6 +145,6 @@ FAULTS = [
 ]
 
 
-@rows(FAULTS, "full", "power loss")
+@pytest.mark.parametrize("fault", FAULTS, ids=str)
 def test_disks(stage: Stage, fault: Fault) -> None:
     play(stage, fault)

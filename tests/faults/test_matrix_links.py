@@ -9,7 +9,8 @@ from functools import partial
 from statistics import median
 from typing import Any
 
-from matrix import Fault, ask, play, rows
+import pytest
+from matrix import Fault, ask, play
 from stages import Stage
 from waiting import eventually
 
@@ -160,6 +161,6 @@ FAULTS = [
 ]
 
 
-@rows(FAULTS, "one direction cut", "delay")
+@pytest.mark.parametrize("fault", FAULTS, ids=str)
 def test_links(stage: Stage, fault: Fault) -> None:
     play(stage, fault)

@@ -7,7 +7,8 @@ import signal
 from collections.abc import Mapping
 from typing import Any
 
-from matrix import Fault, ask, play, rows
+import pytest
+from matrix import Fault, ask, play
 from stages import NODES, Stage
 from waiting import fastest
 
@@ -133,6 +134,6 @@ FAULTS = [
 ]
 
 
-@rows(FAULTS, "pause keeps the process", "memory")
+@pytest.mark.parametrize("fault", FAULTS, ids=str)
 def test_services(stage: Stage, fault: Fault) -> None:
     play(stage, fault)

@@ -13,7 +13,6 @@ HERE = Path(__file__).parent
 
 pytestmark = [
     pytest.mark.process,
-    pytest.mark.slow,
     pytest.mark.skipif(os.geteuid() != 0, reason="whoever runs this is nobody in particular already"),
 ]
 

@@ -66,7 +66,6 @@ def test_an_answer_that_says_nothing_leaves_open_what_happened(way: str, tmp_pat
 @pytest.mark.parametrize(
     "cluster", [pytest.param(name, marks=getattr(pytest.mark, name)) for name in ("process", "docker")]
 )
-@pytest.mark.slow
 def test_so_it_does_on_real_nodes_and_of_a_long_log_the_end_is_fetched(cluster: str, tmp_path: Path) -> None:
     load = {"name": "register", "keys": 1, "rate": 8}
     outcome = run(tmp_path, *ANSWERS, cluster=cluster, noise=FILE_BYTES_MAX // MB + 8, time=10, workload=load)

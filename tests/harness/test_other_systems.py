@@ -52,7 +52,6 @@ def test_a_python_without_pip_uses_a_client_on_the_path(
     assert (fetching.fetch(package, tmp_path / "cache") / "unpacked").exists()
 
 
-@pytest.mark.slow
 def test_a_python_without_pip_borrows_that_of_ensurepip(
     registry: tuple[Path, Package],  # noqa: F811
     tmp_path: Path,

@@ -40,7 +40,6 @@ def test_unknown_values_are_refused(option: dict[str, Any], message: str) -> Non
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_faults_strike_at_their_events(tmp_path: Path) -> None:
     plan = Plan.build(
         {
@@ -79,7 +78,6 @@ def test_faults_strike_at_their_events(tmp_path: Path) -> None:
 
 @needs_supervisor
 @pytest.mark.parametrize("sync_setup", [False, True])
-@pytest.mark.slow
 def test_the_files_of_the_first_start_can_be_synced_before_the_load(tmp_path: Path, sync_setup: bool) -> None:
     file = tmp_path / "store.yaml"
     script = "echo set-up > {data}/marker; exec sleep 100"

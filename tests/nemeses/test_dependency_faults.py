@@ -89,7 +89,6 @@ def said(outcome: Any) -> str:
 
 
 @needs_supervisor
-@pytest.mark.slow
 @pytest.mark.parametrize(("fault", "bug", "symptom", "related"), MISTAKES)
 def test_a_mistake_needs_its_fault(
     program: Path, tmp_path: Path, fault: str, bug: str, symptom: str, related: str
@@ -101,7 +100,6 @@ def test_a_mistake_needs_its_fault(
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_a_lost_reply_is_found_through_tls_and_described(program: Path, tmp_path: Path) -> None:
     failed = orders(program, tmp_path, "new-key-per-attempt", "lose-reply", faults=1)
     assert failed.verdict is Verdict.FAIL and "an order was booked twice" in said(failed)

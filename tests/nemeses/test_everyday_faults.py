@@ -48,7 +48,6 @@ def measured(outcome: Outcome) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize("cluster", CLUSTERS)
-@pytest.mark.system
 def test_a_restart_finds_a_defect_in_the_shutdown_code(tmp_path: Path, cluster: str) -> None:
     outcome = run(tmp_path, single("shutdown"), {"name": "restart", "interval": 0.7}, cluster=cluster)
     assert outcome.verdict is Verdict.FAIL
@@ -56,7 +55,6 @@ def test_a_restart_finds_a_defect_in_the_shutdown_code(tmp_path: Path, cluster: 
     assert "Stop n1 with SIGTERM; start again at" in write_finding(outcome.folder.path).read_text()
 
 
-@pytest.mark.slow
 @needs_supervisor
 @pytest.mark.parametrize(("defect", "family"), [("none", "restart"), ("shutdown", "kill"), ("compaction", "kill")])
 def test_the_defects_need_their_faults(tmp_path: Path, defect: str, family: str) -> None:
@@ -64,7 +62,6 @@ def test_the_defects_need_their_faults(tmp_path: Path, defect: str, family: str)
     assert outcome.verdict is Verdict.PASS, (outcome.problem, outcome.claims)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("cluster", CLUSTERS)
 def test_a_program_that_ignores_the_signal_is_killed_after_the_grace_period(tmp_path: Path, cluster: str) -> None:
     outcome = run(tmp_path, single("stubborn"), {"name": "restart", "interval": 1, "grace": 0.3}, cluster=cluster)
@@ -80,7 +77,6 @@ def test_a_rolling_restart_visits_every_node_in_turn(tmp_path: Path) -> None:
     assert all(one["healed_at_ns"] < other["injected_at_ns"] for one, other in pairwise(outcome.faults))
 
 
-@pytest.mark.slow
 @needs_supervisor
 def test_a_rolling_restart_waits_for_the_health_check_and_replays(tmp_path: Path) -> None:
     target = single("none", health="sleep 0.4")
@@ -90,7 +86,6 @@ def test_a_rolling_restart_waits_for_the_health_check_and_replays(tmp_path: Path
     assert explain(first.folder, second.folder) is None
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("cluster", CLUSTERS)
 @pytest.mark.parametrize(("defect", "verdict"), [("amnesia", Verdict.FAIL), ("none", Verdict.PASS)])
 def test_a_wipe_needs_a_copy_elsewhere(tmp_path: Path, cluster: str, defect: str, verdict: Verdict) -> None:
@@ -131,7 +126,6 @@ def test_only_a_container_s_own_volumes_are_wiped() -> None:
     assert [own_volumes(system, name) for name in "abc"] == [{"/data": ["x.conf"]}, {}, None]
 
 
-@pytest.mark.system
 @needs_supervisor
 @pytest.mark.parametrize(("defect", "verdict"), [("compaction", Verdict.FAIL), ("none", Verdict.PASS)])
 def test_a_kill_interrupts_an_operator_command(tmp_path: Path, defect: str, verdict: Verdict) -> None:
@@ -146,7 +140,6 @@ def test_a_kill_interrupts_an_operator_command(tmp_path: Path, defect: str, verd
         assert "Kill n1, during the operator command compact on n1" in text
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("cluster", CLUSTERS)
 def test_a_command_that_always_fails_gives_no_pass(tmp_path: Path, cluster: str) -> None:
     target = single("none", operator={"backup": "sh -c 'echo no space; exit 7'"})
@@ -155,7 +148,6 @@ def test_a_command_that_always_fails_gives_no_pass(tmp_path: Path, cluster: str)
     assert "ended with status 7: no space" in outcome.claims[0].why
 
 
-@pytest.mark.system
 @needs_supervisor
 def test_a_target_file_describes_membership_changes(tmp_path: Path) -> None:
     membership = {

@@ -84,7 +84,6 @@ def test_the_released_faults_declare_what_their_stored_runs_imply(family: str) -
 
 
 @pytest.mark.usefixtures("third_party")
-@pytest.mark.system
 def test_a_renamed_fault_gets_the_same_verdict_and_coverage(tmp_path: Path) -> None:
     outcomes = [outage(tmp_path, family) for family in ("kill", "renamed", "evict")]
     assert [outcome.verdict for outcome in outcomes] == [Verdict.PASS] * 3
@@ -107,7 +106,6 @@ def test_a_report_uses_the_recorded_words(tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("third_party")
-@pytest.mark.system
 def test_campaigns_and_all_include_a_covered_fault_unless_it_is_on_request() -> None:
     def drawn(bounds: Bounds) -> set[str]:
         space = menu(PluginSpec(name="raft"), bounds)
@@ -130,7 +128,6 @@ def test_no_crash_refuses_an_unknown_fault() -> None:
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_two_heals_at_one_instant_start_a_node_once(tmp_path: Path) -> None:
     target = {"roles": {"db": {"command": "sleep 600"}}, "test": [{"command": "true"}]}
     (tmp_path / "idle.yaml").write_text(json.dumps(target))

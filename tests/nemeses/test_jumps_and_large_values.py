@@ -57,7 +57,6 @@ def run_server(folder: Path, defect: str, **fields: Any) -> Outcome:
 
 
 @needs_supervisor
-@pytest.mark.system
 @pytest.mark.parametrize("defect", REVEALING)
 def test_a_defect_is_revealed_and_the_correct_server_passes(tmp_path: Path, defect: str) -> None:
     failed = run_server(tmp_path, defect, **REVEALING[defect])
@@ -70,7 +69,6 @@ def test_a_defect_is_revealed_and_the_correct_server_passes(tmp_path: Path, defe
 
 
 @needs_supervisor
-@pytest.mark.slow
 @pytest.mark.parametrize("defect", REVEALING)
 def test_a_defect_replays_and_is_hidden_otherwise(tmp_path: Path, defect: str) -> None:
     first, second = (run_server(tmp_path, defect, **REVEALING[defect]).history for _ in range(2))
@@ -166,7 +164,6 @@ STORES = [
 
 
 @needs_supervisor
-@pytest.mark.slow
 @pytest.mark.parametrize(("target", "workload"), [pytest.param(*one, marks=NEEDS[one[0]]) for one in STORES])
 def test_a_database_stores_large_values(tmp_path: Path, target: str, workload: str) -> None:
     load = {"workload": {"name": workload, "rate": 20, "keys": 2}, "concurrency": 3, "time": 2, "settle": 1}

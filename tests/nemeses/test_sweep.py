@@ -68,7 +68,6 @@ def held_ms(outcome: Any) -> list[float]:
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_a_correct_system_passes_all_sweeps_and_its_hits_repeat_as_a_script(tmp_path: Path) -> None:
     file = target(tmp_path, "none")
     outcome = run(file, time=30, nemeses=[*FAMILIES[:2], {"name": "sweep-kill", "interval": 2}])
@@ -90,7 +89,6 @@ def test_a_correct_system_passes_all_sweeps_and_its_hits_repeat_as_a_script(tmp_
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_a_request_arrives_after_its_caller_has_given_up_unless_the_target_limits_the_delay(tmp_path: Path) -> None:
     nemeses = [{"name": "sweep", "behaviours": "hold-request", "containing": "stock"}]
     failed = run(target(tmp_path, "no-version"), time=15, nemeses=nemeses)
@@ -101,7 +99,6 @@ def test_a_request_arrives_after_its_caller_has_given_up_unless_the_target_limit
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_a_single_hit_is_skipped_if_no_request_matches(tmp_path: Path) -> None:
     script = [{"at": 1, "lasts": 1, "sweep": {"containing": "DELETE orders"}}]
     outcome = run(target(tmp_path, "none"), time=3, script=script)
@@ -110,7 +107,6 @@ def test_a_single_hit_is_skipped_if_no_request_matches(tmp_path: Path) -> None:
 
 
 @needs_supervisor
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "family", "symptom"),
     [
@@ -124,7 +120,6 @@ def test_a_mistake_needs_its_sweep(tmp_path: Path, bug: str, family: str, sympto
 
 
 @needs_supervisor
-@pytest.mark.slow
 def test_a_shrunk_plan_names_a_single_hit(tmp_path: Path) -> None:
     nemeses = [{"name": "sweep", "behaviours": "lose-reply"}]
     failed = run(target(tmp_path, "new-key-per-attempt"), time=3, nemeses=nemeses)
@@ -200,7 +195,6 @@ def test_bad_options_are_refused(options: dict[str, Any], message: str) -> None:
 
 
 @pytest.mark.parametrize("name", FAMILIES)
-@pytest.mark.system
 def test_a_cluster_that_does_not_see_requests_is_refused(tmp_path: Path, name: str) -> None:
     with pytest.raises(Unsupported, match=f"does not support {name}"):
         splitbrain.run("raft", runs=tmp_path, nemeses=[name])

@@ -14,7 +14,6 @@ from splitbrain.harness.running.planning.plan import Plan
 
 
 @pytest.mark.parametrize(("only", "expected"), [([], ["n1", "n3", "n1"]), (["kill-2"], ["n3"])])
-@pytest.mark.system
 def test_faults_take_the_entries_in_turn_by_their_numbers(tmp_path: Path, only: list[str], expected: list[str]) -> None:
     kill = {"name": "kill", "interval": "200ms", "targets": ["n1"], "turns": [{}, {"targets": ["n3"]}]}
     load = {"name": "register", "rate": 5, "keys": 1}

@@ -38,8 +38,7 @@ def run_pytest(tmp_path: Path) -> Pytest:
     return run
 
 
-@pytest.mark.parametrize("words", [(), pytest.param(("-n", "2"), marks=pytest.mark.slow)], ids=["alone", "xdist"])
-@pytest.mark.system
+@pytest.mark.parametrize("words", [(), ("-n", "2")], ids=["alone", "xdist"])
 def test_every_claim_is_a_test_at_its_line_that_tells_its_counterexample(
     tmp_path: Path, run_pytest: Pytest, words: tuple[str, ...]
 ) -> None:
@@ -57,7 +56,6 @@ def test_every_claim_is_a_test_at_its_line_that_tells_its_counterexample(
     assert 'name="clean" value="2"' in junit
 
 
-@pytest.mark.slow
 def test_one_claim_can_be_chosen_and_a_mistake_is_an_error_of_the_collection(
     tmp_path: Path, run_pytest: Pytest
 ) -> None:
@@ -69,7 +67,6 @@ def test_one_claim_can_be_chosen_and_a_mistake_is_an_error_of_the_collection(
     assert "bad.claims.yaml:2: a: no target is called 'rafft': did you mean raft?" in done.stdout
 
 
-@pytest.mark.slow
 def test_a_claim_without_an_answer_is_no_success(tmp_path: Path, run_pytest: Pytest) -> None:
     (tmp_path / "store.claims.yaml").write_text(CLAIMS)
     done = run_pytest("store.claims.yaml::holds", "--splitbrain-budget", "0s")
@@ -77,7 +74,6 @@ def test_a_claim_without_an_answer_is_no_success(tmp_path: Path, run_pytest: Pyt
     assert "holds: inconclusive" in done.stdout
 
 
-@pytest.mark.slow
 def test_a_test_without_seeds_is_no_success_either(tmp_path: Path, run_pytest: Pytest) -> None:
     mark = "import pytest\n\n@pytest.mark.splitbrain(target='raft', seeds=0)\n"
     (tmp_path / "test_store.py").write_text(mark + "def test_it(run_test):\n    run_test()\n")
@@ -86,7 +82,6 @@ def test_a_test_without_seeds_is_no_success_either(tmp_path: Path, run_pytest: P
     assert "splitbrain(seeds=0): a test needs at least one seed" in done.stdout
 
 
-@pytest.mark.slow
 def test_a_baseline_accepts_what_is_known(tmp_path: Path, run_pytest: Pytest) -> None:
     (tmp_path / "store.claims.yaml").write_text(CLAIMS.replace("seeds: 2", "seeds: 1"))
     known = "\n".join(
@@ -138,7 +133,6 @@ def test_story_that_fails(cluster):
 """
 
 
-@pytest.mark.slow
 def test_fixtures_and_marker_make_tests_in_python(tmp_path: Path, run_pytest: Pytest) -> None:
     (tmp_path / "test_store.py").write_text(TESTS)
     done = run_pytest("--strict-markers", "-v", "-W", "error")
@@ -164,7 +158,6 @@ def test_a_pytest_that_needs_nothing_of_it_imports_nothing_of_it(tmp_path: Path,
 
 
 @pytest.mark.parametrize("command", [("python", "-m", "pytest"), ("pytest",)], ids=["module", "plain"])
-@pytest.mark.slow
 def test_a_project_may_have_packages_called_like_ours(tmp_path: Path, command: tuple[str, ...]) -> None:
     for name in OWN:
         (tmp_path / name).mkdir()

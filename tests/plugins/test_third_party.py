@@ -134,14 +134,7 @@ claims:
 """
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "words",
-    [
-        pytest.param(words, id="-".join(words[:2]), marks=() if words[0] == "list" else pytest.mark.slow)
-        for words in COMMANDS
-    ],
-)
+@pytest.mark.parametrize("words", COMMANDS, ids=lambda words: "-".join(words[:2]))
 def test_every_command_works_with_it_installed(splitbrain: Splitbrain, words: tuple[str, ...], tmp_path: Path) -> None:
     claims = tmp_path / "claims.yaml"
     claims.write_text(CLAIMS)
@@ -149,7 +142,6 @@ def test_every_command_works_with_it_installed(splitbrain: Splitbrain, words: tu
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.slow
 def test_its_bugs_are_found_by_its_own_trials(today: Splitbrain) -> None:
     listed = json.loads(today("list", "bugs", "--json").stdout)["bugs"]
     assert list(listed["tiny-counter"]) == ["counts-alone"]

@@ -113,10 +113,7 @@ def test_real_nodes_keep_their_distance_through_a_packet_fault(name: Any) -> Non
     cluster.run(main)
 
 
-@pytest.mark.parametrize(
-    "cluster", [pytest.param("local", marks=pytest.mark.system), pytest.param("sim", marks=needs_supervisor)]
-)
-@pytest.mark.system
+@pytest.mark.parametrize("cluster", ["local", pytest.param("sim", marks=needs_supervisor)])
 def test_a_message_between_maelstrom_programs_takes_half_the_round_trip(tmp_path: Path, cluster: str) -> None:
     forwarder = {"name": "maelstrom", "bin": str(Path(__file__).parents[1] / "targets/maelstrom_nodes/forwarder.py")}
     regions = {"east": {"nodes": ["n1"], "round_trip": {"west": "200ms"}}, "west": {"nodes": ["n2"]}}
@@ -142,7 +139,6 @@ def test_a_healthy_bundled_store_serves_every_request_across_oceans(tmp_path: Pa
     assert outcome.verdict is Verdict.PASS
 
 
-@pytest.mark.slow
 @pytest.mark.process
 @pytest.mark.alone
 @needs("etcd")

@@ -22,7 +22,6 @@ from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.targets.toy import EVERYTHING
 from tests.regions.placed import THREE_REGIONS, requests, run
-from tests.tiers import sampled
 
 OUTAGE = [{"at": "1s", "lasts": "6s", "partition": {"targets": ["n4", "n5"]}}]
 
@@ -60,7 +59,7 @@ def test_a_request_is_unserved_exactly_if_every_client_of_its_node_is_busy(tmp_p
         assert (request in unserved) == (busy == 2)
 
 
-@pytest.mark.parametrize("workload", sampled(EVERYTHING, "register", "lock", "queue"))
+@pytest.mark.parametrize("workload", EVERYTHING)
 def test_unserved_requests_violate_no_claim_of_a_correct_store(tmp_path: Path, workload: str) -> None:
     load = {"name": workload, "rate": 60}
     outcome = run(

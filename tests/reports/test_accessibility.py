@@ -11,7 +11,6 @@ from tests.reports.axe import judge
 from tests.reports.chromium import Chromium
 from tests.reports.test_browser import PAGES, browser, pages
 from tests.reports.timeline import READY
-from tests.tiers import sampled
 
 pytestmark = pytest.mark.browser
 
@@ -21,7 +20,7 @@ UNFOLDED = "document.querySelectorAll('details').forEach((one) => { one.open = t
 JUDGED = [name for name in PAGES if name != "many"]  # which is `compare` with more columns
 
 
-@pytest.mark.parametrize(("name", "dark"), sampled(product(JUDGED, [False, True]), ("failing", False)))
+@pytest.mark.parametrize(("name", "dark"), list(product(JUDGED, [False, True])))
 def test_nothing_is_in_the_way(browser: Chromium, pages: dict[str, Path], name: str, dark: bool) -> None:
     browser.open(pages[name], dark=dark)
     browser.until(f"!document.querySelector('#timeline') || {READY}")
@@ -31,7 +30,6 @@ def test_nothing_is_in_the_way(browser: Chromium, pages: dict[str, Path], name: 
 
 @pytest.mark.parametrize("dark", [False, True], ids=["light", "dark"])
 @pytest.mark.parametrize("fragment", ["#violation=1", "#op=400&by=key&filter=read"], ids=["violation", "operation"])
-@pytest.mark.slow
 def test_nor_in_the_timeline_with_something_chosen(
     browser: Chromium, pages: dict[str, Path], fragment: str, dark: bool
 ) -> None:
@@ -41,7 +39,6 @@ def test_nor_in_the_timeline_with_something_chosen(
     assert judge(browser) == []
 
 
-@pytest.mark.slow
 def test_what_is_wrong_would_be_found(browser: Chromium, pages: dict[str, Path]) -> None:
     browser.open(pages["passing"])
     browser.evaluate("document.querySelector('main').append(document.createElement('button'))")

@@ -25,7 +25,6 @@ from tests.reports.test_cycles import WRITE_SKEW
 from tests.reports.test_html import HOSTILE, hostile_run
 from tests.reports.test_lamport import MS, begin_ns, heard, said
 from tests.reports.test_selftest_page import document as selftested
-from tests.tiers import sampled
 
 pytestmark = pytest.mark.browser
 
@@ -102,9 +101,7 @@ def _unfilter(kind: int, line: bytearray, above: bytearray, step: int) -> bytear
     return line
 
 
-@pytest.mark.parametrize(
-    ("name", "script"), sampled(product(PAGES, [True, False]), *product(["failing", "compare", "check"], [True]))
-)
+@pytest.mark.parametrize(("name", "script"), list(product(PAGES, [True, False])))
 def test_a_page_opens_in_silence_and_asks_for_nothing(
     browser: Chromium, pages: dict[str, Path], name: str, script: bool
 ) -> None:
@@ -113,9 +110,7 @@ def test_a_page_opens_in_silence_and_asks_for_nothing(
     assert browser.requests == [pages[name].as_uri()]
 
 
-@pytest.mark.parametrize(
-    ("name", "width"), sampled(product(PAGES, [320, 360, 768, 1280, 1600]), ("failing", 320), ("many", 360))
-)
+@pytest.mark.parametrize(("name", "width"), list(product(PAGES, [320, 360, 768, 1280, 1600])))
 def test_a_page_never_scrolls_sideways(browser: Chromium, pages: dict[str, Path], name: str, width: int) -> None:
     browser.open(pages[name], width=width)
     assert browser.evaluate("document.documentElement.scrollWidth") <= width
@@ -164,13 +159,12 @@ CONTRAST = """(() => {
 })()"""
 
 
-@pytest.mark.parametrize(("name", "dark"), sampled(product(PAGES, [False, True]), ("failing", True)))
+@pytest.mark.parametrize(("name", "dark"), list(product(PAGES, [False, True])))
 def test_text_stands_out_from_its_ground(browser: Chromium, pages: dict[str, Path], name: str, dark: bool) -> None:
     browser.open(pages[name], dark=dark)
     assert browser.evaluate(CONTRAST) == []
 
 
-@pytest.mark.slow
 def test_light_and_dark_follow_the_system_and_the_button(
     browser: Chromium, pages: dict[str, Path], tmp_path: Path
 ) -> None:
@@ -189,7 +183,6 @@ def test_light_and_dark_follow_the_system_and_the_button(
         assert (brightness() < 60) == dark
 
 
-@pytest.mark.slow
 def test_charts_are_drawn_in_colour(browser: Chromium, pages: dict[str, Path], tmp_path: Path) -> None:
     browser.open(pages["failing"])
     browser.until("document.querySelector('#events-panel').dataset.ready")  # the timeline moves the chart
@@ -222,7 +215,6 @@ def test_the_keyboard_reaches_everything_in_order(browser: Chromium, pages: dict
     assert stops[13].startswith("A in-timeline See it among all") and stops[14].endswith("partition-2")
 
 
-@pytest.mark.slow
 def test_skipping_goes_to_the_verdict(browser: Chromium, pages: dict[str, Path]) -> None:
     browser.open(pages["passing"])
     browser.press("Tab", 9)
@@ -253,7 +245,7 @@ def test_tables_sort_and_filter(browser: Chromium, pages: dict[str, Path]) -> No
 SHEETS_MAX = 12
 
 
-@pytest.mark.parametrize(("name", "script"), sampled(product(PAGES, [True, False]), ("failing", True)))
+@pytest.mark.parametrize(("name", "script"), list(product(PAGES, [True, False])))
 def test_a_page_prints_on_few_sheets_and_without_what_is_folded(
     browser: Chromium, pages: dict[str, Path], tmp_path: Path, name: str, script: bool
 ) -> None:
@@ -278,7 +270,6 @@ def sheets(browser: Chromium, path: Path) -> int:
     return printed.count(b"/Type /Page\n")
 
 
-@pytest.mark.slow
 def test_a_long_report_prints_its_beginning_and_says_so(browser: Chromium, tmp_path: Path) -> None:
     run = failing()
     [(claim, anomaly)] = run.anomalies
@@ -297,7 +288,6 @@ def test_a_long_report_prints_its_beginning_and_says_so(browser: Chromium, tmp_p
     assert f"The first 25 of {len(faults)} are printed." in said and "The first 3 of 20 are printed." in said
 
 
-@pytest.mark.slow
 def test_what_is_unfolded_is_printed(browser: Chromium, pages: dict[str, Path]) -> None:
     browser.open(pages["failing"])
     browser.evaluate("document.querySelector('#figure-throughput details').open = true")
@@ -306,7 +296,7 @@ def test_what_is_unfolded_is_printed(browser: Chromium, pages: dict[str, Path]) 
 
 
 @pytest.mark.parametrize(
-    ("name", "cells"), sampled([("failing", ".lanes .op"), ("compare", ".matrix td"), ("check", ".lanes .op")])
+    ("name", "cells"), [("failing", ".lanes .op"), ("compare", ".matrix td"), ("check", ".lanes .op")]
 )
 def test_on_a_phone_every_operation_and_every_store_is_in_view(
     browser: Chromium, pages: dict[str, Path], name: str, cells: str
@@ -318,7 +308,6 @@ def test_on_a_phone_every_operation_and_every_store_is_in_view(
     assert found and all(found)
 
 
-@pytest.mark.slow
 def test_a_chart_is_not_torn_over_two_sheets(browser: Chromium, pages: dict[str, Path]) -> None:
     browser.open(pages["failing"])
     browser.media(kind="print")
@@ -327,7 +316,6 @@ def test_a_chart_is_not_torn_over_two_sheets(browser: Chromium, pages: dict[str,
 
 
 @pytest.mark.parametrize("script", [True, False], ids=["script", "no-script"])
-@pytest.mark.slow
 def test_hostile_values_stay_text(browser: Chromium, tmp_path: Path, script: bool) -> None:
     path = tmp_path / "hostile.html"
     for evil in HOSTILE[:-1]:
@@ -353,7 +341,6 @@ def test_an_arrow_that_is_come_to_shows_its_message_and_the_others_step_back(
     assert float(browser.evaluate(others)) < 0.5
 
 
-@pytest.mark.slow
 def test_following_an_arrow_leads_to_its_row_in_the_table(browser: Chromium, pages: dict[str, Path]) -> None:
     browser.open(pages["heard"], script=False)
     browser.evaluate("location.hash = document.querySelector('.message.about').getAttribute('href')")
@@ -374,7 +361,6 @@ def test_even_markup_that_got_through_could_do_nothing(
     assert any("Content Security Policy" in message for message in browser.messages)
 
 
-@pytest.mark.slow
 def test_a_violation_without_operations_is_still_told(browser: Chromium, tmp_path: Path) -> None:
     run = failing()
     [(claim, anomaly)] = run.anomalies

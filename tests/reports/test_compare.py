@@ -12,7 +12,6 @@ from splitbrain.reports.compare import ComparisonRow, comparison, link, write_co
 from tests.reports.markup import Element, parse
 from tests.reports.synthetic import STALE, failing, passing_partition, write_run
 from tests.reports.test_html import HOSTILE, hostile_run
-from tests.tiers import sampled
 
 
 def rows() -> list[ComparisonRow]:
@@ -151,7 +150,7 @@ def test_a_link_stays_below_or_beside_the_page(report: str) -> None:
     assert address.startswith("./") and ":" not in address and '"' not in address
 
 
-@pytest.mark.parametrize("evil", sampled(HOSTILE, *HOSTILE[:4]), ids=range(len(HOSTILE)))
+@pytest.mark.parametrize("evil", HOSTILE, ids=range(len(HOSTILE)))
 def test_nothing_a_target_returns_becomes_markup(evil: str) -> None:
     def tree(text: str) -> Element:
         texts = dict.fromkeys(("verdict", "strongest_model", "violation_type", "violation", "report", "problem"), text)
@@ -217,7 +216,6 @@ def many() -> list[ComparisonRow]:
     return [*consistent, *available, lost]
 
 
-@pytest.mark.system
 def test_many_targets_have_a_row_each_and_are_told_by_what_they_chose() -> None:
     page = parse(comparison(many()))
     roster = page.one("table", class_="roster")
@@ -237,7 +235,6 @@ def test_many_targets_have_a_row_each_and_are_told_by_what_they_chose() -> None:
     assert len(page.one("div", class_="multiples").all("div", class_="panel")) == 11
 
 
-@pytest.mark.slow
 def test_figures_have_a_column_where_all_of_many_have_one_workload() -> None:
     same = [dataclasses.replace(row, workload="checkout", figures={"units oversold": 3}) for row in many()[:6]]
     assert "units oversold" in parse(comparison(same)).one("table", class_="roster").text

@@ -20,7 +20,6 @@ from splitbrain.reports.html import report, save, write_report
 from splitbrain.reports.series import BUCKETS_MAX
 from tests.reports.markup import Element, parse
 from tests.reports.synthetic import covered, failing, fault, history, passing, run_data, write_run
-from tests.tiers import sampled
 
 HOSTILE = (
     "</script><script>document.title='taken'</script>",
@@ -214,7 +213,7 @@ def hostile_run(evil: str) -> RunData:
     return dataclasses.replace(run_data("t", [], faults, claims), **fields)
 
 
-@pytest.mark.parametrize("evil", sampled(HOSTILE, *HOSTILE[:4], *HOSTILE[6:8]), ids=range(len(HOSTILE)))
+@pytest.mark.parametrize("evil", HOSTILE, ids=range(len(HOSTILE)))
 def test_nothing_a_target_returns_becomes_markup(evil: str) -> None:
     page = report(hostile_run(evil))
     page.encode("utf-8")

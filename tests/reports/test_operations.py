@@ -179,7 +179,6 @@ def test_texts_together_are_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     assert sum(map(len, head["values"]["texts"])) <= 300 and -1 in head["values"]["asked"]
 
 
-@pytest.mark.slow
 def test_a_large_history_takes_under_ten_bytes_an_operation() -> None:
     made = history(load(available([]), time_s=60, rate=800.0, workers=40))
     answers = client_answers(made)

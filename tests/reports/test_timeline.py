@@ -20,7 +20,6 @@ from tests.reports.chromium import TWO_FRAMES, Chromium
 from tests.reports.synthetic import SECOND, failing, history, passing, run_data
 from tests.reports.test_html import HOSTILE, hostile_run
 from tests.reports.timeline import Timeline
-from tests.tiers import sampled
 
 pytestmark = pytest.mark.browser
 
@@ -83,7 +82,6 @@ def test_the_buttons_zoom_and_go_back_to_the_whole_run(timeline: Timeline) -> No
     assert timeline.hash == "" and timeline.count == len(OPS)
 
 
-@pytest.mark.slow
 def test_lanes_are_of_processes_or_of_keys(timeline: Timeline) -> None:
     timeline.open()
     pressed = "[...document.querySelectorAll('[data-by]')].map((one) => one.getAttribute('aria-pressed'))"
@@ -173,7 +171,6 @@ COPY = """(() => { const canvas = document.querySelector("#timeline .stage canva
 SPAN = "Number(document.querySelector('#timeline .said').innerText.match(/to ([\\d.]+) s/)[1])"
 
 
-@pytest.mark.slow
 def test_the_keyboard_reaches_every_control_and_a_row_of_the_table(timeline: Timeline) -> None:
     timeline.open()
     timeline.browser.evaluate("document.querySelector('#timeline summary').focus()")
@@ -194,7 +191,6 @@ def test_the_keyboard_reaches_every_control_and_a_row_of_the_table(timeline: Tim
     assert f"#op={OPS[2].index}" in timeline.hash
 
 
-@pytest.mark.slow
 def test_letters_can_be_switched_off(timeline: Timeline) -> None:
     timeline.open()
     timeline.click("[type=checkbox]")
@@ -215,21 +211,19 @@ def kinds(made: History) -> list[tuple[Operation, str]]:
 
 @pytest.mark.parametrize(
     ("words", "wanted"),
-    sampled(
-        [
-            ("n1", lambda op, kind: op.node == "n1"),
-            ("key:k1", lambda op, kind: op.key == "k1"),
-            ("k1,k2 write", lambda op, kind: op.key in ("k1", "k2") and op.f == "write"),
-            ("f:read node:n1,n5", lambda op, kind: op.f == "read" and op.node in ("n1", "n5")),
-            ("type:info", lambda op, kind: kind == "info"),
-            ("indeterminate", lambda op, kind: kind == "info"),
-            ("process:0", lambda op, kind: op.process == 0),
-            ("0", lambda op, kind: op.process == 0),
-            ("process:1 k7", lambda op, kind: op.process == 1 and op.key == "k7"),
-            ("nobody", lambda op, kind: False),
-            ("  ", lambda op, kind: True),
-        ]
-    ),
+    [
+        ("n1", lambda op, kind: op.node == "n1"),
+        ("key:k1", lambda op, kind: op.key == "k1"),
+        ("k1,k2 write", lambda op, kind: op.key in ("k1", "k2") and op.f == "write"),
+        ("f:read node:n1,n5", lambda op, kind: op.f == "read" and op.node in ("n1", "n5")),
+        ("type:info", lambda op, kind: kind == "info"),
+        ("indeterminate", lambda op, kind: kind == "info"),
+        ("process:0", lambda op, kind: op.process == 0),
+        ("0", lambda op, kind: op.process == 0),
+        ("process:1 k7", lambda op, kind: op.process == 1 and op.key == "k7"),
+        ("nobody", lambda op, kind: False),
+        ("  ", lambda op, kind: True),
+    ],
     ids=lambda one: one.replace(" ", "+") if isinstance(one, str) else "",
 )
 def test_filters_leave_what_they_say(browser: Chromium, pages: dict[str, Path], words: str, wanted: Any) -> None:
@@ -240,7 +234,6 @@ def test_filters_leave_what_they_say(browser: Chromium, pages: dict[str, Path], 
     assert [int(row[0]) for row in timeline.rows()] == [op.index for op in expected[:100]]
 
 
-@pytest.mark.slow
 def test_a_link_shows_what_was_seen(timeline: Timeline) -> None:
     op = OPS[4000]
     timeline.open(f"#op={op.index}&t=19.5-20.5&by=key&filter={op.f}")
@@ -255,28 +248,25 @@ def test_a_link_shows_what_was_seen(timeline: Timeline) -> None:
 
 @pytest.mark.parametrize(
     "fragment",
-    sampled(
-        [
-            "#op=-1",
-            "#op=abc",
-            "#op=",
-            "#t=5-2",
-            "#t=x-y",
-            "#t=",
-            "#violation=99",
-            "#violation=0",
-            "#by=colour",
-            "#%E0%A4%A",
-            "#op=1e9",
-        ]
-    ),
+    [
+        "#op=-1",
+        "#op=abc",
+        "#op=",
+        "#t=5-2",
+        "#t=x-y",
+        "#t=",
+        "#violation=99",
+        "#violation=0",
+        "#by=colour",
+        "#%E0%A4%A",
+        "#op=1e9",
+    ],
 )
 def test_a_link_that_makes_no_sense_does_no_harm(timeline: Timeline, fragment: str) -> None:
     timeline.open(fragment)
     assert 0 < timeline.count <= len(OPS)
 
 
-@pytest.mark.slow
 def test_where_a_violation_is_told_there_is_a_way_to_the_timeline(timeline: Timeline) -> None:
     timeline.open()
     timeline.browser.evaluate("document.querySelector('#violation-1 a.in-timeline').click()")
@@ -301,7 +291,6 @@ def test_dragging_over_a_chart_chooses_a_stretch_for_all(timeline: Timeline) -> 
     assert timeline.browser.evaluate("[...document.querySelectorAll('.range')].every((one) => one.hidden)")
 
 
-@pytest.mark.slow
 def test_the_strip_chooses_and_a_click_on_it_moves(timeline: Timeline) -> None:
     timeline.open()
     x, y, _, _ = timeline.box("#timeline .strip")
@@ -314,7 +303,6 @@ def test_the_strip_chooses_and_a_click_on_it_moves(timeline: Timeline) -> None:
     assert moved[1] - moved[0] == pytest.approx(to_s - from_s, rel=1e-3) and moved[0] > to_s
 
 
-@pytest.mark.slow
 def test_dragging_the_lanes_moves_time_along(timeline: Timeline) -> None:
     timeline.open("#t=20-24")
     x, y, width, _ = timeline.box("#timeline .stage")
@@ -325,7 +313,6 @@ def test_dragging_the_lanes_moves_time_along(timeline: Timeline) -> None:
     assert from_s == pytest.approx(20 - 4 * 200 / (width - 87), abs=0.02)
 
 
-@pytest.mark.slow
 def test_the_wheel_scrolls_the_page_until_it_is_meant_for_the_lanes(timeline: Timeline) -> None:
     timeline.open("#t=20-24")
     x, y, width, _ = timeline.box("#timeline .stage")
@@ -381,7 +368,6 @@ def test_pointing_tells_and_a_click_pins(browser: Chromium, tmp_path: Path) -> N
     assert "Outcome ok" in timeline.chosen and "Took 500 ms" in timeline.chosen and timeline.hash.startswith("#op=0")
 
 
-@pytest.mark.slow
 def test_outcomes_differ_in_shape_as_well_as_in_colour(browser: Chromium, tmp_path: Path) -> None:
     save(single(), tmp_path / "one.html")
     timeline = Timeline(browser, tmp_path / "one.html")
@@ -399,7 +385,6 @@ def test_outcomes_differ_in_shape_as_well_as_in_colour(browser: Chromium, tmp_pa
     assert len(set(shapes)) == 4 and all("1" in shape for shape in shapes)
 
 
-@pytest.mark.slow
 def test_the_canvas_follows_the_theme(timeline: Timeline, tmp_path: Path) -> None:
     colour = """(() => { const { data } = COPY.ink.getImageData(0, 30, 75, 200); let light = 0, seen = 0;
       for (let at = 0; at < data.length; at += 4) if (data[at + 3] > 200) { light += data[at]; seen += 1; }
@@ -414,7 +399,6 @@ def test_the_canvas_follows_the_theme(timeline: Timeline, tmp_path: Path) -> Non
     assert timeline.browser.evaluate(colour) < 90
 
 
-@pytest.mark.slow
 def test_lanes_stand_below_the_charts_in_a_window_of_any_width(timeline: Timeline) -> None:
     aligned = """(() => { const chart = document.querySelector("#figure-throughput svg.chart").getBoundingClientRect();
       const strip = document.querySelector("#timeline .strip canvas").getBoundingClientRect();
@@ -432,7 +416,6 @@ def test_lanes_stand_below_the_charts_in_a_window_of_any_width(timeline: Timelin
         assert across <= width
 
 
-@pytest.mark.slow
 def test_who_asked_for_less_motion_gets_none(timeline: Timeline) -> None:
     soon = f"""(async () => {{ const stopped = performance.now(); performance.now = () => stopped;
       document.querySelector("#timeline [data-key='1']").click();
@@ -447,7 +430,6 @@ def test_who_asked_for_less_motion_gets_none(timeline: Timeline) -> None:
         assert (early == timeline.browser.evaluate(late)) is not motion
 
 
-@pytest.mark.slow
 def test_paper_has_the_charts_and_not_the_controls(timeline: Timeline) -> None:
     timeline.open("#t=20-24")
     timeline.browser.media(kind="print")
@@ -456,7 +438,6 @@ def test_paper_has_the_charts_and_not_the_controls(timeline: Timeline) -> None:
     assert timeline.browser.evaluate("document.querySelector('#figure-throughput').checkVisibility()")
 
 
-@pytest.mark.slow
 def test_a_run_beyond_the_limit_says_what_is_left_out(browser: Chromium, tmp_path: Path) -> None:
     save(failing(), tmp_path / "capped.html", embed_ops_max=3000)
     timeline = Timeline(browser, tmp_path / "capped.html")
@@ -467,7 +448,6 @@ def test_a_run_beyond_the_limit_says_what_is_left_out(browser: Chromium, tmp_pat
     assert timeline.chosen.startswith("Close Violation 1 of 1")
 
 
-@pytest.mark.slow
 def test_hostile_values_stay_text_in_the_timeline(browser: Chromium, tmp_path: Path) -> None:
     path = tmp_path / "hostile.html"
     for evil in HOSTILE:

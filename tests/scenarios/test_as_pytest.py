@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-from importlib.util import find_spec
-
 import pytest
 
 from tests.scenarios.project import Project
 from tests.supervised import needs_supervisor
-from tests.tiers import unavailable
 
 pytestmark = needs_supervisor
 
 
-@pytest.mark.system
 def test_fixtures_parameters_threads_and_output_work(project: Project) -> None:
     project.write(
         "pytest.ini",
@@ -91,7 +87,6 @@ def test_fixtures_parameters_threads_and_output_work(project: Project) -> None:
     ]
 
 
-@pytest.mark.system
 def test_skips_and_expected_failures_keep_no_run(project: Project) -> None:
     project.write_tests(
         """
@@ -117,7 +112,6 @@ def test_skips_and_expected_failures_keep_no_run(project: Project) -> None:
     assert project.runs() == []
 
 
-@pytest.mark.slow
 def test_xfail_excuses_only_what_it_expects_and_x_stops_at_the_first_failure(project: Project) -> None:
     project.write_tests(
         """
@@ -150,10 +144,8 @@ def test_xfail_excuses_only_what_it_expects_and_x_stops_at_the_first_failure(pro
     assert list(project.pytest("-x").cases) == ["test_unexpected_pass"]
 
 
-@pytest.mark.system
+@pytest.mark.modules("anyio", "pytest_asyncio", "pytest_mock")
 def test_the_usual_plugins_work(project: Project) -> None:
-    if missing := [name for name in ("pytest_asyncio", "pytest_mock") if find_spec(name) is None]:
-        unavailable(f"not installed: {', '.join(missing)}")
     project.write_tests(
         """
         import asyncio
@@ -195,7 +187,6 @@ def test_other_tests_and_fixtures_named_system_are_left_alone(project: Project) 
     assert project.pytest().outcomes == {"test_own": "passed"}
 
 
-@pytest.mark.system
 def test_a_mistake_in_the_marker_gets_one_message(project: Project) -> None:
     mistakes = {
         "": "`system` needs a target",
@@ -220,7 +211,6 @@ def test_a_mistake_in_the_marker_gets_one_message(project: Project) -> None:
     assert project.runs() == []
 
 
-@pytest.mark.slow
 def test_what_cannot_work_says_why(project: Project) -> None:
     project.write_tests(
         """

@@ -35,7 +35,6 @@ def history_of(run: Path) -> bytes:
     return (run / "history.arrow").read_bytes()
 
 
-@pytest.mark.system
 def test_a_failure_has_evidence_and_replays(project: Project) -> None:
     project.describe("forgets")
     project.write_tests(SURVIVES_A_CRASH)
@@ -83,7 +82,6 @@ def fail_on_a_compose_file(project: Project) -> None:
     assert project.pytest().outcomes == {"test_crash": "failure"}
 
 
-@pytest.mark.slow
 @needs("redis-server", "redis-cli")
 def test_an_export_replays_without_the_project(project: Project, tmp_path: Path) -> None:
     fail_on_a_compose_file(project)
@@ -95,7 +93,6 @@ def test_an_export_replays_without_the_project(project: Project, tmp_path: Path)
     assert "the history is identical" in done.stdout, done.stdout + done.stderr
 
 
-@pytest.mark.slow
 @needs("redis-server", "redis-cli")
 def test_verify_tells_a_fix_from_none(project: Project) -> None:
     fail_on_a_compose_file(project)
@@ -108,7 +105,6 @@ def test_verify_tells_a_fix_from_none(project: Project) -> None:
     assert project.splitbrain("gate", "kv.claims.yaml").returncode == 1
 
 
-@pytest.mark.slow
 def test_one_seed_gives_one_history(project: Project, tmp_path: Path) -> None:
     project.write_tests(SURVIVES_A_CRASH)
     kept = (f"--splitbrain-runs={project.folder / 'runs'}", "--splitbrain-keep=all", "--keep-duplicates")
@@ -124,7 +120,6 @@ def test_one_seed_gives_one_history(project: Project, tmp_path: Path) -> None:
     assert len(set(map(history_of, project.runs()))) == 2
 
 
-@pytest.mark.system
 def test_a_test_that_passes_is_not_enough(project: Project) -> None:
     project.write_tests(
         """
@@ -144,7 +139,6 @@ def test_a_test_that_passes_is_not_enough(project: Project) -> None:
     assert "nothing was dropped" in session.cases["test_fault_without_effect"].text
 
 
-@pytest.mark.slow
 def test_only_the_test_function_can_violate_a_claim(project: Project) -> None:
     project.write_tests(
         """
@@ -169,7 +163,6 @@ def test_only_the_test_function_can_violate_a_claim(project: Project) -> None:
     assert [verdict_of(run)["verdict"] for run in project.runs()] == ["error", "inconclusive", "inconclusive"]
 
 
-@pytest.mark.system
 def test_a_hang_ends_at_the_limit_with_its_stack(project: Project) -> None:
     project.write_tests(
         """
@@ -191,7 +184,6 @@ def test_a_hang_ends_at_the_limit_with_its_stack(project: Project) -> None:
         assert text in case.text
 
 
-@pytest.mark.slow
 def test_a_hang_that_ignores_interruptions_or_computes_still_shows_its_stack(project: Project) -> None:
     project.write_tests(
         """
@@ -225,7 +217,7 @@ def test_a_hang_that_ignores_interruptions_or_computes_still_shows_its_stack(pro
 
 @pytest.mark.parametrize(
     "number",
-    [pytest.param(signal.SIGINT, marks=pytest.mark.system), pytest.param(signal.SIGKILL, marks=pytest.mark.slow)],
+    [signal.SIGINT, signal.SIGKILL],
 )
 def test_nothing_outlives_an_interrupted_session(project: Project, number: int) -> None:
     begun = project.folder / "begun"

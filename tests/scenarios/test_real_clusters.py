@@ -58,7 +58,6 @@ def test_a_scenario_and_the_cluster_fixture_start_the_services_on_docker(project
 
 
 @needs("redis-server", "redis-cli")
-@pytest.mark.slow
 @pytest.mark.docker
 def test_a_daemon_of_the_test_does_not_survive_ctrl_c_on_docker(project: Project) -> None:
     project.compose_redis("")
@@ -83,7 +82,6 @@ def test_a_daemon_of_the_test_does_not_survive_ctrl_c_on_docker(project: Project
     assert not processes.alive(pid)
 
 
-@pytest.mark.slow
 @pytest.mark.process
 def test_a_scenario_runs_on_real_processes(project: Project) -> None:
     project.write_tests(
@@ -101,7 +99,6 @@ def test_a_scenario_runs_on_real_processes(project: Project) -> None:
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_the_cluster_fixture_points_to_system_for_simulated_programs(project: Project) -> None:
     project.write_tests("def test_cluster(cluster):\n    cluster(None)\n")
     assert "use the `system` fixture" in project.pytest().cases["test_cluster"].text

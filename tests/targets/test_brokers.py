@@ -45,7 +45,6 @@ def on_one_node(target: str, workload: str, test: Callable[[Callable[..., Awaita
 
 @pytest.mark.process
 @needs_kafka
-@pytest.mark.slow
 def test_kafka_has_what_it_acknowledged_and_not_what_it_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     async def test(do: Any) -> None:
         sends = [Operation("send", None, [["send", key, 10 + key]]) for key in range(3)]
@@ -62,7 +61,6 @@ def test_kafka_has_what_it_acknowledged_and_not_what_it_refused(monkeypatch: pyt
 
 @pytest.mark.process
 @needs_rabbitmq
-@pytest.mark.slow
 def test_rabbitmq_delivers_in_order_and_returns_what_has_no_queue() -> None:
     async def test(do: Any) -> None:
         take = Operation("dequeue", 0)
@@ -78,7 +76,6 @@ def test_rabbitmq_delivers_in_order_and_returns_what_has_no_queue() -> None:
     ("target", "workload"),
     [pytest.param("kafka", "log", marks=needs_kafka), pytest.param("rabbitmq", "queue", marks=needs_rabbitmq)],
 )
-@pytest.mark.slow
 def test_a_cluster_keeps_its_claim_in_the_simulator(tmp_path: Path, target: str, workload: str) -> None:
     load = {"name": workload, "keys": 2}
     outcome = run_plan(tmp_path, target=target, workload=load, nodes=2, time=3, settle=1)

@@ -13,11 +13,15 @@ from tests.tiers import needs
 
 EXAMPLES = Path(__file__).parents[2] / "examples" / "clients"
 
-SERVERS = {"etcd": needs("etcd"), "redis": needs("redis-server"), "postgresql": needs("pg_createcluster")}
+SERVERS = {
+    "etcd": needs("etcd"),
+    "redis": [needs("redis-server"), pytest.mark.modules("redis")],
+    "postgresql": [needs("pg_createcluster"), pytest.mark.modules("psycopg")],
+}
 CLUSTERS = {
     "sim": [needs_supervisor],
-    "process": [pytest.mark.process, pytest.mark.slow],
-    "docker": [pytest.mark.docker, pytest.mark.slow],
+    "process": [pytest.mark.process],
+    "docker": [pytest.mark.docker],
 }
 
 

@@ -28,7 +28,6 @@ FAST: dict[str, Any] = {"election_ms": 300, "heartbeat_ms": 30}
 
 
 @needs_etcd
-@pytest.mark.slow
 def test_a_watch_reports_every_change_from_its_beginning_on(tmp_path: Path) -> None:
     async def main() -> None:
         made = etcd()
@@ -109,7 +108,6 @@ def test_a_transaction_that_meets_a_change_fails_and_changes_nothing(tmp_path: P
 
 
 @needs_etcd
-@pytest.mark.slow
 def test_a_lock_with_a_lease_goes_by_itself(tmp_path: Path) -> None:
     async def main() -> None:
         made = etcd(lease="1s", **FAST)
@@ -128,7 +126,6 @@ def test_a_lock_with_a_lease_goes_by_itself(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("election_ms", "least"), [(1000, 2), (2000, 3), (5000, 8)])
 @needs_etcd
-@pytest.mark.slow
 def test_etcd_grants_no_shorter_lease_than_we_say(tmp_path: Path, election_ms: int, least: int) -> None:
     async def main() -> None:
         made = etcd(lease="1s", election_ms=election_ms)
@@ -140,7 +137,6 @@ def test_etcd_grants_no_shorter_lease_than_we_say(tmp_path: Path, election_ms: i
 
 
 @needs_etcd
-@pytest.mark.slow
 def test_nobody_there_is_definite_and_a_node_that_dies_meanwhile_is_not_but_for_reads(tmp_path: Path) -> None:
     async def main() -> None:
         made = etcd(**FAST)
@@ -171,7 +167,6 @@ def test_nobody_there_is_definite_and_a_node_that_dies_meanwhile_is_not_but_for_
 
 
 @needs_etcd
-@pytest.mark.slow
 def test_without_a_majority_writes_are_open_reads_fail_and_serializable_reads_are_answered(tmp_path: Path) -> None:
     async def main() -> None:
         made, lenient = etcd(**FAST), etcd(serializable=True, **FAST)
@@ -219,7 +214,6 @@ def test_what_etcd_refuses_as_it_comes_in_is_definite(tmp_path: Path) -> None:
 
 
 @needs_etcd
-@pytest.mark.slow
 def test_one_leads_and_another_when_that_one_dies(tmp_path: Path) -> None:
     async def main() -> None:
         made = etcd(**FAST)
@@ -298,7 +292,6 @@ async def done(change: Awaitable[None]) -> bool:
 
 
 @needs_etcd
-@pytest.mark.slow
 def test_a_member_leaves_and_comes_back_with_nothing(tmp_path: Path) -> None:
     async def main() -> None:
         made = etcd(**FAST)

@@ -19,11 +19,11 @@ EXAMPLES = Path(__file__).parents[2] / "examples" / "systems"
 
 MARKS = {
     "dqlite": [needs("dqlite-demo")],
-    "minio": [needs("minio", "curl"), pytest.mark.slow],
-    "patroni": [needs("patroni", "etcd", "psql"), pytest.mark.slow],
-    "seaweedfs": [needs("weed"), pytest.mark.slow],
-    "temporal": [needs("temporal"), pytest.mark.slow],
-    "valkey-cluster": [needs("valkey-server", "valkey-cli"), pytest.mark.slow],
+    "minio": [needs("minio", "curl")],
+    "patroni": [needs("patroni", "etcd", "psql"), pytest.mark.modules("psycopg")],
+    "seaweedfs": [needs("weed")],
+    "temporal": [needs("temporal")],
+    "valkey-cluster": [needs("valkey-server", "valkey-cli")],
 }
 
 

@@ -29,7 +29,6 @@ from splitbrain.targets.bundled.sloppy_quorum import sloppy_quorum
 from splitbrain.targets.bundled.sync_replicas import sync_replicas
 from splitbrain.targets.toy import Toy
 from tests.targets.lab import Lab, in_lab
-from tests.tiers import sampled
 
 RATE = 200
 
@@ -137,7 +136,7 @@ def grown(target: Toy, step: Step, seconds: float, pauses: int = 4) -> list[tupl
     return sizes
 
 
-@pytest.mark.parametrize("store", sampled(STORES))
+@pytest.mark.parametrize("store", STORES)
 def test_neither_disk_nor_memory_grows_with_the_number_of_writes(store: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(machine, "REMEMBERED", 20)  # outcomes that are kept for each server
     monkeypatch.setattr(journal, "COMPACT_BYTES_MIN", 4_096)

@@ -30,7 +30,6 @@ from tests.supervised import needs_supervisor
 
 NODE = str(Path(__file__).parent / "maelstrom_nodes" / "node.py")
 RAFT = str(Path(__file__).parent / "maelstrom_nodes" / "raft.py")
-SLOW = pytest.mark.slow
 
 
 def run(tmp_path: Path, workload: str, mistake: str = "", cluster: str = "sim", **options: Any) -> Outcome:
@@ -52,14 +51,10 @@ def whys(outcome: Outcome) -> str:
     ("workload", "options"),
     [
         ("echo", {}),
-        pytest.param("unique-ids", {"nemesis": ["partition", "kill"], "nemesis_interval": 2}, marks=SLOW),
-        pytest.param(
-            "broadcast",
-            {"latency": 50, "latency_dist": "exponential", "nemesis": ["partition"], "nemesis_interval": 2},
-            marks=SLOW,
-        ),
-        pytest.param("g-counter", {}, marks=SLOW),
-        pytest.param("lin-kv", {"nemesis": ["pause", "clock"], "nemesis_interval": 2}, marks=SLOW),
+        ("unique-ids", {"nemesis": ["partition", "kill"], "nemesis_interval": 2}),
+        ("broadcast", {"latency": 50, "latency_dist": "exponential", "nemesis": ["partition"], "nemesis_interval": 2}),
+        ("g-counter", {}),
+        ("lin-kv", {"nemesis": ["pause", "clock"], "nemesis_interval": 2}),
     ],
 )
 def test_right_programs_pass(tmp_path: Path, workload: str, options: dict[str, Any]) -> None:
@@ -72,35 +67,27 @@ def test_right_programs_pass(tmp_path: Path, workload: str, options: dict[str, A
 @pytest.mark.parametrize(
     ("workload", "mistake", "options", "expected"),
     [
-        pytest.param("echo", "wrong echo", {}, "fail echo: .* sent back 'hello'", marks=SLOW),
+        ("echo", "wrong echo", {}, "fail echo: .* sent back 'hello'"),
         ("echo", "prints", {}, "fail protocol: .*only messages may be written to standard output.*answering c"),
-        pytest.param("echo", "no flush", {}, "did not answer the message 'init' within 10 s.*flush", marks=SLOW),
-        pytest.param("echo", "no in_reply_to", {}, "fail protocol: .*needs the field in_reply_to", marks=SLOW),
+        ("echo", "no flush", {}, "did not answer the message 'init' within 10 s.*flush"),
+        ("echo", "no in_reply_to", {}, "fail protocol: .*needs the field in_reply_to"),
         ("echo", "crashes", {}, "n0 crashed at start: .*\n.*no configuration"),
-        pytest.param(
+        (
             "unique-ids",
             "counts",
             {"nemesis": ["kill"], "nemesis_interval": 2, "time_limit": 10},
             "fail unique-ids: .* duplicate",
-            marks=SLOW,
         ),
-        pytest.param(
-            "broadcast",
-            "no retry",
-            {"nemesis": ["partition"], "nemesis_interval": 2},
-            "fail set-final: .* lost",
-            marks=SLOW,
-        ),
-        pytest.param(
+        ("broadcast", "no retry", {"nemesis": ["partition"], "nemesis_interval": 2}, "fail set-final: .* lost"),
+        (
             "broadcast",
             "passes on all",
             {"topology": "total", "node_count": 6},
             "must not forward a message that it has already received",
-            marks=SLOW,
         ),
-        pytest.param("g-counter", "stale", {}, "fail counter-final: .* below-bounds", marks=SLOW),
-        pytest.param("lin-kv", "weak", {}, "fail linearizable: ", marks=SLOW),
-        pytest.param(
+        ("g-counter", "stale", {}, "fail counter-final: .* below-bounds"),
+        ("lin-kv", "weak", {}, "fail linearizable: "),
+        (
             "txn-rw-register",
             "mixes writes",
             {
@@ -111,11 +98,9 @@ def test_right_programs_pass(tmp_path: Path, workload: str, options: dict[str, A
                 "consistency_models": ["read-uncommitted"],
             },
             "fail read-uncommitted: .* dirty writes",
-            marks=SLOW,
         ),
     ],
 )
-@pytest.mark.system
 def test_mistakes_are_found(
     tmp_path: Path, workload: str, mistake: str, options: dict[str, Any], expected: str
 ) -> None:
@@ -141,7 +126,6 @@ def test_nothing_can_be_deleted() -> None:
         ("old logs", "a candidate whose log is older than its own"),
     ],
 )
-@pytest.mark.slow
 def test_mistakes_of_raft_are_found_by_default(tmp_path: Path, mistake: str, named: str) -> None:
     """Usually within ten runs, of which the first is on a fast network without faults. Which ones differs between
     machines: programs see their own paths and libraries."""
@@ -154,7 +138,6 @@ def test_mistakes_of_raft_are_found_by_default(tmp_path: Path, mistake: str, nam
 
 
 @needs_supervisor
-@pytest.mark.slow
 def test_a_correct_raft_passes_when_each_new_leader_is_cut_off(tmp_path: Path) -> None:
     plan = plans_of(Options("lin-kv", RAFT), "sim", 1, 3)[2]
     outcome = attempt(resolve(plan), RunFolder.create(tmp_path, "maelstrom", plan.seed))
@@ -168,7 +151,6 @@ def test_a_correct_raft_passes_when_each_new_leader_is_cut_off(tmp_path: Path) -
 
 
 @needs_supervisor
-@pytest.mark.slow
 def test_equal_seeds_give_equal_runs_and_messages_are_counted(tmp_path: Path) -> None:
     one, other = (run(tmp_path, "broadcast", "no retry", node_count=5, topology="line") for _ in range(2))
     assert one.folder.history.read_bytes() == other.folder.history.read_bytes()
@@ -178,7 +160,6 @@ def test_equal_seeds_give_equal_runs_and_messages_are_counted(tmp_path: Path) ->
     assert protocol.stats["messages"] == added * 4 * 2
 
 
-@pytest.mark.slow
 @needs_supervisor
 def test_messages_are_counted_as_maelstrom_counts_them(tmp_path: Path) -> None:
     """All but those of clients, also those to and from services, and those that a partition drops."""
@@ -200,7 +181,6 @@ def served_under_faults(outcome: Outcome) -> bool:
     return outcome.verdict.value in ("pass", "inconclusive") and outcome.stats["ok"] > 0 and applied
 
 
-@pytest.mark.slow
 def test_in_real_time(tmp_path: Path) -> None:
     faults = ["partition", "kill", "pause"]
     outcome = run(tmp_path, "unique-ids", cluster="local", time_limit=6, nemesis=faults, nemesis_interval=1)
@@ -209,7 +189,6 @@ def test_in_real_time(tmp_path: Path) -> None:
     assert summary["problems"] == []
 
 
-@pytest.mark.slow
 def test_bad_links_in_real_time(tmp_path: Path) -> None:
     options = {"time_limit": 3, "nemesis": ["packet"], "nemesis_interval": 1}
     outcome = run(tmp_path, "broadcast", cluster="local", **options)
@@ -226,17 +205,9 @@ def test_a_crash_at_start_in_real_time_is_explained(tmp_path: Path) -> None:
     [
         ("echo", "", {"time_limit": 1}, "pass echo: "),
         ("echo", "crashes", {"time_limit": 1}, "n0 crashed at start; .*\nno configuration"),
-        pytest.param(
-            "broadcast", "", {"nemesis": ["partition"], "nemesis_interval": 1}, "pass set-final: ", marks=SLOW
-        ),
-        pytest.param(
-            "broadcast",
-            "no retry",
-            {"nemesis": ["partition"], "nemesis_interval": 2},
-            "fail set-final: .* lost",
-            marks=SLOW,
-        ),
-        pytest.param("lin-kv", "", {"nemesis": ["kill"], "nemesis_interval": 1}, "pass linearizable: ", marks=SLOW),
+        ("broadcast", "", {"nemesis": ["partition"], "nemesis_interval": 1}, "pass set-final: "),
+        ("broadcast", "no retry", {"nemesis": ["partition"], "nemesis_interval": 2}, "fail set-final: .* lost"),
+        ("lin-kv", "", {"nemesis": ["kill"], "nemesis_interval": 1}, "pass linearizable: "),
     ],
 )
 def test_on_real_networks(tmp_path: Path, workload: str, mistake: str, options: dict[str, Any], expected: str) -> None:

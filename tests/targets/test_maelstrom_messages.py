@@ -83,7 +83,6 @@ def test_a_poll_that_fails_half_way_is_repeated_from_its_start() -> None:
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_a_refused_commit_loses_no_messages(tmp_path: Path) -> None:
     outcome = run_kafka(tmp_path, "refuses")
     assert outcome.verdict.value == "pass", outcome.claims
@@ -92,14 +91,12 @@ def test_a_refused_commit_loses_no_messages(tmp_path: Path) -> None:
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_an_offset_that_was_never_committed_fails(tmp_path: Path) -> None:
     outcome = run_kafka(tmp_path, "ahead")
     assert outcome.verdict.value == "fail"
     assert {anomaly.type for anomaly in outcome.claims[0].anomalies} == {"commit-ahead"}
 
 
-@pytest.mark.slow
 @needs_supervisor
 def test_forgotten_commits_are_noted(tmp_path: Path) -> None:
     outcome = run_kafka(tmp_path, "forgets")
@@ -117,7 +114,6 @@ def test_numbering_changes_only_the_id(envelope: dict[str, Any]) -> None:
         assert (result.count(b'"id"'), result.count(b"\n")) == (2, 1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "cluster",
     ["local", pytest.param("sim", marks=needs_supervisor), pytest.param("process", marks=pytest.mark.process)],

@@ -25,7 +25,6 @@ needs_mongod = NEEDS["mongodb"]
 
 
 @needs_mongod
-@pytest.mark.slow
 def test_a_killed_primary_is_replaced(tmp_path: Path) -> None:
     async def main() -> None:
         made = mongodb(write_concern="majority", read_concern="linearizable", election_timeout="1s")
@@ -44,7 +43,6 @@ def test_a_killed_primary_is_replaced(tmp_path: Path) -> None:
     asyncio.run(main())
 
 
-@pytest.mark.slow
 @needs_mongod
 def test_a_set_of_several_batches_is_read_completely(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(clients, "FOUND_MAX", 2)
@@ -61,7 +59,6 @@ def test_a_set_of_several_batches_is_read_completely(tmp_path: Path, monkeypatch
 
 @needs_mongod
 @needs_supervisor
-@pytest.mark.slow
 def test_a_failover_takes_acknowledged_writes_by_default(tmp_path: Path) -> None:
     plan = {
         "target": {"name": "mongodb", "write_concern": 1, "election_timeout": "1s"},

@@ -28,7 +28,6 @@ from splitbrain.nemeses.pause import Pause
 from splitbrain.targets.bundled.multi_leader import multi_leader
 from splitbrain.targets.bundled.servers.multi_leader import MultiLeader
 from tests.simulated import play
-from tests.tiers import sampled
 
 NODES = ("n1", "n2", "n3", "n4", "n5")
 
@@ -36,11 +35,11 @@ NODES = ("n1", "n2", "n3", "n4", "n5")
 @pytest.mark.parametrize(
     "nemeses",
     [
-        pytest.param([Partition(interval=3)], marks=pytest.mark.slow),
-        pytest.param([Partition(interval=3, grudges="random")], marks=pytest.mark.slow),
-        pytest.param([Kill(interval=2, targets=["minority", "majority", "all"])], marks=pytest.mark.slow),
-        pytest.param([Clock(interval=2)], marks=pytest.mark.slow),
-        pytest.param([Packet(interval=2)], marks=pytest.mark.slow),
+        [Partition(interval=3)],
+        [Partition(interval=3, grudges="random")],
+        [Kill(interval=2, targets=["minority", "majority", "all"])],
+        [Clock(interval=2)],
+        [Packet(interval=2)],
         [Partition(interval=4), Kill(interval=5), Pause(interval=5), Clock(interval=3), Packet(interval=4)],
     ],
     ids=lambda nemeses: "+".join(nemesis.family for nemesis in nemeses),
@@ -53,9 +52,7 @@ def test_all_servers_agree_in_the_end(nemeses: Sequence[Nemesis]) -> None:
     assert not any("Traceback" in line for lines in played.logs.values() for line in lines)
 
 
-@pytest.mark.parametrize(
-    "nemesis", sampled([Partition(interval=3, grudges="random"), Clock(interval=2), Packet(interval=2)])
-)
+@pytest.mark.parametrize("nemesis", [Partition(interval=3, grudges="random"), Clock(interval=2), Packet(interval=2)])
 def test_every_side_is_always_served(nemesis: Nemesis) -> None:
     played = play(multi_leader(), [nemesis], seed=2, time_s=10)
     result = Availability(min=1.0).check(played.history, budget=Budget())

@@ -35,7 +35,6 @@ def stream_of(cluster: LocalCluster, node: str) -> JetStream:
 
 
 @needs_nats
-@pytest.mark.slow
 def test_a_killed_leader_is_replaced(tmp_path: Path) -> None:
     async def main() -> None:
         made = nats()
@@ -79,7 +78,6 @@ def test_real_errors_and_a_stream_that_has_gone(tmp_path: Path) -> None:
 
 @needs_supervisor
 @needs_nats
-@pytest.mark.slow
 def test_a_power_failure_of_all_nodes_takes_acknowledged_messages(tmp_path: Path) -> None:
     plan = {
         "target": "nats",

@@ -115,7 +115,6 @@ def test_a_template_waits_for_the_setup_and_can_suspend_faults(tmp_path: Path) -
     ("db", "problem"),
     [("sleep 1000", "no program reported that the setup is complete"), ("sleep 1", "db exited with status 0 before")],
 )
-@pytest.mark.slow
 def test_a_setup_that_never_completes_is_an_error(tmp_path: Path, db: str, problem: str) -> None:
     target = system({"templates": "v1"}, db=db, test_timeout="3s")
     outcome = run(tmp_path, target, {"v1/main/anytime_probe": "true"})
@@ -152,7 +151,6 @@ def test_a_program_that_exits_by_itself_fails_the_run(tmp_path: Path, cluster: s
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_a_program_that_cannot_restart_fails_the_run(tmp_path: Path) -> None:
     scripts = {"db": "mkdir lock && exec sleep 1000"}
     outcome = run(tmp_path, system("true", db="./db"), scripts, **fault("kill", 0.2, 0.3), time=1)
@@ -164,7 +162,6 @@ def test_a_program_that_cannot_restart_fails_the_run(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("more", "claims"), [({"restart": "on-failure"}, {"no-crash": "pass"}), ({"drop_claims": "no-crash"}, {})]
 )
-@pytest.mark.slow
 def test_a_file_can_allow_exits(tmp_path: Path, more: dict[str, Any], claims: dict[str, str]) -> None:
     outcome = run(tmp_path, system("true", db="./db", **more), {"db": "sleep 0.1; exit 2"})
     assert verdicts(outcome) == {"exit-codes": "pass", **claims}
@@ -193,7 +190,6 @@ def test_mistakes_are_reported_before_the_run(tmp_path: Path, more: dict[str, An
 
 @needs_supervisor
 @pytest.mark.parametrize(("status", "verdict"), [(200, "pass"), (502, "inconclusive")])
-@pytest.mark.system
 def test_a_pass_needs_a_request_that_was_served_after_the_fault(tmp_path: Path, status: int, verdict: str) -> None:
     (tmp_path / "server.py").write_text(
         "import os, socket\n"

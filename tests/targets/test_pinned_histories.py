@@ -18,7 +18,7 @@ from tests.tiers import unavailable
 
 
 @needs_supervisor
-@pytest.mark.system
+@pytest.mark.download
 @pytest.mark.parametrize("seed", pinned_histories.FAULTS)
 def test_etcd_gives_the_recorded_history(seed: int, tmp_path: Path) -> None:
     if leaks := machine.support().leaks:

@@ -17,7 +17,6 @@ from splitbrain.harness.running.planning.plan import Plan
 from splitbrain.harness.running.run import Outcome, attempt
 from splitbrain.harness.running.run_directory import RunFolder
 from tests.supervised import needs_supervisor
-from tests.tiers import sampled
 
 SERVER = Path(__file__).with_name("http_store.py")
 
@@ -71,7 +70,6 @@ def run(folder: Path, kind: str, *more: str, **fields: Any) -> Outcome:
 
 
 @needs_supervisor
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_run_in_the_simulator_has_a_verdict_and_repeats(tmp_path: Path, kind: str) -> None:
     packets = [{"name": "packet", "interval": "1s"}]
@@ -82,7 +80,6 @@ def test_a_run_in_the_simulator_has_a_verdict_and_repeats(tmp_path: Path, kind: 
 
 
 @needs_supervisor
-@pytest.mark.slow
 def test_a_program_alone_is_a_target_if_it_serves_as_usual(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "server").write_text(f'#!/bin/sh\nexec {sys.executable} {SERVER} "$ADDRESS" "$PORT"\n')
@@ -115,7 +112,6 @@ def test_a_server_that_loses_writes_fails(tmp_path: Path) -> None:
 
 
 @needs_supervisor
-@pytest.mark.slow
 def test_keys_are_deleted_by_a_request_of_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     requests = {
         "read": {"request": "GET /kv/{key}", "done": {200: "body", 404: None}},
@@ -135,7 +131,6 @@ def test_keys_are_deleted_by_a_request_of_the_file(tmp_path: Path, monkeypatch: 
 
 
 @needs_supervisor
-@pytest.mark.slow
 def test_a_target_is_ready_has_leaders_and_keeps_its_logs(tmp_path: Path) -> None:
     """Each of these servers says that it leads, by its address."""
     described = {
@@ -155,7 +150,6 @@ def test_a_target_is_ready_has_leaders_and_keeps_its_logs(tmp_path: Path) -> Non
 
 
 @needs_supervisor
-@pytest.mark.slow
 def test_a_node_that_is_never_ready_is_reported_with_what_it_answers(tmp_path: Path) -> None:
     described = {"command": [sys.executable, str(SERVER), "{address}", "{port}"], "ready": "/nothing"}
     plan = Plan.build({"target": {"name": "x", "program": described}, "nodes": 1, "time": 1, "seed": 1})
@@ -164,7 +158,7 @@ def test_a_node_that_is_never_ready_is_reported_with_what_it_answers(tmp_path: P
 
 
 @pytest.mark.process
-@pytest.mark.parametrize("kind", sampled(KINDS, "http", "command"))
+@pytest.mark.parametrize("kind", KINDS)
 def test_a_run_on_processes_has_a_verdict(tmp_path: Path, kind: str) -> None:
     outcome = run(tmp_path, kind, cluster="process", nodes=1)
     assert outcome.verdict is Verdict.PASS, outcome
@@ -172,7 +166,6 @@ def test_a_run_on_processes_has_a_verdict(tmp_path: Path, kind: str) -> None:
 
 
 @needs_supervisor
-@pytest.mark.slow
 def test_a_client_that_makes_no_sense_ends_the_run_with_a_message(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

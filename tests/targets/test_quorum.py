@@ -87,7 +87,6 @@ class ForgetsDeletes(Quorum):
 
 
 @pytest.mark.parametrize("comes_back", [False, True])
-@pytest.mark.system
 def test_a_deleted_key_that_comes_back_is_found(comes_back: bool) -> None:
     store = quorum()
     if comes_back:

@@ -35,7 +35,6 @@ from splitbrain.targets.bundled.raft import raft
 from splitbrain.targets.toy import Toy
 from splitbrain.workloads.register import Register
 from tests.simulated import play
-from tests.tiers import sampled
 
 NODES = ("n1", "n2", "n3", "n4", "n5")
 
@@ -61,26 +60,20 @@ def everything() -> list[Nemesis]:
 @pytest.mark.parametrize(
     ("nemeses", "seed"),
     [
-        pytest.param([], 1, marks=pytest.mark.slow),
-        pytest.param([Partition(interval=3)], 1, marks=pytest.mark.slow),
-        pytest.param(
-            [Kill(interval=2, targets=["minority", "majority", "all", "primaries"])], 1, marks=pytest.mark.slow
-        ),
-        pytest.param(
-            [Pause(interval=2, targets=["minority", "majority", "all", "primaries"])], 1, marks=pytest.mark.slow
-        ),
-        pytest.param([Clock(interval=2)], 1, marks=pytest.mark.slow),
-        pytest.param([Packet(interval=3)], 1, marks=pytest.mark.slow),
-        pytest.param(
-            [Power(interval=2, targets=["minority", "majority", "all", "primaries"])], 1, marks=pytest.mark.slow
-        ),
-        pytest.param([Disk(interval=2)], 1, marks=pytest.mark.slow),
+        ([], 1),
+        ([Partition(interval=3)], 1),
+        ([Kill(interval=2, targets=["minority", "majority", "all", "primaries"])], 1),
+        ([Pause(interval=2, targets=["minority", "majority", "all", "primaries"])], 1),
+        ([Clock(interval=2)], 1),
+        ([Packet(interval=3)], 1),
+        ([Power(interval=2, targets=["minority", "majority", "all", "primaries"])], 1),
+        ([Disk(interval=2)], 1),
         ([Corruption(interval=2, kinds=["flip", "rollback"])], 1),
-        pytest.param([comings_and_goings(1)], 1, marks=pytest.mark.slow),
+        ([comings_and_goings(1)], 1),
         ([comings_and_goings(1), Kill(interval=3, targets="primaries"), Partition(interval=2)], 1),
-        pytest.param(everything(), 1, marks=pytest.mark.slow),
-        pytest.param(everything(), 2, marks=pytest.mark.slow),
-        pytest.param(everything(), 3, marks=pytest.mark.slow),
+        (everything(), 1),
+        (everything(), 2),
+        (everything(), 3),
         ([*everything(), Power(interval=5), Disk(interval=4)], 4),
     ],
     ids=lambda value: (
@@ -108,7 +101,6 @@ def test_it_ends_rather_than_serve_from_a_disk_that_fails() -> None:
         assert linearizable(played.history).verdict is Verdict.PASS
 
 
-@pytest.mark.slow
 def test_a_log_that_was_cut_short_costs_it_acknowledged_writes_and_is_found() -> None:
     """Raft trusts its disk: who forgets a durable entry may elect a leader that never had it. Not claimed otherwise."""
     for seed in range(5):
@@ -118,7 +110,6 @@ def test_a_log_that_was_cut_short_costs_it_acknowledged_writes_and_is_found() ->
     pytest.fail("five runs did not show it")
 
 
-@pytest.mark.slow
 def test_it_is_linearizable_on_a_network_that_repeats_and_reorders_half_of_all_messages() -> None:
     options = {"duplicate": 0.5, "reorder": 0.5, "loss": 0.05}
     played = play(raft(), seed=3, time_s=8, workload=Register(keys=2), **options)
@@ -133,18 +124,15 @@ LOSSY = [Partition(interval=2, grudges="primaries"), Packet(interval=2, behaviou
 @pytest.mark.parametrize(
     ("server", "nemeses", "workload", "options"),
     [
-        pytest.param(
-            "AnswersBeforeSync", [Kill(interval=2, targets=["majority", "all"])], None, {}, marks=pytest.mark.slow
-        ),
+        ("AnswersBeforeSync", [Kill(interval=2, targets=["majority", "all"])], None, {}),
         ("AnswersBeforeSync", [Power(interval=2, targets=["majority", "all"])], None, {}),
-        pytest.param("ReadsFromMemory", [Partition(interval=2, grudges="primaries")], HOT, {}, marks=pytest.mark.slow),
+        ("ReadsFromMemory", [Partition(interval=2, grudges="primaries")], HOT, {}),
         ("ReadsAnywhere", [], None, {}),
         ("TriesAgain", LOSSY, None, {}),
-        pytest.param("TakesNoForAnAnswer", LOSSY, None, {}, marks=pytest.mark.slow),
+        ("TakesNoForAnAnswer", LOSSY, None, {}),
         ("AppliesTwice", [], Register(keys=2), {"duplicate": 0.5, "reorder": 0.5}),
     ],
 )
-@pytest.mark.slow
 def test_what_is_wrong_with_it_is_found(
     server: str, nemeses: Sequence[Nemesis], workload: Register | None, options: dict[str, Any]
 ) -> None:
@@ -158,9 +146,7 @@ def test_what_is_wrong_with_it_is_found(
     pytest.fail("five runs did not show it")
 
 
-@pytest.mark.parametrize(
-    "grudge", sampled(["one", "halves", "majority", "ring", "bridge", "one_way", "primaries"], "primaries")
-)
+@pytest.mark.parametrize("grudge", ["one", "halves", "majority", "ring", "bridge", "one_way", "primaries"])
 def test_whoever_sees_a_majority_is_served(grudge: str) -> None:
     played = play(raft(), [Partition(interval=5, grudges=grudge)], seed=4, time_s=10)
     result = Availability(min=0.99, side="majority", after=2).check(played.history, budget=Budget())
@@ -431,7 +417,7 @@ def test_a_write_that_was_overwritten_is_refused_for_sure() -> None:
     in_lab(scene)
 
 
-@pytest.mark.parametrize("nodes", sampled([1, 2, 3, 4, 7], 1, 2))
+@pytest.mark.parametrize("nodes", [1, 2, 3, 4, 7])
 def test_clusters_of_other_sizes_work(nodes: int) -> None:
     played = play(raft(), [Kill(interval=2, targets="one")], seed=1, nodes=nodes, time_s=8)
     assert linearizable(played.history).verdict is Verdict.PASS

@@ -12,7 +12,7 @@ from tests.targets.installed import NEEDS
 from tests.targets.runs import applied, fault, run_plan
 from tests.tiers import unavailable
 
-pytestmark = [pytest.mark.slow, pytest.mark.process, NEEDS["etcd"]]
+pytestmark = [pytest.mark.process, NEEDS["etcd"]]
 
 
 @pytest.mark.parametrize("workload", ["append", "set", "lock"])

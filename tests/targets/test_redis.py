@@ -44,7 +44,6 @@ def test_a_lock_expires(tmp_path: Path) -> None:
 
 
 @needs_redis
-@pytest.mark.slow
 def test_a_write_counts_once_enough_replicas_have_it(tmp_path: Path) -> None:
     async def main() -> None:
         made = redis(copies=1)
@@ -61,7 +60,6 @@ def test_a_write_counts_once_enough_replicas_have_it(tmp_path: Path) -> None:
 
 
 @needs_redis
-@pytest.mark.slow
 def test_a_failover_moves_clients_and_a_former_primary_rejoins_as_a_replica(tmp_path: Path) -> None:
     async def main() -> None:
         made = redis(failover_timeout="1s")
@@ -126,7 +124,6 @@ def test_a_primary_that_dies_meanwhile_leaves_writes_open_and_not_reads(tmp_path
 
 
 @needs_redis
-@pytest.mark.slow
 def test_a_sentinel_that_does_not_answer_costs_time_and_leaves_nothing_open(tmp_path: Path) -> None:
     async def main() -> None:
         made = redis()
@@ -147,7 +144,6 @@ async def refused(line: Line, *command: str | int) -> tuple[str, type[Exception]
 
 
 @needs_redis
-@pytest.mark.slow
 def test_real_errors_of_a_server_that_may_not_write(tmp_path: Path) -> None:
     async def main() -> None:
         made = redis(min_replicas=1)
@@ -272,7 +268,6 @@ def test_sentinels_are_given_the_time_that_they_sit_still() -> None:
 
 
 @needs_redis
-@pytest.mark.slow
 def test_a_sentinel_that_stood_still_only_watches(tmp_path: Path) -> None:
     """What the claims allow for, in the sentinel's own words."""
 

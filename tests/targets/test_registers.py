@@ -42,7 +42,6 @@ def made_of(name: str, options: dict[str, Any]) -> Any:
 
 
 @pytest.mark.parametrize(("name", "options"), LIBRARIES)
-@pytest.mark.slow
 def test_registers_are_served_and_outlive_their_leader(tmp_path: Path, name: str, options: dict[str, Any]) -> None:
     async def main() -> None:
         made = made_of(name, options)
@@ -68,7 +67,6 @@ def test_registers_are_served_and_outlive_their_leader(tmp_path: Path, name: str
 
 
 @pytest.mark.parametrize(("name", "options"), LIBRARIES)
-@pytest.mark.slow
 def test_what_snapshots_hold_outlives_a_restart_of_all(tmp_path: Path, name: str, options: dict[str, Any]) -> None:
     async def main() -> None:
         made = made_of(name, {**options, "snapshot_count": 5})

@@ -93,7 +93,7 @@ def java(folder: Path) -> list[str]:
 @pytest.mark.parametrize(
     ("program", "location"),
     [
-        pytest.param(python, "main.py:5", id="python", marks=pytest.mark.system),
+        pytest.param(python, "main.py:5", id="python"),
         pytest.param(go("v0.9.0", "1"), "main.go:5", id="go", marks=[needs("go", "gcc"), pytest.mark.network]),
         pytest.param(go("v0.9.0", "0"), "main.go:5", id="go-static", marks=[needs("go"), pytest.mark.network]),
         pytest.param(go("v0.4.3", "1"), "main.go:5", id="go-0.4", marks=[needs("go", "gcc"), pytest.mark.network]),

@@ -33,7 +33,6 @@ DATABASES = [pytest.param(make, marks=NEEDS[make.__name__], id=make.__name__) fo
 
 
 @pytest.mark.parametrize("make", DATABASES)
-@pytest.mark.slow
 def test_lists_are_appended_to_in_every_way_of_writing(tmp_path: Path, make: Make) -> None:
     async def main() -> None:
         first = make()
@@ -51,7 +50,6 @@ def test_lists_are_appended_to_in_every_way_of_writing(tmp_path: Path, make: Mak
 
 @pytest.mark.parametrize("options", [{}, {"index": True, "for_update": True}])
 @pytest.mark.parametrize("make", DATABASES)
-@pytest.mark.slow
 def test_reads_that_follow_one_another_are_one_question_about_a_range(
     tmp_path: Path, make: Make, options: dict[str, Any]
 ) -> None:
@@ -124,7 +122,6 @@ def test_a_transaction_that_lost_has_certainly_failed(tmp_path: Path, make: Make
 
 
 @pytest.mark.parametrize("make", DATABASES)
-@pytest.mark.slow
 def test_a_server_that_was_killed_has_what_it_acknowledged_and_clients_come_back(tmp_path: Path, make: Make) -> None:
     async def main() -> None:
         made = make()
@@ -147,7 +144,6 @@ def run(tmp_path: Path, name: str, **fields: Any) -> Outcome:
 
 
 @pytest.mark.parametrize("make", DATABASES)
-@pytest.mark.slow
 @needs_supervisor
 def test_it_is_serializable_in_the_simulator(tmp_path: Path, make: Make) -> None:
     outcome = run(tmp_path, make().name)
@@ -155,7 +151,6 @@ def test_it_is_serializable_in_the_simulator(tmp_path: Path, make: Make) -> None
 
 
 @NEEDS["postgresql"]
-@pytest.mark.slow
 @needs_supervisor
 def test_snapshots_that_were_asked_for_are_seen_not_to_be_serializable(tmp_path: Path) -> None:
     outcome = run(
@@ -169,7 +164,6 @@ def test_snapshots_that_were_asked_for_are_seen_not_to_be_serializable(tmp_path:
     assert verdicts == {"snapshot-isolation": Verdict.PASS, "serializable": Verdict.FAIL}, outcome
 
 
-@pytest.mark.slow
 @needs_supervisor
 @pytest.mark.parametrize(
     ("target", "verdict"),
@@ -202,7 +196,6 @@ RANGES = {"name": "append", "keys": 6, "writes_per_key": 4, "rate": 300}
 
 
 @pytest.mark.parametrize("make", DATABASES)
-@pytest.mark.slow
 @needs_supervisor
 def test_it_is_serializable_for_transactions_that_read_ranges(tmp_path: Path, make: Make) -> None:
     outcome = run(tmp_path, make().name, target={"name": make().name, "scan": True, "tables": 1}, workload=RANGES)
@@ -210,7 +203,6 @@ def test_it_is_serializable_for_transactions_that_read_ranges(tmp_path: Path, ma
 
 
 @NEEDS["postgresql"]
-@pytest.mark.slow
 @needs_supervisor
 def test_snapshots_let_rows_appear_in_ranges_that_others_have_read(tmp_path: Path) -> None:
     target = {"name": "postgresql", "isolation": "repeatable-read", "scan": True, "tables": 1}

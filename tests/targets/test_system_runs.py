@@ -59,8 +59,7 @@ def test_a_system_is_set_up_before_the_load(tmp_path: Path, cluster: str) -> Non
     assert (outcome.folder.logs / "side" / "setup.log").read_text() == "attempt\n" * 2
 
 
-@pytest.mark.parametrize("cluster", [*CLUSTERS, pytest.param("ssh", marks=[pytest.mark.ssh, pytest.mark.slow])])
-@pytest.mark.system
+@pytest.mark.parametrize("cluster", [*CLUSTERS, pytest.param("ssh", marks=pytest.mark.ssh)])
 def test_commands_run_on_nodes_and_exits_are_reported(tmp_path: Path, cluster: Any) -> None:
     with ExitStack() as stack:
         if cluster == "ssh":

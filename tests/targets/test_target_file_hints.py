@@ -16,7 +16,6 @@ from tests.harness.batch.campaign.searching import plans_of
 from tests.supervised import needs_supervisor
 from tests.targets.test_own_commands import run, verdicts
 from tests.targets.test_program_runs import SERVER
-from tests.tiers import sampled
 
 pytestmark = needs_supervisor
 
@@ -51,16 +50,13 @@ def test_a_wrong_hint_is_explained(tmp_path: Path, fields: dict[str, Any], messa
 
 @pytest.mark.parametrize(
     ("replica", "verdict"),
-    sampled(
-        [
-            ("./dump {number}", "pass"),
-            (["echo", "owner", "{name}"], "fail"),
-            ({"request": "GET /status"}, "fail"),
-            ("false", "inconclusive"),
-        ]
-    ),
+    [
+        ("./dump {number}", "pass"),
+        (["echo", "owner", "{name}"], "fail"),
+        ({"request": "GET /status"}, "fail"),
+        ("false", "inconclusive"),
+    ],
 )
-@pytest.mark.system
 def test_replicas_are_compared_in_any_order(tmp_path: Path, replica: Any, verdict: str) -> None:
     target = {"command": [sys.executable, "-IS", str(SERVER), "{address}", "{port}"], "replica": replica}
     scripts = {"dump": f"[ $1 = 1 ] && printf 'a 1\\nb 2\\n' || echo '{json.dumps({'b': 2, 'a': 1})}'"}

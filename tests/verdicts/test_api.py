@@ -55,10 +55,8 @@ def answer_of(folder: Path, system: str, command: str) -> dict[str, Any]:
     return project.answer(command, *arguments[command])
 
 
-def cases(systems: Any) -> list[Any]:
-    pairs = [*((system, "run") for system in systems), *(pair for pair in MANY_RUNS if pair[0] in systems)]
-    sample = {("read-only", "run"), ("one-database", "run")}
-    return [pytest.param(*pair, marks=pytest.mark.system if pair in sample else pytest.mark.slow) for pair in pairs]
+def cases(systems: Any) -> list[tuple[str, str]]:
+    return [*((system, "run") for system in systems), *(pair for pair in MANY_RUNS if pair[0] in systems)]
 
 
 @needs_supervisor

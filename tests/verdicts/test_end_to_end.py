@@ -18,23 +18,9 @@ pytestmark = needs_supervisor
 
 COMMANDS = ("run", "gate", "campaign", "verify")
 
-SAMPLE = {
-    ("read-only", "http", "run"),
-    ("only-401", "repeated", "run"),
-    ("crash-loop", "once", "run"),
-    ("crash-loop", "once", "gate"),
-    ("dead", "once", "run"),
-    ("skips-tests", "once", "gate"),
-    ("skips-tests", "once", "campaign"),
-    ("one-database", "http", "run"),
-    ("slow-start", "repeated", "gate"),
-}
-"""The cases of the system tier. `verify` needs dozens of runs, so all its cases are in the long tier."""
 
-
-def cases(systems: tuple[str, ...]) -> list[Any]:
-    triples = [(system, load, command) for system, load in crossed(systems) for command in COMMANDS]
-    return [pytest.param(*case, marks=pytest.mark.system if case in SAMPLE else pytest.mark.slow) for case in triples]
+def cases(systems: tuple[str, ...]) -> list[tuple[str, str, str]]:
+    return [(system, load, command) for system, load in crossed(systems) for command in COMMANDS]
 
 
 class Project:

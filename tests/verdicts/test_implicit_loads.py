@@ -15,7 +15,6 @@ from tests.targets.test_own_commands import plan_of, run
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_a_server_without_the_default_api_ends_the_load_early(tmp_path: Path) -> None:
     target = {"command": [sys.executable, "-S", "-m", "http.server", "{port}"], "count": 2}
     outcome = run(tmp_path, target, {}, workload={"name": "read-write", "mix": {"write": 1}, "rate": 1}, time=60)
@@ -27,7 +26,6 @@ def test_a_server_without_the_default_api_ends_the_load_early(tmp_path: Path) ->
 
 
 @needs_supervisor
-@pytest.mark.system
 @pytest.mark.parametrize(
     ("start", "expect", "verdict"), [("", ["no-crash"], Verdict.PASS), ("mkdir lock && ", [], Verdict.FAIL)]
 )
@@ -55,7 +53,6 @@ while True:
 
 
 @needs_supervisor
-@pytest.mark.system
 @pytest.mark.parametrize(
     ("answer", "delay_s", "expect", "late_writes"),
     [

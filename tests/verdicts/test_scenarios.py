@@ -55,9 +55,6 @@ UNREACHABLE = ("dead", "only-errors", "only-401", "hangs")
 MANY_RUNS = [("read-only", "gate"), ("dead", "campaign"), ("slow-start", "gate"), ("contended", "campaign")]
 """The commands combine the verdicts of runs whatever the load, so a few cases suffice."""
 
-SAMPLE = {("read-only", "run"), ("one-database", "run")}
-"""The cases of the system tier."""
-
 
 def exit_code_of(folder: Path, system: str, command: str, test: str = "test_careful") -> tuple[int, str]:
     """Returns the exit code that a command gives for a system, and its output."""
@@ -91,7 +88,7 @@ def exit_code_of(folder: Path, system: str, command: str, test: str = "test_care
 def cases(systems: tuple[str, ...]) -> list[Any]:
     pairs = [(system, command) for system in systems for command in ("run", "pytest")]
     pairs += [pair for pair in MANY_RUNS if pair[0] in systems]
-    return [pytest.param(*pair, marks=pytest.mark.system if pair in SAMPLE else pytest.mark.slow) for pair in pairs]
+    return pairs
 
 
 @pytest.mark.parametrize(("system", "command"), cases(BROKEN))
@@ -100,7 +97,6 @@ def test_a_broken_system_never_passes(tmp_path: Path, system: str, command: str)
     assert exit_code in (Verdict.FAIL.exit_code, Verdict.INCONCLUSIVE.exit_code), output
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("system", UNREACHABLE)
 def test_a_test_that_ignores_every_error_proves_nothing(tmp_path: Path, system: str) -> None:
     _, output = exit_code_of(tmp_path, system, "run", "test_careless")

@@ -43,9 +43,8 @@ from splitbrain.workloads.timeline import Timeline
 from splitbrain.workloads.txn import Txn
 from splitbrain.workloads.unique_ids import UniqueIds
 from tests.simulated import play
-from tests.tiers import sampled
 
-SEEDS = sampled([1, 2, 3])
+SEEDS = [1, 2, 3]
 
 BROKEN: list[tuple[Callable[..., Any], Any, set[str]]] = [
     (Bank, "bank", {"wrong-total"}),
@@ -74,9 +73,6 @@ BROKEN: list[tuple[Callable[..., Any], Any, set[str]]] = [
 
 CASES = {f"{case[0].name}: {case[1]}": case for case in BROKEN}
 
-QUICK_ON_CP = [name for name, (workload, _, _) in CASES.items() if workload in (Catalog, Orders, Queue, Txn)]
-"""The CP store is the costlier one to run, so the quick tier gives it only some of the workloads."""
-
 
 @cache
 def run(store: Callable[[], Toy], workload: Callable[[], Any], seed: int) -> History:
@@ -92,7 +88,7 @@ def judged(history: History, workload: Any, raw: Any) -> Result:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("case", sampled(CASES, *QUICK_ON_CP))
+@pytest.mark.parametrize("case", CASES)
 def test_the_cp_store_keeps_the_invariant(case: str, seed: int) -> None:
     make, expectation, _ = CASES[case]
     kept = judged(run(raft, make, seed), make(), expectation)
@@ -123,7 +119,7 @@ def test_whatever_a_workload_expects_can_be_judged(name: str) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("make", sampled([Catalog, Dns]))
+@pytest.mark.parametrize("make", [Catalog, Dns])
 def test_browsing_and_resolving_stay_up_on_the_ap_store_alone_and_an_owner_loses_nothing_there(
     make: Callable[..., Any], seed: int
 ) -> None:
@@ -146,7 +142,6 @@ def test_a_store_made_for_it_takes_every_order_and_counts_it_once(seed: int) -> 
         assert result.verdict is Verdict.PASS, result.why
 
 
-@pytest.mark.slow
 def test_a_shop_of_two_techniques_gives_each_flow_what_it_needs() -> None:
     """Of the others, the one stops browsing on the smaller side, and the other sells twice."""
     browsing = {"availability": {"flow": "browse"}}

@@ -95,7 +95,6 @@ def test_every_installed_store_with_trials_is_a_subject() -> None:
     assert all(bug.shows_as and bug.story for target in found.values() for bug in target.bugs)
 
 
-@pytest.mark.slow
 def test_all_of_it_is_done_in_other_processes() -> None:
     todo = selftest.tasks(["honest", "misnamed"], seeds_max=2, clean_seeds=1, repeats=1)
     results = list(perform(todo, 2))

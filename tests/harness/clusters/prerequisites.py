@@ -24,7 +24,7 @@ def requires(*problems: Callable[[], str | None]) -> Callable[[Callable[..., Non
                     unavailable(reason)
             test(*arguments, **named)
 
-        return pytest.mark.system(checked)
+        return pytest.mark.privileged(checked)
 
     return decorate
 

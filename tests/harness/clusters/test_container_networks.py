@@ -53,7 +53,6 @@ EXPECTED = {
 
 
 @needs_namespaces
-@pytest.mark.system
 def test_containers_see_their_networks_as_in_docker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     script = images.entry("probe.pl", Path(__file__).with_name("network_probe.pl").read_bytes())

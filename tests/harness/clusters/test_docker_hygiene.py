@@ -14,7 +14,6 @@ from docker_support import Controller, Target, ask, mounts, mounts_of, nothing, 
 from splitbrain.harness.clusters.docker import DockerCluster, engine, names
 from splitbrain.harness.clusters.linux import ledger, nft, processes
 from splitbrain.harness.clusters.linux.identity import Identity
-from tests.tiers import sampled
 
 pytestmark = pytest.mark.docker
 
@@ -27,7 +26,7 @@ def dead_identity() -> str:
     return str(Identity(own.boot, own.pid_namespace, child.pid, start))
 
 
-@pytest.mark.parametrize(("number", "stage"), sampled(product([signal.SIGTERM, signal.SIGINT], ["up", "starting"])))
+@pytest.mark.parametrize(("number", "stage"), list(product([signal.SIGTERM, signal.SIGINT], ["up", "starting"])))
 def test_an_interrupted_controller_takes_its_cluster_down(number: signal.Signals, stage: str) -> None:
     with Controller(until=stage) as controller:
         if stage == "starting":
@@ -38,7 +37,6 @@ def test_an_interrupted_controller_takes_its_cluster_down(number: signal.Signals
         assert nothing(traces(controller.run))
 
 
-@pytest.mark.slow
 def test_what_a_killed_controller_left_is_swept_and_a_living_run_is_left_alone() -> None:
     async def main(living: DockerCluster) -> None:
         with Controller() as killed:
@@ -67,7 +65,6 @@ def test_what_a_killed_controller_left_is_swept_and_a_living_run_is_left_alone()
 
 
 @pytest.mark.parametrize("delay_s", [0.1, 0.3, 0.6, 1.0, 1.5])
-@pytest.mark.slow
 def test_a_controller_killed_while_it_makes_things_is_swept_too(delay_s: float) -> None:
     with Controller(until="starting") as controller:
         time.sleep(delay_s)
@@ -76,7 +73,6 @@ def test_a_controller_killed_while_it_makes_things_is_swept_too(delay_s: float) 
         assert nothing(traces(controller.run))
 
 
-@pytest.mark.slow
 def test_things_without_a_record_are_known_by_their_labels() -> None:
     with Controller() as controller:
         controller.kill()
@@ -103,7 +99,6 @@ def test_what_is_not_ours_or_does_not_say_whose_it_is_stays() -> None:
             client.remove_network(network)
 
 
-@pytest.mark.slow
 def test_a_second_interrupt_does_not_stop_the_removal() -> None:
     with Controller() as controller:
         controller.process.send_signal(signal.SIGINT)
@@ -116,7 +111,6 @@ def test_a_second_interrupt_does_not_stop_the_removal() -> None:
         assert nothing(traces(controller.run))
 
 
-@pytest.mark.slow
 def test_an_empty_cluster_of_one_node_works() -> None:
     made = DockerCluster(["only"], streams=None, run_id="one")  # type: ignore[arg-type]  # it draws nothing
 
@@ -128,7 +122,6 @@ def test_an_empty_cluster_of_one_node_works() -> None:
     assert nothing(traces(made.run_name))
 
 
-@pytest.mark.slow
 def test_without_an_engine_the_packet_filter_goes_and_the_record_stays(monkeypatch: pytest.MonkeyPatch) -> None:
     with Controller() as controller:
         controller.kill()

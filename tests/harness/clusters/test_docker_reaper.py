@@ -45,7 +45,6 @@ def test_a_killed_controllers_run_is_gone_after_the_lease_with_its_warden() -> N
         assert not [pid for pid in controller.said["pids"] if processes.alive(pid)]
 
 
-@pytest.mark.slow
 def test_who_cleans_up_first_ends_the_warden() -> None:
     with Controller(lease_s=600) as controller:
         watching = warden(controller.run)
@@ -57,7 +56,6 @@ def test_who_cleans_up_first_ends_the_warden() -> None:
         assert nothing(traces(run))
 
 
-@pytest.mark.slow
 def test_without_its_warden_the_run_waits_for_the_next_start() -> None:
     with Controller(lease_s=LEASE_S) as controller:
         processes.send([warden(controller.run).pid], signal.SIGKILL)
@@ -69,7 +67,6 @@ def test_without_its_warden_the_run_waits_for_the_next_start() -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
-@pytest.mark.slow
 def test_whenever_the_controller_is_killed_nothing_stays(seed: int) -> None:
     with Controller(until="starting", lease_s=LEASE_S) as controller:
         time.sleep(random.Random(seed).uniform(0, 2.5))

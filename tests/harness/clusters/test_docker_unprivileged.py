@@ -11,7 +11,6 @@ import pytest
 from nobody import as_nobody, pass_as_nobody
 
 from splitbrain.harness.clusters.docker import engine
-from tests.tiers import sampled
 
 HERE = Path(__file__).parent
 
@@ -25,7 +24,7 @@ def socket_group() -> str:
     return str(Path(engine.endpoint().removeprefix("unix://")).stat().st_gid)
 
 
-@pytest.mark.parametrize("selection", sampled(["programs_are_started", "not programs_are_started"]))
+@pytest.mark.parametrize("selection", ["programs_are_started", "not programs_are_started"])
 def test_with_the_engine_but_without_root_the_cluster_does_all_the_same(selection: str) -> None:
     assert pass_as_nobody(str(HERE / "test_docker_anybody.py"), "-k", selection, groups=socket_group()) == []
 

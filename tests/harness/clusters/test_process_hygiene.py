@@ -19,7 +19,6 @@ from process_tree import descendants
 from waiting import DEADLINE_S
 
 from splitbrain.harness.clusters.linux import ledger, nft, processes
-from tests.tiers import sampled
 
 HERE = Path(__file__).parent
 NOBODY = 65534
@@ -96,7 +95,7 @@ def soon_gone(pids: Sequence[int]) -> bool:
 
 
 @pytest.mark.parametrize(
-    ("user", "number", "stage"), sampled(product(USERS, [signal.SIGTERM, signal.SIGINT], ["up", "starting"]))
+    ("user", "number", "stage"), list(product(USERS, [signal.SIGTERM, signal.SIGINT], ["up", "starting"]))
 )
 def test_an_interrupted_controller_takes_its_cluster_down(user: str, number: signal.Signals, stage: str) -> None:
     with Controller(user, until=stage) as controller:
@@ -109,7 +108,7 @@ def test_an_interrupted_controller_takes_its_cluster_down(user: str, number: sig
         assert not any(map(processes.alive, family))
 
 
-@pytest.mark.parametrize("user", sampled(USERS, "nobody"))
+@pytest.mark.parametrize("user", USERS)
 def test_the_nodes_of_a_killed_controller_end_by_themselves_and_its_files_are_swept(user: str) -> None:
     with Controller(user) as living, Controller(user) as killed:
         family = killed.family()
@@ -130,7 +129,7 @@ def test_the_nodes_of_a_killed_controller_end_by_themselves_and_its_files_are_sw
         assert nothing(traces(user, living.run))
 
 
-@pytest.mark.parametrize(("user", "which"), sampled(product(USERS, [2, 1, 0])))
+@pytest.mark.parametrize(("user", "which"), list(product(USERS, [2, 1, 0])))
 def test_a_killed_agent_takes_all_with_it_and_its_controller_says_so(user: str, which: int) -> None:
     """`which` is 0 for the outermost process, 1 for the init process and 2 for the agent itself."""
     with Controller(user) as controller:
@@ -147,7 +146,6 @@ def test_a_killed_agent_takes_all_with_it_and_its_controller_says_so(user: str, 
 
 
 @pytest.mark.parametrize("user", USERS)
-@pytest.mark.slow
 def test_a_stopped_agent_of_a_dead_controller_is_ended(user: str) -> None:
     with Controller(user) as controller:
         family = controller.family()
@@ -161,7 +159,6 @@ def test_a_stopped_agent_of_a_dead_controller_is_ended(user: str) -> None:
 
 
 @pytest.mark.parametrize("user", USERS)
-@pytest.mark.slow
 def test_a_controller_killed_at_any_moment_is_swept(user: str) -> None:
     moments = random.Random(f"moments of {user}")
     for _ in range(8):

@@ -8,8 +8,6 @@ from pathlib import Path
 import pytest
 from nobody import pass_as_nobody
 
-from tests.tiers import sampled
-
 HERE = Path(__file__).parent
 
 pytestmark = [
@@ -18,7 +16,7 @@ pytestmark = [
 ]
 
 
-@pytest.mark.parametrize("selection", sampled(["started_together or one_way", "not (started_together or one_way)"]))
+@pytest.mark.parametrize("selection", ["started_together or one_way", "not (started_together or one_way)"])
 def test_without_root_the_cluster_does_all_the_same(selection: str) -> None:
     skipped = pass_as_nobody(str(HERE / "test_process.py"), "-k", selection)
     # The tests say themselves what takes root: control groups, unless somebody gave the user one.

@@ -73,7 +73,7 @@ def inside_n1(made: Any) -> tuple[int, str]:
 
 
 @needs_disks
-@pytest.mark.parametrize("kind", [KINDS[0], pytest.param("docker", marks=[pytest.mark.docker, pytest.mark.slow])])
+@pytest.mark.parametrize("kind", [KINDS[0], pytest.param("docker", marks=pytest.mark.docker)])
 def test_each_fault_is_seen_from_inside_and_gone_when_healed(kind: str) -> None:
     async def main(made: Any) -> None:
         pid, data = inside_n1(made)
@@ -85,7 +85,6 @@ def test_each_fault_is_seen_from_inside_and_gone_when_healed(kind: str) -> None:
 
 @needs_disks
 @pytest.mark.docker
-@pytest.mark.slow
 @pytest.mark.parametrize(("sync", "verdict"), [(True, Verdict.PASS), (False, Verdict.FAIL)])
 def test_a_store_that_acknowledges_before_it_syncs_is_caught_by_a_power_loss(sync: bool, verdict: Verdict) -> None:
     service = NodeService("storing_store:Careful", packages=("storing_store",), options={"sync": sync})
@@ -104,7 +103,6 @@ def test_a_store_that_acknowledges_before_it_syncs_is_caught_by_a_power_loss(syn
 
 
 @needs_disks
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_cluster_is_removed_while_its_disks_hang(kind: str) -> None:
     async def main(made: Any) -> None:
@@ -138,7 +136,6 @@ made.run(main)
 
 
 @needs_disks
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_killed_controller_leaves_disks_that_are_swept_away(kind: str) -> None:
     here = Path(__file__).parent

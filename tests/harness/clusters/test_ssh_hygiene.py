@@ -21,7 +21,6 @@ from splitbrain.harness.clusters.ssh.cluster import SshCluster
 from splitbrain.harness.contracts.errors import ClusterError, HarnessError
 from splitbrain.harness.contracts.faults import Evidence, Status
 from splitbrain.harness.contracts.randomness import Streams
-from tests.tiers import sampled
 
 HERE = Path(__file__).parent
 NODES = ("n1", "n2", "n3")
@@ -74,7 +73,7 @@ def test_a_killed_controller_leaves_files_and_nothing_in_force(rig: Rig) -> None
         assert all(each == [] for each in clean(rig).values()), "nothing is left to remove"
 
 
-@pytest.mark.parametrize("number", sampled([signal.SIGTERM, signal.SIGINT]))
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_an_interrupted_controller_leaves_nothing(rig: Rig, number: signal.Signals) -> None:
     before = traces(rig)
     with Controller(rig) as controller:
@@ -82,7 +81,6 @@ def test_an_interrupted_controller_leaves_nothing(rig: Rig, number: signal.Signa
         assert traces(rig) == before
 
 
-@pytest.mark.slow
 def test_machines_that_hear_nothing_heal_themselves_after_the_lease(rig: Rig) -> None:
     """Their plugs are pulled: neither side is told."""
     before = traces(rig)
@@ -106,7 +104,6 @@ def agents(rig: Rig, node: str) -> list[int]:
 
 
 @pytest.mark.parametrize("next_one", ["clean", "start"])
-@pytest.mark.slow
 def test_what_a_killed_agent_left_is_lifted_by_whoever_comes_next(rig: Rig, next_one: str) -> None:
     before = traces(rig)
     with Controller(rig) as controller:
@@ -135,7 +132,6 @@ async def _made_and_removed(made: SshCluster) -> None:
         await made.destroy()
 
 
-@pytest.mark.slow
 def test_a_lost_connection_ends_its_faults_is_told_and_is_made_anew_once(rig: Rig) -> None:
     before = traces(rig)
     made = SshCluster(NODES, streams=Streams(7), run_id="test", **rig.options())

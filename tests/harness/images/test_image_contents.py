@@ -60,7 +60,6 @@ def test_a_simulation_begins_once_the_certificates_in_its_images_are_valid(
 
 
 @needs_namespaces
-@pytest.mark.system
 def test_a_node_sees_all_layers_and_the_volumes_of_its_image(tmp_path: Path) -> None:
     lower = [entry("d/gone"), entry("d/kept"), entry("opaque/gone"), entry("filled/gone"), entry("filled/lower")]
     upper = [directory("d"), entry("d/.wh.gone"), entry("opaque/.wh..wh..opq"), entry("opaque/new")]

@@ -129,7 +129,6 @@ class Gauge:
     targets=st.lists(st.sampled_from(SPECS), min_size=1, max_size=3),
     interval=st.sampled_from([0.5, 1, 3]),
 )
-@pytest.mark.system
 def test_at_every_moment_of_any_plan_a_majority_is_up_and_linked(
     seed: int, targets: list[str | list[str]], interval: float
 ) -> None:

@@ -5,8 +5,6 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-import pytest
-
 import splitbrain
 from splitbrain import Verdict
 from splitbrain.harness.batch.gate.judged_run import Keep, run_and_judge
@@ -32,7 +30,6 @@ def report(outcome):
     return json.loads(outcome.folder.simulation.read_text())
 
 
-@pytest.mark.system
 def test_waiting_for_days_adds_almost_no_calls(tmp_path):
     short = report(simulate(tmp_path, "sleep 1"))
     long = report(simulate(tmp_path, f"sleep {WEEK_S - 1}"))
@@ -41,7 +38,6 @@ def test_waiting_for_days_adds_almost_no_calls(tmp_path):
     assert short["calls"] < 6000, "without cached code, the harness alone makes over 8,000 calls"
 
 
-@pytest.mark.system
 def test_a_long_outage_costs_no_more_calls_than_a_short_one(tmp_path):
     def calls(outage_s):
         script = [{"at": "1s", "lasts": outage_s, "kill": {"targets": ["idler2"]}}]
@@ -52,7 +48,6 @@ def test_a_long_outage_costs_no_more_calls_than_a_short_one(tmp_path):
     assert calls(3600) - calls(10) < 200
 
 
-@pytest.mark.system
 def test_a_repeated_command_costs_a_bounded_number_of_calls(tmp_path):
     def measure(time_s):
         test = [{"command": "sleep 0.3", "node": "tests"}]
@@ -70,7 +65,6 @@ def test_the_cpu_time_of_commands_that_have_ended_is_counted(tmp_path):
     assert outcome.folder.simulated_cpu_s() > programs_s + 0.02
 
 
-@pytest.mark.system
 def test_a_failed_run_is_replayed_with_one_simulation(tmp_path, monkeypatch):
     outcome = simulate(tmp_path, "false")
     assert outcome.verdict is Verdict.FAIL
@@ -81,7 +75,6 @@ def test_a_failed_run_is_replayed_with_one_simulation(tmp_path, monkeypatch):
     assert (len(simulations), again.read_text()) == (1, (outcome.folder.path / "exchanges.jsonl").read_text())
 
 
-@pytest.mark.system
 def test_a_crash_is_noticed_while_everything_else_sleeps(tmp_path):
     roles = {"crasher": {"command": "sh -c 'sleep 500; exit 3'"}, "tests": {"idle": True}}
     test = [{"command": "sleep 600", "node": "tests", "when": "once"}]

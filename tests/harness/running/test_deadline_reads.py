@@ -18,7 +18,6 @@ def verdicts(runs: Path, target: Any, family: str, **fields: Any) -> set[Verdict
 
 
 @pytest.mark.parametrize(("gossip_ms", "verdict"), [(100, Verdict.PASS), (6000, Verdict.FAIL)])
-@pytest.mark.system
 def test_replicas_are_read_at_the_deadline(tmp_path: Path, gossip_ms: int, verdict: Verdict) -> None:
     expect = [{"converges": {"within": "1s"}}, {"catches_up": {"within": "1s"}}]
     target, workload = {"name": "crdt", "gossip_ms": gossip_ms}, {"name": "set", "rate": 20, "keys": 2}
@@ -26,7 +25,6 @@ def test_replicas_are_read_at_the_deadline(tmp_path: Path, gossip_ms: int, verdi
 
 
 @pytest.mark.parametrize(("within", "verdict"), [("1s", Verdict.FAIL), ("8s", Verdict.PASS)])
-@pytest.mark.system
 def test_the_last_heal_is_measured(tmp_path: Path, within: str, verdict: Verdict) -> None:
     target, workload = {"name": "raft", "election_ms": 2000}, {"name": "register", "rate": 10, "keys": 2}
     expect = [{"recovers": {"within": within}}]

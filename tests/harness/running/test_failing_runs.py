@@ -59,10 +59,6 @@ WITHOUT_A_BUNDLED_STORE = {"echo", "exclusive-inserts", "fenced-lock", "watch"}
 WITH_REQUESTS = [name for name in plugins.names("workloads") if name not in ("idle", "commands", "api")]
 
 
-def cases(names: Any, quick: set[str]) -> list[Any]:
-    return [pytest.param(name, marks=() if name in quick else pytest.mark.slow) for name in names]
-
-
 def store_plan(workload: str, **fields: Any) -> Plan:
     return Plan.build(
         {
@@ -119,12 +115,11 @@ def test_no_workload_is_left_out() -> None:
     assert {*VIOLATED, *WITHOUT_A_BUNDLED_STORE} == set(WITH_REQUESTS)
 
 
-@pytest.mark.parametrize("workload", cases(VIOLATED, {"append", "bank", "log", "set", "timeline"}))
+@pytest.mark.parametrize("workload", VIOLATED)
 def test_python_objects(workload: str, explained: Any) -> None:
     explained(store_plan(workload))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("workload", VIOLATED)
 def test_supervised_programs(workload: str, explained: Any) -> None:
     require_simulator()
@@ -132,14 +127,12 @@ def test_supervised_programs(workload: str, explained: Any) -> None:
     explained(failing)
 
 
-@pytest.mark.parametrize("workload", cases(maelstrom.WORKLOADS, {"kafka"}))
-@pytest.mark.slow
+@pytest.mark.parametrize("workload", maelstrom.WORKLOADS)
 def test_maelstrom_in_the_simulator(workload: str, explained: Any) -> None:
     require_simulator()
     explained(maelstrom_plan(workload, "sim"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("workload", maelstrom.WORKLOADS)
 def test_maelstrom_in_real_time(workload: str, explained: Any) -> None:
     explained(maelstrom_plan(workload, "local"))

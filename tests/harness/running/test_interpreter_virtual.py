@@ -79,7 +79,6 @@ def digest(stage: Stage) -> str:
     return hashlib.sha256(repr(stage.events).encode()).hexdigest()
 
 
-@pytest.mark.slow
 def test_histories_do_not_depend_on_hashes_or_addresses() -> None:
     here = Path(__file__).parent
     script = "import test_interpreter_virtual as test; print(test.digest(test.eventful()))"

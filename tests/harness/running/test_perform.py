@@ -94,7 +94,6 @@ def test_a_process_that_ends_is_told_with_its_task_and_replaced(task: Task, why:
     assert answers == [Lost(task.name, why), 8]
 
 
-@pytest.mark.slow
 def test_processes_that_keep_ending_are_no_accident() -> None:
     with pytest.raises(
         HarnessError, match=r"6 worker processes died, most recently while running left: .* exited with code 3"

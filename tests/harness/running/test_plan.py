@@ -83,7 +83,7 @@ def test_every_mistake_of_a_plan_is_told_at_once(tmp_path: Path) -> None:
     [
         "a: &x [1]\nb: &y [*x, *x, *x]\n" + "".join(f"c{i}: &z{i} [" + "*y, " * 99 + "*y]\n" for i in range(200)),
         "a: &x [*x]\n",
-        pytest.param("[" * 5000, marks=pytest.mark.slow),
+        "[" * 5000,
         "\x00",
         "a: b\n" * 300_000,
     ],

@@ -6,8 +6,6 @@ import json
 import sys
 from pathlib import Path
 
-import pytest
-
 import splitbrain
 from splitbrain import Verdict
 from tests.supervised import needs_supervisor
@@ -22,7 +20,6 @@ signal.pause()
 """
 
 
-@pytest.mark.system
 @needs_supervisor
 def test_a_start_that_a_full_disk_prevented_is_no_error(tmp_path: Path) -> None:
     roles = {"db": {"command": [sys.executable, "-SI", "-c", SERVER], "port": 80}}

@@ -55,7 +55,6 @@ def test_a_package_is_brought_once_and_its_programs_are_preferred(
     assert fetching.fetch(package, cache).is_dir()
 
 
-@pytest.mark.slow
 def test_a_package_that_is_not_what_it_should_be_is_not_used(tmp_path: Path, registry: tuple[Path, Package]) -> None:
     _, package = registry
     other = package.model_copy(update={"sha256": "0" * 64})
@@ -77,7 +76,6 @@ def test_a_registry_without_its_client_is_refused(
         fetching.fetch(Package(npm="kv", version="1", sha256="0" * 64), tmp_path)
 
 
-@pytest.mark.slow
 def test_a_cached_package_is_not_used_for_another_checksum(tmp_path: Path, registry: tuple[Path, Package]) -> None:
     _, package = registry
     fetching.fetch(package.model_copy(update={"sha256": None}), tmp_path / "cache")

@@ -55,7 +55,6 @@ def first_starts(monkeypatch: pytest.MonkeyPatch) -> list[object]:
     return plans
 
 
-@pytest.mark.system
 @needs_supervisor
 def test_runs_share_one_first_start_until_a_file_changes(tmp_path: Path, first_starts: list[object]) -> None:
     target = target_file(tmp_path, "sleep 5; echo set up >> notes")
@@ -75,14 +74,12 @@ def test_runs_share_one_first_start_until_a_file_changes(tmp_path: Path, first_s
     assert "set up anew" in log(splitbrain.run(target, runs=tmp_path / "runs", seed=1, **PLAN))
 
 
-@pytest.mark.system
 @needs_supervisor
 def test_a_failed_first_start_is_explained(tmp_path: Path) -> None:
     outcome = splitbrain.run(target_file(tmp_path, "echo no schema; exit 3"), runs=tmp_path, seed=1, **PLAN)
     assert outcome.verdict is Verdict.ERROR and "no schema" in str(outcome.problem)
 
 
-@pytest.mark.system
 @needs_namespaces
 def test_a_container_keeps_its_volumes_removals_and_owners(tmp_path: Path) -> None:
     script = "ls /old /kept; stat -c %u:%a /data/owned; exec sleep 600"
@@ -98,7 +95,6 @@ def test_a_container_keeps_its_volumes_removals_and_owners(tmp_path: Path) -> No
     assert "/old" in missing and "No such file" in missing and rest == ["/kept", "7:600"]
 
 
-@pytest.mark.system
 @needs_namespaces
 def test_a_file_that_a_container_created_as_another_user_stays_its_own(tmp_path: Path) -> None:
     script = "echo started >> /tmp/own; stat -c %u /tmp/own; cat /tmp/own; exec sleep 600"

@@ -31,7 +31,7 @@ from splitbrain.harness.running.run_directory import RunFolder
 from tests.harness.clusters.waiting import until
 from tests.supervised import needs_namespaces, needs_supervisor
 from tests.targets.runs import fault
-from tests.tiers import needs, sampled
+from tests.tiers import needs
 
 pytestmark = [needs_supervisor]
 
@@ -55,7 +55,6 @@ def run(tmp_path: Path, **fields: Any) -> Outcome:
 
 
 @needs_namespaces
-@pytest.mark.system
 def test_equal_seeds_give_equal_histories(tmp_path: Path) -> None:
     nemeses = [{"name": "partition", "interval": "1s"}, {"name": "kill", "interval": "1500ms"}]
     first, again = (run(tmp_path, nemeses=nemeses) for _ in range(2))
@@ -64,14 +63,12 @@ def test_equal_seeds_give_equal_histories(tmp_path: Path) -> None:
     assert first.stats["ok"] > 50
 
 
-@pytest.mark.slow
 def test_different_seeds_give_different_histories(tmp_path: Path) -> None:
     first, other = (run(tmp_path, seed=seed) for seed in (5, 6))
     assert first.folder.history.read_bytes() != other.folder.history.read_bytes()
 
 
 @needs("etcd")
-@pytest.mark.slow
 def test_a_history_does_not_depend_on_where_packages_are(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     histories = []
     for name in ("here", "a much longer name/and deeper/than the other"):
@@ -84,7 +81,6 @@ def test_a_history_does_not_depend_on_where_packages_are(tmp_path: Path, monkeyp
 
 
 @needs("etcd")
-@pytest.mark.slow
 def test_a_history_does_not_depend_on_the_number_of_module_folders(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -96,7 +92,6 @@ def test_a_history_does_not_depend_on_the_number_of_module_folders(
     assert first.stats["ok"] and first.folder.history.read_bytes() == second.folder.history.read_bytes()
 
 
-@pytest.mark.slow
 def test_every_fault_proves_itself(tmp_path: Path) -> None:
     families = ("partition", "kill", "pause", "clock", "power", "packet", "disk")
     nemeses = [{"name": family, "interval": f"{2 + place / 4}s"} for place, family in enumerate(families)]
@@ -118,7 +113,6 @@ def test_every_fault_proves_itself(tmp_path: Path) -> None:
     assert {"impairment", "affected_accesses"} <= measured["disk"]
 
 
-@pytest.mark.slow
 def test_a_run_that_stops_at_a_violation_stops_where_it_did(tmp_path: Path) -> None:
     fields = {"target": "async-replica", "nemeses": [{"name": "partition", "interval": "2s"}]}
     first, again = (run(tmp_path, **fields, time=60, expect=["linearizable"], stop_on_violation=True) for _ in "12")
@@ -127,7 +121,6 @@ def test_a_run_that_stops_at_a_violation_stops_where_it_did(tmp_path: Path) -> N
     assert first.folder.history.read_bytes() == again.folder.history.read_bytes()
 
 
-@pytest.mark.slow
 def test_a_run_that_depended_on_what_is_not_simulated_is_an_error(tmp_path: Path) -> None:
     done = run(tmp_path)
     assert done.verdict is Verdict.PASS
@@ -143,7 +136,6 @@ def test_a_run_that_depended_on_what_is_not_simulated_is_an_error(tmp_path: Path
     assert "io_pgetevents (2x)" in str(judged.problem)
 
 
-@pytest.mark.slow
 def test_the_messages_around_a_violation_are_kept(tmp_path: Path) -> None:
     fields = {"target": "async-replica", "nemeses": [{"name": "partition", "interval": "2s"}], "time": 8}
     failed = keep(run(tmp_path, **fields, expect=["linearizable"]))
@@ -158,7 +150,6 @@ def test_the_messages_around_a_violation_are_kept(tmp_path: Path) -> None:
     assert ways_ms and all(way >= 0.2 for way in ways_ms) and len(set(ways_ms)) > 1
 
 
-@pytest.mark.slow
 def test_a_moment_is_kept_as_it_was(tmp_path: Path) -> None:
     done = run(tmp_path, nemeses=[{"name": "partition", "interval": "1s"}])
     assert done.history is not None
@@ -178,7 +169,6 @@ def test_a_moment_is_kept_as_it_was(tmp_path: Path) -> None:
     assert any("  arrived " in one for one in said) and any("  cut by partition-" in one for one in said)
 
 
-@pytest.mark.slow
 def test_a_moment_past_the_end_is_the_end_and_one_before_all_operations_is_empty(tmp_path: Path) -> None:
     done = run(tmp_path, time=1)
     assert done.history is not None
@@ -187,7 +177,6 @@ def test_a_moment_past_the_end_is_the_end_and_one_before_all_operations_is_empty
     assert not begin.is_end and begin.events < 5 and begin.nodes == ["n1", "n2", "n3"]
 
 
-@pytest.mark.slow
 def test_nothing_is_kept_of_a_moment_when_the_run_takes_another_course(tmp_path: Path) -> None:
     done, other = run(tmp_path, time=1), run(tmp_path, time=1, seed=6)
     done.folder.history.write_bytes(other.folder.history.read_bytes())
@@ -208,10 +197,7 @@ def test_etcd_runs_unmodified(tmp_path: Path) -> None:
     assert first.folder.history.read_bytes() == again.folder.history.read_bytes()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "number", sampled([signal.SIGINT, signal.SIGTERM, signal.SIGKILL], signal.SIGINT, signal.SIGKILL)
-)
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 def test_nothing_outlives_the_controller(
     tmp_path: Path, number: signal.Signals, monkeypatch: pytest.MonkeyPatch
 ) -> None:

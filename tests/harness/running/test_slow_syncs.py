@@ -5,8 +5,6 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-import pytest
-
 from splitbrain.harness.running.planning import target_files
 from splitbrain.harness.running.planning.experiment import resolve
 from splitbrain.harness.running.planning.plan import Plan
@@ -27,7 +25,6 @@ def start(folder: Path, script: str, sync_ms: int) -> Outcome:
     return attempt(resolve(plan), RunFolder.create(folder, "mute", sync_ms))
 
 
-@pytest.mark.slow
 def test_the_time_to_start_grows_with_the_duration_of_a_sync(tmp_path: Path) -> None:
     assert "after 30 s" in str(start(tmp_path, "sleep 1000", 1).problem)
     assert "after 45 s" in str(start(tmp_path, "sleep 1000", 15).problem)

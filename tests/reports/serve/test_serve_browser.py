@@ -16,7 +16,6 @@ from tests.harness.batch.campaign.runs import ERROR, FAIL, PASS, UNSURE, ran
 from tests.reports.axe import judge
 from tests.reports.chromium import Chromium
 from tests.reports.serve.folders import Server, judged, whole
-from tests.tiers import sampled
 
 pytestmark = pytest.mark.browser
 
@@ -76,7 +75,7 @@ def browser() -> Iterator[Chromium]:
         yield chromium
 
 
-@pytest.mark.parametrize("page", sampled(PAGES, "/", "/campaigns/nightly"))
+@pytest.mark.parametrize("page", PAGES)
 def test_a_page_opens_in_silence_fits_and_asks_this_server_alone(browser: Chromium, server: Server, page: str) -> None:
     for width, script in ((1280, True), (360, False)):
         browser.open(f"http://{server.host}{page}", width=width, script=script)
@@ -86,13 +85,13 @@ def test_a_page_opens_in_silence_fits_and_asks_this_server_alone(browser: Chromi
         assert browser.evaluate("document.title") != "taken"
 
 
-@pytest.mark.parametrize(("page", "dark"), sampled(product(PAGES, [False, True]), ("/", False)))
+@pytest.mark.parametrize(("page", "dark"), list(product(PAGES, [False, True])))
 def test_axe_finds_nothing_in_the_way(browser: Chromium, server: Server, page: str, dark: bool) -> None:
     browser.open(f"http://{server.host}{page}", dark=dark)
     assert judge(browser) == []
 
 
-@pytest.mark.parametrize("script", sampled([True, False]), ids=["script", "no-script"])
+@pytest.mark.parametrize("script", [True, False], ids=["script", "no-script"])
 def test_search_filter_order_and_pages_by_hand(browser: Chromium, server: Server, script: bool) -> None:
     browser.open(f"http://{server.host}/", script=script)
     browser.evaluate("document.querySelector('[name=q]').value = 'etcd fail'")
@@ -106,7 +105,7 @@ def test_search_filter_order_and_pages_by_hand(browser: Chromium, server: Server
     assert "51 to 63 of 63" in browser.evaluate(caption)
 
 
-@pytest.mark.parametrize("script", sampled([True, False]), ids=["script", "no-script"])
+@pytest.mark.parametrize("script", [True, False], ids=["script", "no-script"])
 def test_two_chosen_runs_are_put_side_by_side(browser: Chromium, server: Server, script: bool) -> None:
     browser.open(f"http://{server.host}/?q=linearizable&target=", script=script)
     for name in (f"raft/{RAFT}", f"multi-leader/{LEADERS}"):

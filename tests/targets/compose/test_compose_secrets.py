@@ -166,7 +166,6 @@ x-splitbrain:
 
 
 @needs_namespaces
-@pytest.mark.system
 def test_no_value_is_in_a_run_or_its_export_and_variables_supply_them(tmp_path: Path, image: str) -> None:
     with machine(tmp_path / "here", STRIPE_KEY="made-up-variable"):
         outcome = decide(resolve(project(tmp_path / "p", image, LEAKY)), tmp_path / "runs")
@@ -224,7 +223,6 @@ PASSWORDS = st.sampled_from(
 
 
 @needs_namespaces
-@pytest.mark.system
 @settings(max_examples=examples(1, 60), suppress_health_check=list(HealthCheck))
 @given(PASSWORDS, st.booleans())
 @example("postgres", True)

@@ -58,7 +58,6 @@ def test_a_load_that_overruns_queues_is_not_judged_on_availability() -> None:
         assert all(claim.expect.name != "availability" for claim in resolve(plan).claims)
 
 
-@pytest.mark.system
 def test_draws_go_through_all_that_there_is() -> None:
     offered = of("raft")
     plans = plans_of(offered, range(150))

@@ -54,7 +54,6 @@ def search(
     return plans
 
 
-@pytest.mark.slow
 def test_the_search_is_the_same_for_any_number_of_workers_and_when_it_is_continued() -> None:
     menus = [of("raft"), of("crdt")]
     alone = search(menus, range(1, RUNS), 1, {})
@@ -74,7 +73,6 @@ def plain(value: Any) -> Any:
 
 
 @pytest.mark.parametrize("target", ["paxos", "outbox", "etcd"])
-@pytest.mark.slow
 def test_what_is_varied_can_be_run_and_is_judged_on_nothing_new(target: str) -> None:
     offered = of(target)
     guided = Guided([offered], 1, (), {})
@@ -94,7 +92,6 @@ def test_what_is_varied_can_be_run_and_is_judged_on_nothing_new(target: str) -> 
     assert varied > (RUNS - UNGUIDED) * derived_share / 2
 
 
-@pytest.mark.slow
 def test_a_blind_search_draws_every_plan_by_its_seed() -> None:
     menus = [of("outbox"), of("paxos", workloads=("register",))]
     blind = Blind(menus)

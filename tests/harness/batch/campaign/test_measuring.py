@@ -68,7 +68,6 @@ def faults(plans: list[Plan], family: str) -> list[dict[str, Any]]:
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_timeouts_are_observed_however_a_caller_waits(tmp_path: Path) -> None:
     (tmp_path / "calls.py").write_text(CALLS)
     command = [str(Path(sys.executable).resolve()), "-IS", str(tmp_path / "calls.py")]
@@ -181,7 +180,6 @@ def test_a_single_server_gets_many_crashes_and_clients_that_do_not_wait(tmp_path
     assert aims == {"before-sync", "during-sync", "after-sync"}, "the server was not seen to rename files"
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(("fences", "is_found"), [(False, True), (True, False)])
 def test_a_lease_expires_while_its_holder_is_delayed(tmp_path: Path, fences: bool, is_found: bool) -> None:
     target = PluginSpec(name="tests.harness.batch.campaign.lease_store:store", options={"fences": fences})
@@ -199,7 +197,6 @@ def test_a_damaged_profile_is_not_used(raw: Any) -> None:
 
 
 @needs_supervisor
-@pytest.mark.system
 @pytest.mark.parametrize(("more", "expected"), [([], ("read-write",)), (["deaf"], ())])
 def test_large_values_are_used_if_a_server_accepts_them(tmp_path: Path, more: list[str], expected: tuple) -> None:
     def execute(plans: list[Plan], to: Any) -> list[Any]:

@@ -124,7 +124,6 @@ JSON = st.recursive(
 )
 
 
-@pytest.mark.slow
 @settings(max_examples=200)
 @given(st.sampled_from(sorted(ran().to_json())), JSON)
 def test_no_value_of_any_field_does_harm(name: str, value: Any) -> None:

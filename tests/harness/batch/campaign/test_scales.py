@@ -155,7 +155,6 @@ def test_each_operator_command_has_a_run(tmp_path: Path) -> None:
 
 
 @needs_supervisor
-@pytest.mark.system
 @pytest.mark.parametrize(
     ("schedule", "gives_up", "expected"),
     [

@@ -98,7 +98,6 @@ def test_crashes_wait_for_a_slow_restart_unless_other_nodes_serve(groups: Any, e
 
 
 @needs_supervisor
-@pytest.mark.system
 def test_the_idle_cost_of_programs_repeats_and_shows_their_polling(tmp_path: Path) -> None:
     def costs(command: list[str]) -> Costs:
         roles = {"server": {"command": command}, "tests": {"idle": True}}

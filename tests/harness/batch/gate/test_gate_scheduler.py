@@ -12,7 +12,6 @@ from splitbrain.harness.batch.gate.case_status import CaseStatus
 from splitbrain.harness.batch.gate.claims_file import Case, load
 from splitbrain.harness.batch.gate.gate_scheduler import Settings
 from splitbrain.harness.contracts.verdict import Verdict
-from tests.tiers import sampled
 
 DEFAULTS = "defaults: {time: 3s, nodes: 3, settle: 1s, seeds: 2, nemeses: [{name: partition, interval: 1s}]}\nclaims:\n"
 CONVERGES = "  - {id: converges, target: multi-leader, expect: {converges: {within: 5s}}}\n"
@@ -57,7 +56,6 @@ def test_claims_on_the_same_runs_share_them_and_clean_runs_leave_nothing(tmp_pat
     assert max(watched) == 1
 
 
-@pytest.mark.system
 def test_what_broke_a_claim_last_time_is_tried_first(tmp_path: Path) -> None:
     found = conducted(tmp_path, BROKEN, remembered={"broken": 77})["broken"]
     assert found.shown is not None
@@ -71,7 +69,6 @@ def test_a_spent_budget_leaves_claims_open_and_says_so(tmp_path: Path) -> None:
     assert "the budget of 0 s ended" in found.why
 
 
-@pytest.mark.system
 def test_an_accepted_violation_lets_the_other_seeds_be_tried(tmp_path: Path) -> None:
     accepted = [Accepted("broken", "stale-read", "last write wins")]
     few = BROKEN.replace("seeds: 20", "seeds: 2")
@@ -85,7 +82,6 @@ def test_an_accepted_violation_lets_the_other_seeds_be_tried(tmp_path: Path) -> 
         assert found.shown.sighting.anomaly != "stale-read"
 
 
-@pytest.mark.slow
 def test_the_heaviest_faults_come_first_and_every_regime_once_before_any_twice(tmp_path: Path) -> None:
     order: list[tuple[str, int]] = []
     claims = (
@@ -105,14 +101,12 @@ def test_the_heaviest_faults_come_first_and_every_regime_once_before_any_twice(t
     assert order[:3] == [("heavy", 0), ("light", 0), ("heavy", 1)]
 
 
-@pytest.mark.slow
 def test_all_folders_are_kept_on_request(tmp_path: Path) -> None:
     conducted(tmp_path, CONVERGES, keeps_all=True)
     assert len(kept(tmp_path)) == 2
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("workers", sampled([2, 3]))
+@pytest.mark.parametrize("workers", [2, 3])
 def test_verdicts_do_not_depend_on_how_many_work(tmp_path: Path, workers: int) -> None:
     found = gate_scheduler.run_cases(
         cases(tmp_path, CONVERGES, BROKEN), Settings(runs_root=tmp_path / "runs", workers=workers)

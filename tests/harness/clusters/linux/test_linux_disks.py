@@ -37,7 +37,7 @@ CLONE_FS = 0x200
 
 
 def needs_volume(test: Callable[..., None]) -> Any:
-    return pytest.mark.system(pytest.mark.usefixtures("own_mounts")(test))
+    return pytest.mark.privileged(pytest.mark.usefixtures("own_mounts")(test))
 
 
 @pytest.fixture

@@ -84,7 +84,7 @@ def test_a_netem_that_copies_on_every_link_is_used(kernel: Callable[..., FakeTc]
     assert [leaf.split()[-2:] for leaf in tc.leaves.values()] == [["duplicate", "25%"]] * 2 and not running
 
 
-@pytest.mark.system("nft")
+@pytest.mark.programs("nft")
 def test_where_a_second_netem_is_refused_a_program_copies(kernel: Callable[..., FakeTc], monkeypatch: Any) -> None:
     tc = kernel(mixes=False)
     assert packets.netem_does(Shape(delay_ms=5)) and not packets.netem_does(COPIES)

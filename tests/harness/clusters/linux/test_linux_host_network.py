@@ -26,9 +26,9 @@ from splitbrain.harness.clusters.linux.undo import UndoLog
 from splitbrain.harness.contracts.cluster import Shape
 from splitbrain.harness.contracts.errors import UsageError
 from splitbrain.harness.contracts.faults import Evidence, Status
-from tests.tiers import sampled, unavailable
+from tests.tiers import unavailable
 
-pytestmark = pytest.mark.system
+pytestmark = pytest.mark.privileged
 
 
 @pytest.fixture
@@ -147,7 +147,6 @@ def test_delay_is_one_way_and_leaves_the_controller_alone(rooms: dict[str, Names
         assert n1.reaches_within(n2.address, 20)
 
 
-@pytest.mark.slow
 def test_datagrams_above_the_mtu_are_delayed_and_arrive(rooms: dict[str, Namespace]) -> None:
     """Numbered, and filled with what their number says."""
     receive = """
@@ -185,7 +184,6 @@ for at, size in enumerate(map(int, sys.argv[2:])):
     assert counted.get("overflowed_packets", 0) == 0
 
 
-@pytest.mark.slow
 def test_jitter_spreads_and_keeps_the_order(rooms: dict[str, Namespace]) -> None:
     n1, n2, _ = nodes(rooms)
     with healed(rooms) as network:
@@ -210,7 +208,6 @@ def test_loss_is_a_share_of_what_one_node_sends(rooms: dict[str, Namespace]) -> 
         assert applied(run(network.mend("l"))["n1"])["lost_packets"] == 1000 - arrived + 10
 
 
-@pytest.mark.slow
 def test_duplicates_and_reordering(rooms: dict[str, Namespace]) -> None:
     n1, n2, _ = nodes(rooms)
     with healed(rooms) as network:
@@ -227,7 +224,6 @@ def test_duplicates_and_reordering(rooms: dict[str, Namespace]) -> None:
         assert 130 < applied(run(network.mend("r"))["n1"])["reordered_packets"] < 270
 
 
-@pytest.mark.slow
 def test_a_stream_comes_whole_through_all_of_it(rooms: dict[str, Namespace]) -> None:
     """Segments are cut up, checksummed, copied and reordered on their way."""
     receive = """
@@ -263,7 +259,6 @@ connection.sendall(random.Random(7).randbytes(8 << 20))
             assert applied(run(network.mend(fault))["n1"])["overflowed_packets"] == 0
 
 
-@pytest.mark.slow
 def test_a_rate_is_one_links_and_one_way(rooms: dict[str, Namespace]) -> None:
     def seconds(source: Namespace, dest: Namespace) -> float:
         began = time.monotonic()
@@ -282,7 +277,6 @@ def test_a_rate_is_one_links_and_one_way(rooms: dict[str, Namespace]) -> None:
         assert lifted["queued_packets"] >= 180 and lifted["overflowed_at_rate"] == 0 and lifted["still"] == {}
 
 
-@pytest.mark.slow
 def test_overlapping_shapes_are_a_union_and_each_counts_its_own(rooms: dict[str, Namespace]) -> None:
     n1, n2, n3 = nodes(rooms)
     with healed(rooms) as network:
@@ -313,7 +307,6 @@ def test_a_qdisc_of_somebody_elses_stays_and_the_shape_is_not_applied(rooms: dic
         n1.must("tc", "qdisc", "del", "dev", "eth0", "root")
 
 
-@pytest.mark.slow
 def test_with_a_network_beside_each_node_all_act_together(rooms: dict[str, Namespace], tmp_path: Path) -> None:
     """As on machines of their own, whose undo logs are empty when all is healed."""
     n1, n2, n3 = nodes(rooms)
@@ -362,17 +355,15 @@ def test_only_ipv4_addresses_become_part_of_rules(address: str) -> None:
 
 @pytest.mark.parametrize(
     "shape",
-    sampled(
-        [
-            Shape(delay_ms=50),
-            Shape(delay_ms=0.001, jitter_ms=60_000),
-            Shape(jitter_ms=5),
-            Shape(duplicate=0.25),
-            Shape(reorder=0.2),
-            Shape(reorder=1),
-            Shape(delay_ms=20, jitter_ms=5, duplicate=0.01, reorder=0.123456789, rate_kbit=1000),
-        ]
-    ),
+    [
+        Shape(delay_ms=50),
+        Shape(delay_ms=0.001, jitter_ms=60_000),
+        Shape(jitter_ms=5),
+        Shape(duplicate=0.25),
+        Shape(reorder=0.2),
+        Shape(reorder=1),
+        Shape(delay_ms=20, jitter_ms=5, duplicate=0.01, reorder=0.123456789, rate_kbit=1000),
+    ],
 )
 def test_tc_understands_what_netem_is_told(rooms: dict[str, Namespace], shape: Shape) -> None:
     """Also where the kernel has no netem, and then says so."""
@@ -382,7 +373,6 @@ def test_tc_understands_what_netem_is_told(rooms: dict[str, Namespace], shape: S
     assert done.code == 0 or b"qdisc kind is unknown" in done.err, done
 
 
-@pytest.mark.slow
 def test_packets_pass_when_whoever_delays_them_is_killed(rooms: dict[str, Namespace]) -> None:
     if packets.has_netem():
         pytest.skip("this kernel needs no program to delay packets")

@@ -174,7 +174,6 @@ def test_scratch_is_empty_and_goes_with_the_record() -> None:
     assert not record.scratch.exists()
 
 
-@pytest.mark.slow
 def test_a_scratch_directory_is_made_while_other_runs_end_all_the_time(root: Path) -> None:
     ending = threading.Event()
 

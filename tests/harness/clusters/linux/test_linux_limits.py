@@ -92,7 +92,6 @@ def on_nodes(run: str, main: Main, *nodes: LocalNode) -> None:
 
 
 @needs_groups
-@pytest.mark.slow
 def test_a_service_short_of_processor_time_gets_no_more_than_that_even_when_started_anew(run: str) -> None:
     node = Worker("n1")
     node.program = (BURN,)

@@ -17,7 +17,6 @@ from splitbrain.harness.clusters.linux.services import Services
 from splitbrain.harness.clusters.linux.vdso_self_test import self_test
 from splitbrain.harness.contracts.errors import NodeError, UsageError
 from splitbrain.harness.contracts.faults import Status
-from tests.tiers import sampled
 
 needs_patching = pytest.mark.skipif(self_test() is not None, reason=str(self_test()))
 
@@ -235,7 +234,7 @@ def test_a_log_cannot_talk_to_the_terminal() -> None:
 
 
 @needs_patching
-@pytest.mark.parametrize("ppm", sampled([200_000, -200_000]))
+@pytest.mark.parametrize("ppm", [200_000, -200_000])
 def test_a_clock_that_drifts_gains_steadily_through_a_restart_until_it_is_set(ppm: int) -> None:
     async def main(services: Services, clocks: PatchedClocks) -> None:
         began = time.monotonic()

@@ -15,7 +15,6 @@ from process_tree import children
 from splitbrain.harness.clusters.linux import elf, processes, stub, vdso
 from splitbrain.harness.clusters.linux.vdso_image import CannotPatch, image_of, own_layout, plan
 from splitbrain.harness.clusters.linux.vdso_self_test import self_test
-from tests.tiers import sampled
 
 SECOND = 10**9
 
@@ -162,7 +161,7 @@ def test_a_stopped_process_is_patched_and_stays_stopped() -> None:
         assert child.is_ahead(3)
 
 
-@pytest.mark.parametrize("rounds", sampled([6, 40]))
+@pytest.mark.parametrize("rounds", [6, 40])
 def test_threads_that_do_nothing_but_read_the_clock_survive_it(rounds: int) -> None:
     with running(BUSY) as child:
         assert child.process.stdout and child.process.stdout.readline() == "up\n"
