@@ -59,7 +59,8 @@ def guides() -> list[str]:
     return re.findall(r"\]\(([\w-]+\.md)\)", table)
 
 
-@pytest.mark.parametrize("page", sorted(set(guides()) - {"many-machines.md"}))
+# The output on cap-table.md is a generated table, which test_tutorial.py checks.
+@pytest.mark.parametrize("page", sorted({*guides(), *PREPARATIONS} - {"many-machines.md", "cap-table.md"}))
 def test_a_guide_shows_output_and_only_that_of_commands_which_are_run(page: str) -> None:
     quoting = [command for command in pages.read(DOCS / page).commands if command.told]
     assert quoting
